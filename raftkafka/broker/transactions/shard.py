@@ -271,7 +271,8 @@ class TransactionShard:
             raises_epoch=transaction.raises_epoch and not is_recovered,
         )
         while await self._store(decide.completed(transaction, now_ms=self._clock.now_ms())) is not _NONE:
-            if self._closed or not self.log.is_led:
+            # A lapsed lease is no reason to give up: it may return, and then no other coordinator comes.
+            if self._closed:
                 return  # the next coordinator finds the decision in the log
             await sleep(LOAD_RETRY_S)
 
