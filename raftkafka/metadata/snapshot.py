@@ -159,7 +159,9 @@ def decode(data: bytes | memoryview) -> Image:
         fields = stream.length()
         if fields and (version := stream.item()) != VERSION:
             raise UnknownCommandError(f"metadata snapshot version {version} is unknown here: upgrade this node")
-        if not _FIELDS <= fields <= _FIELDS + 4:
+        if fields > _FIELDS + 4:
+            raise UnknownCommandError("the metadata snapshot has parts of a later feature level: upgrade this node")
+        if fields < _FIELDS:
             raise ValueError(f"it has {fields} fields")
         image = _image(stream)
         if fields > _FIELDS:
