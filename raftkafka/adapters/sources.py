@@ -6,6 +6,7 @@ secret uses a fixed key, and goes on reading what it has sealed with that after 
 
 from __future__ import annotations
 
+import asyncio
 import hmac
 import ssl
 from functools import cache
@@ -49,7 +50,11 @@ class KafkaSources:
         nonce = hmac.digest(_key(secret, b"nonce"), plain, "sha256")[:_NONCE_BYTES]
         return nonce + AESGCM(_key(secret, b"cipher")).encrypt(nonce, plain, None)
 
-    def open(self, bootstrap_servers: str, sealed_access: bytes) -> Source:
+    async def open(self, bootstrap_servers: str, sealed_access: bytes) -> Source:
+        # The imports, and the certificates of the system, each take longer than a turn of the loop may.
+        return await asyncio.get_running_loop().run_in_executor(None, self._open, bootstrap_servers, sealed_access)
+
+    def _open(self, bootstrap_servers: str, sealed_access: bytes) -> Source:
         from raftkafka.client.connection.address import parse_bootstrap
         from raftkafka.client.source.cluster import OtherCluster
         from raftkafka.client.source.connection import Options

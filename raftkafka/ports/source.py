@@ -169,7 +169,7 @@ class Sources(Protocol):
         """Encrypt it. Equal values give equal bytes."""
         ...
 
-    def open(self, bootstrap_servers: str, sealed_access: bytes) -> Source:
+    async def open(self, bootstrap_servers: str, sealed_access: bytes) -> Source:
         """It connects on first use.
 
         Raises:

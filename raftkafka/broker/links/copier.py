@@ -122,7 +122,7 @@ class LinkCopier:
                 self._give_back(copy, error.message)
             await asyncio.sleep(0)
         if any(each in self._waiting for each in due):
-            self.remote.source.prefer_another_broker()
+            self.remote.prefer_another_broker()
 
     def _give_all_back(self, copies: Iterable[Copy], problem: str) -> None:
         for copy in sliced(copies):
@@ -166,7 +166,7 @@ class LinkCopier:
 
     async def _look_for_newer_leaders(self) -> None:
         with suppress(ApiError):  # the fetchers report a source that is away
-            self.remote.source.prefer_another_broker()
+            self.remote.prefer_another_broker()
             cluster = await self.remote.metadata(list(dict.fromkeys([name for name, _ in self.copies])))
             await in_slices(partial(self._leave_old_leaders, cluster))
 

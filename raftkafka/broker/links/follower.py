@@ -128,7 +128,7 @@ class Follower:
         held = await self.progress.ask_leaders(mirrored)
         await self.stops.stop_diverged(mirrored, held)
         if self.problems.get("topics") or self.stops.suspicions or self.progress.failures:
-            self.remote.source.prefer_another_broker()
+            self.remote.prefer_another_broker()
         async with self._changing_topics:
             cluster = await self.remote.metadata(None)
             if self.link.state is LinkState.ACTIVE:
@@ -154,7 +154,7 @@ class Follower:
         ]
 
     async def _follow_configs(self) -> list[str]:
-        self.remote.source.prefer_another_broker()
+        self.remote.prefer_another_broker()
         await self.topics.follow_configs(await self.mirrors(MirrorState.COPYING))
         return await self.follow_group_configs()
 

@@ -171,7 +171,7 @@ class Groups:
     async def follow_configs(self) -> dict[str, str]:
         """Set the configs that groups have at the source. Return why some cannot be set. Raises ApiError."""
         names = [name for name, each in self._known.items() if each.kind != "classic"]
-        found = await self._remote.source.configs(ResourceType.GROUP, names)
+        found = await (await self._remote.open()).configs(ResourceType.GROUP, names)
         problems = {name: str(each) for name, each in found.items() if isinstance(each, ApiError)}
 
         def plan(image: Image) -> Iterator[Command]:

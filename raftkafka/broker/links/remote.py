@@ -17,17 +17,28 @@ class Remote:
         self.link = link
         self._sources = sources
         self._source: Source | None = None
+        self._opening = asyncio.Lock()
         self._is_closed = False
         self._now = asyncio.get_running_loop().time
         self.answered_at = self._now()
 
+    async def open(self) -> Source:
+        async with self._opening:
+            if self._source is None:
+                self._source = await self._sources.open(self.link.settings.bootstrap_servers, self.link.sealed_access)
+                if self._is_closed:
+                    self._source.close()
+        return self._source
+
     @property
     def source(self) -> Source:
-        if self._source is None:
-            self._source = self._sources.open(self.link.settings.bootstrap_servers, self.link.sealed_access)
-            if self._is_closed:
-                self._source.close()
+        """For callers that have metadata, and so have opened it."""
+        assert self._source is not None
         return self._source
+
+    def prefer_another_broker(self) -> None:
+        if self._source is not None:
+            self._source.prefer_another_broker()
 
     @property
     def silent_s(self) -> float:
@@ -39,7 +50,7 @@ class Remote:
             self._source.close()
 
     async def metadata(self, topics: Collection[str] | None, *, node_id: int | None = None) -> SourceCluster:
-        cluster = await self.source.metadata(topics, node_id=node_id)
+        cluster = await (await self.open()).metadata(topics, node_id=node_id)
         if self.link.source_cluster_id not in ("", cluster.cluster_id):
             self.source.prefer_another_broker()
             text = f"the servers belong to cluster {cluster.cluster_id}, not to {self.link.source_cluster_id}"

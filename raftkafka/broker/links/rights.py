@@ -33,7 +33,7 @@ class Rights:
     async def read_acls(self) -> list[AclBinding] | None:
         """None if the source has no authorizer."""
         try:
-            found = await self._remote.source.acls()
+            found = await (await self._remote.open()).acls()
         except ApiError as error:
             if error.code is ErrorCode.SECURITY_DISABLED:
                 return None
@@ -49,7 +49,7 @@ class Rights:
     async def read_quotas(self) -> list[DescribedQuota] | None:
         """None if the source is older than Kafka 2.6, which cannot list them."""
         try:
-            return await self._remote.source.quotas()
+            return await (await self._remote.open()).quotas()
         except ApiError as error:
             if error.code is ErrorCode.UNSUPPORTED_VERSION:
                 return None

@@ -143,11 +143,10 @@ class Links:
         )
 
     async def _examined(self, link: Link, step: Callable[[Survey], Awaitable[_T]]) -> _T:
-        # A node's first link imports the cipher, RE2 and the client. Each of these gets a turn of its own.
+        # A node's first link has just imported the cipher, and now imports RE2. Each gets a turn of its own.
         await asyncio.sleep(0)
         follower = Follower(self._site, link)
         try:
-            await asyncio.sleep(0)
             async with asyncio.timeout(SURVEY_S):
                 return await step(Survey(follower))
         except TimeoutError:

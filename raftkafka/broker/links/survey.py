@@ -36,7 +36,6 @@ class Survey:
 
     def __init__(self, follower: Follower) -> None:
         self._follower = follower
-        self._source = follower.remote.source
         self._found: dict[tuple[str, str, ErrorCode, str], dict[str, None]] = {}
         """The names that each kind, sentence, code and noun concerns."""
 
@@ -126,7 +125,7 @@ class Survey:
                 why := decide.why_not_created(image, theirs.name, site.live.file.default_replication_factor)
             ) is not None:
                 self._note("topic", why.message, why.code, topic=theirs.name)
-        found = await self._source.configs(ResourceType.TOPIC, [each.name for each in topics])
+        found = await self._follower.remote.source.configs(ResourceType.TOPIC, [each.name for each in topics])
 
         def examine() -> None:
             for name, configs in sliced(found.items()):
@@ -148,19 +147,19 @@ class Survey:
     async def _reading_rights(self, cluster: SourceCluster, topics: Sequence[SourceTopic]) -> None:
         """A fetch beyond the end of a log shows the right to read, and returns no records."""
         wanted = {(each.name, 0): (_NOWHERE, 1) for each in topics}
-        for (name, _), found in (await self._source.first_batches(cluster, wanted)).items():
+        for (name, _), found in (await self._follower.remote.source.first_batches(cluster, wanted)).items():
             if isinstance(found, ApiError) and found.code is not ErrorCode.OFFSET_OUT_OF_RANGE:
                 self._refused(name, found, "Read")
 
     async def _formats(self, cluster: SourceCluster, topics: Sequence[SourceTopic]) -> None:
         """Formats only rise, so the oldest batch of a log has its oldest format."""
         places = [(each.name, index) for each in topics for index in range(len(each.leaders))]
-        starts = await self._source.offsets(cluster, places, EARLIEST)
+        starts = await self._follower.remote.source.offsets(cluster, places, EARLIEST)
         places.sort(key=lambda each: each[1])  # one partition of each topic first
         for at in range(0, len(places), SAMPLES_AT_ONCE):
             some = places[at : at + SAMPLES_AT_ONCE]
             wanted = {each: (start, SAMPLE_BYTES) for each in some if isinstance(start := starts[each], int)}
-            for (name, _), first in (await self._source.first_batches(cluster, wanted)).items():
+            for (name, _), first in (await self._follower.remote.source.first_batches(cluster, wanted)).items():
                 if isinstance(first, tuple) and first.is_converted:
                     self._note("format", _OLD_FORMAT, topic=name)
 
@@ -181,7 +180,7 @@ class Survey:
             if group.kind == "share" and name in reading.offsets:
                 self._note("group", "only the start offsets of a share group move, not its delivery counts", group=name)
         with_configs = [name for name in reading.offsets if reading.groups[name].kind != "classic"]
-        for name, configs in (await self._source.configs(ResourceType.GROUP, with_configs)).items():
+        for name, configs in (await self._follower.remote.source.configs(ResourceType.GROUP, with_configs)).items():
             if isinstance(configs, ApiError) and configs.code is ErrorCode.GROUP_AUTHORIZATION_FAILED:
                 text = "the link's user lacks the right DescribeConfigs, so no group configs follow"
                 self._note("rights", text, group=name)
@@ -212,7 +211,7 @@ class Survey:
         image = self._follower.site.store.image
         here = {each.user for each in image.credentials}
         try:
-            users = await self._source.scram_users()
+            users = await self._follower.remote.source.scram_users()
             text = "needs a new SCRAM password here (rk user set), because Kafka exports no credentials"
         except ApiError as error:
             if error.code.retriable:

@@ -183,7 +183,7 @@ class Topics:
         for at in range(0, len(topics), TOPICS_PER_DECISION):
             some = topics[at : at + TOPICS_PER_DECISION]
             names = [each.name for each in some]
-            configs = await self._remote.source.configs(ResourceType.TOPIC, names)
+            configs = await (await self._remote.open()).configs(ResourceType.TOPIC, names)
             # Afterwards, so that the configs of a topic that was created again do not pass for those of the old one.
             cluster = await self._remote.metadata(names)
             unread |= {name: each for name, each in configs.items() if isinstance(each, ApiError)}

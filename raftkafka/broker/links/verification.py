@@ -169,7 +169,7 @@ async def _source_ends(
     ends = await follower.progress.read_source_ends(cluster, topics)
     for place, key in places.items():
         if key not in ends:
-            follower.remote.source.prefer_another_broker()
+            follower.remote.prefer_another_broker()
             raise not_yet(
                 str(follower.progress.failures.get(place, f"the source does not tell the end of {_name(place)}"))
             )

@@ -19,9 +19,9 @@ def test_the_password_is_neither_stored_nor_printed():
     assert sealed == KafkaSources(b"one").seal(ACCESS) != KafkaSources(b"two").seal(ACCESS)
 
 
-def test_another_cluster_secret_cannot_read_them():
+async def test_another_cluster_secret_cannot_read_them():
     with pytest.raises(ApiError, match="rk link alter"):
-        KafkaSources(b"two").open(SERVERS, KafkaSources(b"one").seal(ACCESS))
+        await KafkaSources(b"two").open(SERVERS, KafkaSources(b"one").seal(ACCESS))
 
 
 def test_a_single_node_still_reads_them_after_it_has_got_a_secret():
