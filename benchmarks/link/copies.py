@@ -23,6 +23,8 @@ from raftkafka.record.header import LENGTH_OVERHEAD
 
 PARTITIONS: Final = 12
 POLL_S: Final = 0.01
+COPY_TIMEOUT_S: Final = 300
+"""The first copy includes the start of MirrorMaker, which takes minutes on a busy machine."""
 LINK: Final = "bench"
 _BATCH: Final = Struct(">qi5xI2xi")  # base offset, length, checksum and last offset delta
 
@@ -98,7 +100,7 @@ class Logs:
     def ends(self) -> Ends:
         return self._control.ends(self.topic, self._leaders)
 
-    def wait_for(self, ends: Ends, timeout_s: float = TIMEOUT_S) -> None:
+    def wait_for(self, ends: Ends, timeout_s: float = COPY_TIMEOUT_S) -> None:
         """Raises IncompleteError unless each partition comes to end exactly there."""
         deadline = time.monotonic() + timeout_s
         found: Ends = {}

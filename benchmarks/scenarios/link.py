@@ -40,8 +40,8 @@ MEMORY_TARGET: Final = 0.2
 NAMES: Final = ("ours", "mirror_maker")
 OURS, THEIRS = range(2)
 
-_DELETES_AT_ONCE: Final = {"log.segment.delete.delay.ms": "0"}
-"""The files of a finished round would otherwise be written to disk during a later one."""
+_DELETES_FOR_GOOD: Final = {"log.segment.delete.delay.ms": "0", "auto.create.topics.enable": "false"}
+"""The files of a finished round must not be written to disk during a later one, nor its topic be created again."""
 
 
 class Round(NamedTuple):
@@ -54,7 +54,7 @@ class Round(NamedTuple):
 async def run(plan: Plan) -> list[Figure]:
     if mirror_maker.MISSING is not None:
         raise SystemExit(f"the scenario `link` {mirror_maker.MISSING}")
-    with apache_kafka(1, plan.directory, {}) as kafka:
+    with apache_kafka(1, plan.directory, _DELETES_FOR_GOOD) as kafka:
         source = kafka.for_variant(Variant())
         figures = await asyncio.to_thread(lambda: list(_copies(plan, source)))
         return figures + [each async for each in _turns(plan, source.ports[0])]
@@ -92,7 +92,7 @@ class _Contest:
     def __init__(self, plan: Plan, source: Brokers, stack: ExitStack) -> None:
         self._plan = plan
         self._source = source
-        self._nodes = [stack.enter_context(raftkafka(Variant(), plan.directory, _DELETES_AT_ONCE)) for _ in NAMES]
+        self._nodes = [stack.enter_context(raftkafka(Variant(), plan.directory, _DELETES_FOR_GOOD)) for _ in NAMES]
         self._control, *self._controls = [
             stack.enter_context(Control(each.ports, None)) for each in (source, *self._nodes)
         ]

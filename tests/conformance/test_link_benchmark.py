@@ -16,7 +16,7 @@ from tests.conformance.apache_kafka import MISSING
 pytestmark = [
     pytest.mark.skipif(bool(MISSING or mirror_maker.MISSING), reason=MISSING or mirror_maker.MISSING or ""),
     pytest.mark.skipif(sys.platform != "linux" or not shutil.which("cc"), reason="needs Linux and a C compiler"),
-    pytest.mark.timeout(600),
+    pytest.mark.timeout(900),
 ]
 
 
