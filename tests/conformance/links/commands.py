@@ -1,0 +1,50 @@
+"""Runs `rk link` as an operator does."""
+
+from __future__ import annotations
+
+import json
+import subprocess
+import sys
+from typing import Any, Final
+
+from tests.cluster_fixtures import QUICK
+from tests.clusters import PROGRAM, ROOT
+from tests.conformance.links.observer import PATIENCE_S
+from tests.secure_cluster import AUTHORIZER
+
+SETTINGS: Final = {**QUICK, "offsets.topic.num.partitions": "3", "transaction.state.log.num.partitions": "3"}
+WITH_ACLS: Final = {**SETTINGS, "authorizer.class.name": AUTHORIZER, "super.users": "User:ANONYMOUS"}
+
+
+class LinkCommand:
+    """`printed` collects everything that the commands have written."""
+
+    def __init__(self, bootstrap: str, *options: str) -> None:
+        self.printed = ""
+        self._options = ("--bootstrap-server", bootstrap, *options)
+
+    def __call__(self, *arguments: object, code: int = 0) -> str:
+        done = self.run(*arguments)
+        assert done.returncode == code, f"rk link {arguments}:\n{done.stdout}{done.stderr}"
+        return done.stdout + done.stderr
+
+    def run(self, *arguments: object) -> subprocess.CompletedProcess[str]:
+        command = [sys.executable, *PROGRAM, "link", *map(str, arguments), *self._options]
+        done = subprocess.run(command, capture_output=True, text=True, timeout=PATIENCE_S, check=False, cwd=ROOT)
+        self.printed += done.stdout + done.stderr
+        assert "Traceback" not in done.stderr, done.stderr
+        return done
+
+    def json(self, *arguments: object) -> Any:
+        """The document that a command prints, whatever its exit code."""
+        done = self.run(*arguments, "--json")
+        assert done.stdout, f"rk link {arguments}:\n{done.stderr}"
+        return json.loads(done.stdout)
+
+    def refused(self, *arguments: object) -> str:
+        """The only line that a failing command prints."""
+        done = self.run(*arguments)
+        assert done.returncode == 1, f"rk link {arguments} ended with {done.returncode}:\n{done.stdout}{done.stderr}"
+        lines = (done.stdout + done.stderr).splitlines()
+        assert len(lines) == 1, lines
+        return lines[0]

@@ -1,0 +1,148 @@
+"""Logs of Apache Kafka that start in odd places are copied. Logs that no longer continue a copy stop its topic."""
+
+from __future__ import annotations
+
+import os
+
+import pytest
+
+from tests.conformance.links.comparison import assert_same_records, caught_up
+from tests.conformance.links.kafka_clusters import MISSING
+from tests.conformance.links.observer import until
+
+pytestmark = [pytest.mark.skipif(MISSING is not None, reason=str(MISSING)), pytest.mark.timeout(600)]
+
+HIGH = 2**33 + 5
+"""Too far from offset 0 for one segment or one batch."""
+
+
+def link(rk, kafka, name, *topics):
+    rk("create", name, *kafka.login("root"), "--topics", ",".join(topics), "--no-acls", "--no-quotas")
+
+
+def reasons(rk, topics):
+    """Wait until exactly these topics are stopped, and return why each of them is."""
+
+    def stopped():
+        found = [topic for link in rk.json("status")["links"] for topic in link["topics"]]
+        problems = {each["topic"]: each["problem"] for each in found if each["state"] == "stopped"}
+        return problems.keys() == set(topics) and problems
+
+    return until(stopped, f"only {list(topics)} are stopped")
+
+
+def keep_only(directory, segment, size):
+    """Leave Kafka one segment of this size, from which it rebuilds its other files."""
+    for path in directory.iterdir():
+        if path.name not in (segment, "partition.metadata"):
+            path.unlink()
+    (directory / segment).touch()
+    os.truncate(directory / segment, size)
+
+
+def test_a_topic_that_is_created_again_stops_and_keeps_its_records(kafka, source, here, rk):
+    """Kafka 2.4 has no topic ids. There, only the records show that `refilled` and `level` are other topics."""
+    changed = ["deleted", "again", "refilled", "level"]
+    for topic in (*changed, "bystander"):
+        source.create(topic)
+        source.write(topic, "abcde")
+    source.commit("early", "refilled", 2)
+    link(rk, kafka, "live", "deleted", "again", "bystander")
+    link(rk, kafka, "paused", "refilled", "level")
+    caught_up(source, here, changed)
+    until(lambda: here.committed("early"), "the group is copied")
+    before = source.read(changed)
+
+    rk("pause", "paused")
+    for topic in changed:
+        source.delete(topic)
+    for topic, values in (("again", "AB"), ("refilled", "ABCDE"), ("level", "ABCDE")):
+        source.create(topic)
+        source.write(topic, values)
+    source.write("refilled", "FGH")
+    source.commit("early", "refilled", 4)
+    rk("resume", "paused")
+
+    why = reasons(rk, changed)
+    assert "deleted" in why["deleted"]
+    assert all("created again" in why[topic] for topic in ("refilled", "level"))
+    assert why["again"] in rk("status", "live")
+    source.write("bystander", "fg")
+    caught_up(source, here, ["bystander"])
+    assert here.read(changed) == before
+    assert here.committed("early") == {("refilled", 0): (2, "")}, "offsets in the new topic mean nothing in the copy"
+    assert "deleted" not in source.topics(), "the source creates topics for clients that allow it"
+
+    assert "force" in rk.refused("promote", "paused")
+    rk("promote", "paused", "--force")
+    assert here.read(changed) == before
+    assert here.write("refilled", "f") == [5]
+
+
+def test_a_truncated_source_stops_the_topic_and_loses_nothing_here(kafka, source, here, rk):
+    """The broker loses the ends of its logs. `overwritten` grows beyond the copy before the link sees it again."""
+    changed, segment = ["shorter", "overwritten"], f"{0:020}.log"
+    sizes = {}
+    for topic in (*changed, "intact"):
+        source.create(topic)
+        source.write(topic, "abc")
+        sizes[topic] = (kafka.partition_dir(1, topic) / segment).stat().st_size
+        source.write(topic, "def")
+    link(rk, kafka, "live", "shorter", "intact")
+    link(rk, kafka, "paused", "overwritten")
+    caught_up(source, here, [*changed, "intact"])
+    before = source.read(changed)
+
+    rk("pause", "paused")
+    with kafka.stopped():
+        for topic in changed:
+            keep_only(kafka.partition_dir(1, topic), segment, sizes[topic])
+    assert source.write("overwritten", "DEF") == [3, 4, 5]
+    source.write("overwritten", "GHI")
+    rk("resume", "paused")
+
+    assert all("truncated" in reason for reason in reasons(rk, changed).values())
+    source.write("shorter", "DEFG")
+    rk("resume", "live")
+    assert "other records" in reasons(rk, changed)["shorter"]
+    source.write("intact", "ghi")
+    rk("promote", "live", "--topic", "intact")
+    assert_same_records(source, here, ["intact"])
+    assert here.read(changed) == before
+
+
+async def test_logs_that_do_not_start_at_zero(kafka, source, cluster, here, rk):
+    """`overtaken` loses records at the source that the paused link has not copied yet."""
+    topics = ["high", "high-and-empty", "within-a-batch", "emptied", "never-written", "overtaken"]
+    for topic in topics:
+        source.create(topic)
+    with kafka.stopped():
+        for topic in topics[:2]:
+            keep_only(kafka.partition_dir(1, topic), f"{HIGH:020}.log", 0)
+    assert source.write("high", "abc") == [HIGH, HIGH + 1, HIGH + 2]
+    for topic in ("within-a-batch", "emptied", "overtaken"):
+        source.write(topic, [letter * 100 for letter in "abcdefg"], compression_type="gzip")
+    source.delete_records("within-a-batch", 3)
+    source.delete_records("emptied", 7)
+    positions = {"high": HIGH + 1, "high-and-empty": HIGH, "within-a-batch": 5, "emptied": 7}
+    for topic, offset in positions.items():
+        source.commit("odd", topic, offset)
+
+    link(rk, kafka, "odd", *topics)
+    caught_up(source, here, topics)
+    rk("pause", "odd")
+    source.write("overtaken", "hijkl")
+    source.write("overtaken", "mnop")
+    source.delete_records("overtaken", 13)
+    rk("resume", "odd")
+    rk("promote", "odd")
+    assert_same_records(source, here, topics)
+    assert here.committed("odd") == {(topic, 0): (offset, "") for topic, offset in positions.items()}
+
+    cluster.kill(*cluster.node_ids)
+    cluster.start()
+    await cluster.ready()
+    until(lambda: here.ends(topics) == source.ends(topics), "the logs are recovered")
+    assert_same_records(source, here, topics)
+    for (topic, _), end in source.ends(topics).items():
+        assert here.write(topic, ["new"], enable_idempotence=True) == [end]
