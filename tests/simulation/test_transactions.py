@@ -7,11 +7,15 @@ import subprocess
 import sys
 from collections.abc import Callable, Iterator
 from dataclasses import replace
+from random import Random
 from typing import Any
 
 import pytest
 
+from raftkafka.broker.membership.registration import Registration
+from raftkafka.broker.transactions.marking import MarkerSender
 from tests.simulation.transactions import checks
+from tests.simulation.transactions.client import Client, Kind
 from tests.simulation.transactions.history import (
     Ended,
     Given,
@@ -25,7 +29,7 @@ from tests.simulation.transactions.history import (
     TxnHistory,
 )
 from tests.simulation.transactions.mutations import detect
-from tests.simulation.transactions.scenario import simulate
+from tests.simulation.transactions.scenario import Scenario, make_world, simulate
 
 ONE, TWO = b"shop/1/0", b"shop/1/1"
 DONE = Ended(
@@ -135,6 +139,35 @@ def test_one_seed_is_one_history() -> None:
         for hash_seed in ("1", "2")
     ]
     assert hashes[0] == hashes[1]
+
+
+def test_a_transaction_completes_when_the_lease_of_its_coordinator_returns(monkeypatch: pytest.MonkeyPatch) -> None:
+    """The lease lapses once the markers are written. The leader epoch stays, so no successor finishes the work."""
+    world, history = make_world(1), TxnHistory()
+    end, has_lease, lapses = MarkerSender.end, Registration.has_lease, []
+
+    async def end_and_lapse(self: MarkerSender, *given: Any, **named: Any) -> None:
+        await end(self, *given, **named)
+        lapses.append(world.loop.now + 0.1)
+
+    monkeypatch.setattr(MarkerSender, "end", end_and_lapse)
+    monkeypatch.setattr(Registration, "has_lease", lambda self: has_lease(self) and world.loop.now > max([0, *lapses]))
+
+    async def transact() -> None:
+        await Scenario(world, history)._create_topic()
+        client = Client(world, history, Random(1), name="shop", label="shop", kind=Kind(False, 2))
+        await client.init()
+        for number in (1, 2):
+            await client.run(number, commits=True, writes=1, offset=False)
+
+    async def run() -> None:
+        for node_id in world.nodes:
+            world.boot(node_id)
+        assert await world.until(world.ready, timeout_s=20)
+        await world.as_client(transact())
+
+    assert world.run(run()).unexpected == []
+    assert [each.outcome for each in history.ended] == [Outcome.COMMITTED] * 2
 
 
 def test_a_deliberate_bug_is_found() -> None:
