@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Any, Final, get_args, get_type_hints
 
-from raftkafka.metadata import command_codec, commands, image, snapshot, upkeep
+from raftkafka.metadata import command_codec, commands, image, links, snapshot, upkeep
 from raftkafka.metadata.znodes import commands as znode_commands
 from raftkafka.metadata.znodes import tree
 from raftkafka.metadata.znodes.sorted_map import SortedMap
@@ -29,16 +29,20 @@ def _images() -> dict[str, Any]:
 def _image(variant: int) -> image.Image:
     """Maps are keyed by a field of their values, partitions numbered by position. The rest is generated from fields."""
     own = {"brokers": image.Broker, "topics": image.Topic, "topic_ids": tree.Session, "znodes": tree.Znode}
+    own |= {"links": links.Link, "copied_rights": links.CopiedRights}
     made = samples.parts({**get_type_hints(image.Image), **own}, variant)
-    broker, topic, session, node = [made.pop(name) for name in own]
+    broker, topic, session, node, link, copied = [made.pop(name) for name in own]
     topic = replace(
         topic, partitions=tuple([replace(each, index=PartitionIndex(at)) for at, each in enumerate(topic.partitions)])
     )
+    topic = replace(topic, mirror=replace(topic.mirror, source_topic_id=b"source_topic_id-"))
     root, leaf = replace(node, acl=tree.OPEN_ACL, owner=0), replace(node, owner=session.session_id)
     return image.Image(
         brokers={broker.node_id: broker},
         topics={topic.topic_id: topic},
         topic_ids={topic.name: topic.topic_id},
+        links={link.name: link},
+        copied_rights={link.name: copied},
         znodes=tree.indexed(
             SortedMap([("", root), (tree.key_of("/leaf"), leaf)]), SortedMap([(session.session_id, session)])
         ),
@@ -59,7 +63,7 @@ FORMATS: Final = (
         kinds=get_args(commands.Command),
         write=lambda command: command_codec.encode([command]),
         read=_read_command,
-        names=_MODEL | _classes(commands, upkeep) | _classes(znode_commands),
+        names=_MODEL | _classes(commands, upkeep, links) | _classes(znode_commands),
     ),
     Format(
         name="metadata-snapshot",
@@ -68,6 +72,6 @@ FORMATS: Final = (
         more=_images,
         write=snapshot.encode,
         read=lambda content, _: snapshot.decode(content),
-        names=_MODEL | _classes(tree, image, upkeep),
+        names=_MODEL | _classes(tree, image, upkeep, links),
     ),
 )

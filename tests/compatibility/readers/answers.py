@@ -1,7 +1,8 @@
 """The output of commands: exit codes, and names and types in the documents that `--json` prints.
 
 The commands run against an in-process cluster of two nodes, which has a group with a member, a partition being
-reassigned, quotas, and records with keys and headers. So a field is in the list only if a script can see it.
+reassigned, quotas, and records with keys and headers. A second cluster is the source of a link. So a field is in the
+list only if a script can see it.
 """
 
 from __future__ import annotations
@@ -22,8 +23,9 @@ from unittest.mock import patch
 
 from raftkafka.cli import man
 from raftkafka.cli.main import main
-from raftkafka.client import Consumer, OffsetAndMetadata
+from raftkafka.client import Admin, Consumer, OffsetAndMetadata
 from raftkafka.testing import BlockingCluster
+from tests.clusters import eventually
 
 Found = Iterator[tuple[str, str]]
 
@@ -81,6 +83,23 @@ group delete gone --json
 why partition logs-0 --json
 why group readers --json
 topic delete-records logs --before -1 --json
+"""
+_WITH_A_SOURCE: Final = """
+link check --from SOURCE --json
+link check --from BOOTSTRAP --json
+link create move --from SOURCE --topics far --throttle 100000000 --json
+link create move --from SOURCE --json
+link check move --json
+link alter move --exclude-topics near --exclude-groups local --json
+link pause move --json
+link promote move --json
+link resume move --json
+link status --json
+link status move --partitions --json
+link status missing --json
+link delete move --json
+link promote move --quiet-ms 0 --json
+link delete move --delete-topics --json
 """
 _WHEN_IT_HAS_STOPPED: Final = """
 lint SERVER --json
@@ -151,6 +170,12 @@ def facts() -> Found:
                     yield from _answer(f"rk {line}", ["--bootstrap-server", cluster.bootstrap], words)
             for line in _lines(_SCRIPTS):
                 yield from _answer(line, [], words)
+            with BlockingCluster(topics={"far": 1, "logs": 2}) as source:
+                words["SOURCE"] = source.bootstrap
+                for line in _lines(_WITH_A_SOURCE):
+                    if line == "link status --json":
+                        asyncio.run(_link_at_rest(cluster.bootstrap))
+                    yield from _answer(f"rk {line}", ["--bootstrap-server", cluster.bootstrap], words)
         with patch.object(man, "page", side_effect=KeyboardInterrupt):
             yield from (
                 (name.replace("man", "COMMAND, interrupted"), code) for name, code in _answer("rk man", [], words)
@@ -205,6 +230,17 @@ def _reader(bootstrap: str) -> Iterator[None]:
     finally:
         leave.set()
         thread.join()
+
+
+async def _link_at_rest(bootstrap: str) -> None:
+    """Until then, a status may list passing problems."""
+    async with Admin(bootstrap) as admin:
+
+        async def is_at_rest() -> bool:
+            [link] = await admin.describe_links()
+            return link.lag == 0 and not link.problems and [each.problem for each in link.topics] == [None]
+
+        await eventually(is_at_rest, "the link has copied its topic")
 
 
 def _answer(line: str, more: Sequence[str], words: Mapping[str, str]) -> Found:
