@@ -146,7 +146,8 @@ class FetchAnswer:
                 if self._throttle is not None and self._replica:
                     self._throttle.record(partition, size)
         # The row stays due: the next attempt sees whether its partition has changed since it was read.
-        row.sent_watermark = response.high_watermark
+        # A follower that is told to truncate ignores the watermark, so it must get that again.
+        row.sent_watermark = response.high_watermark if response.diverging_epoch is None else NO_OFFSET
         row.sent_log_start = response.log_start_offset
         if self._replica:
             self._reader.told(row, self._request.replica_id)
