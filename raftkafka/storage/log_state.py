@@ -104,6 +104,11 @@ class LogState:
         return len(self._segments)
 
     @property
+    def last_append_ms(self) -> int:
+        """When the active segment was last written, or -1."""
+        return self._segments.active.last_append_ms
+
+    @property
     def aborted(self) -> AbortedTransactions:
         """The aborted transactions, which `read_committed` consumers skip. Read-only."""
         return self._producers.aborted

@@ -268,6 +268,8 @@ async def test_only_what_a_client_commits_on_the_mirror_is_kept_from_going_back(
     await sites.promote()
     await sites.admin.delete_link("l")
     await sites.admin.delete_records({T0: 3})
+    assert "starts above" in (await refusal(sites.link())).message
+    await sites.source.delete_records({T0: 3})
     await sites.admin.alter_consumer_group_offsets("from before", {T0: 3})
     await sites.link()
     await sites.admin.alter_consumer_group_offsets("assigned", {T0: 3})

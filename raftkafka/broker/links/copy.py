@@ -19,7 +19,7 @@ from raftkafka.model.ids import NO_OFFSET, Offset, TimestampMs
 from raftkafka.model.slices import pause, sliced
 from raftkafka.ports.source import Place, Received, Wanted
 from raftkafka.record.copying import SPAN_MAX, filler, is_filler, is_same_batch, pieces
-from raftkafka.record.header import BatchHeader, read_header
+from raftkafka.record.header import BatchHeader, iter_headers, read_header
 
 FILLERS_AT_ONCE: Final = 16
 RETRY_MIN_S: Final = 0.05
@@ -48,6 +48,8 @@ class Copy:
         self._awaited_end = 0
         """The log end before the latest response. Until it is committed, nothing more is fetched."""
         self._is_bridging = False
+        self._doubted: set[int] = set()
+        """The producers whose open transactions the source may have ended, and then compacted away."""
 
     @property
     def is_ready(self) -> bool:
@@ -90,6 +92,8 @@ class Copy:
                 new = self._after_overlap(piece)
                 if new and log.log_end_offset < self.source_start:
                     self._abort_in_gap(min(read_header(new).base_offset, self.source_start))
+                if new and log.config.compacts:
+                    self._look_for_missed_markers(new)
                 if self.divergence is not None or (new and not self._bridge_to(read_header(new).base_offset)):
                     break
                 if new:
@@ -127,6 +131,23 @@ class Copy:
             piece = piece[theirs.batch_size :]
         self.is_verified = self.is_verified or bool(piece)
         return piece
+
+    def _look_for_missed_markers(self, piece: memoryview) -> None:
+        """Compaction keeps a marker for `delete.retention.ms`. If a gap follows a longer absence, and a producer with an
+        open transaction goes on without a marker, its next marker could commit records that the source has aborted.
+        """
+        log = self.partition.log
+        has_gap = self.source_start <= log.log_end_offset < read_header(piece).base_offset
+        if has_gap and 0 <= log.last_append_ms < self._now_ms() - log.config.delete_retention_ms:
+            self._doubted.update(log.producers.open_producers())
+        for _, header in iter_headers(piece) if self._doubted else ():
+            if header.producer_id in self._doubted and not header.is_control:
+                self.divergence = (
+                    f"the link was behind for longer than delete.retention.ms, and the source has compacted partition "
+                    f"{self.place[1]} where a transaction may have ended"
+                )
+                return
+            self._doubted.discard(header.producer_id)
 
     def _abort_in_gap(self, gap_end: int) -> None:
         """End the open transactions in the free offsets below `gap_end`, which the source has deleted.

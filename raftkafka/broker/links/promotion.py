@@ -12,8 +12,8 @@ from __future__ import annotations
 import asyncio
 import logging
 from asyncio.tasks import sleep
-from collections.abc import Awaitable, Callable, Mapping, Sequence
-from contextlib import suppress
+from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, Sequence
+from contextlib import asynccontextmanager, suppress
 from functools import partial
 from typing import Final
 
@@ -33,6 +33,10 @@ from raftkafka.ports.source import SourceCluster
 _log = logging.getLogger("raftkafka.links")
 
 WAIT_MAX_S: Final = 10.0
+ANSWER_S: Final = 25.0
+"""A request ends before the node that has forwarded it gives up. The follower unseals what an attempt has left sealed."""
+SOURCE_S: Final = 6.0
+"""The first answer of the source. A silent one must not keep a promotion by force waiting."""
 POLL_S: Final = 0.05
 SEALED_S: Final = 3.0
 """How long a step is retried while the topics are sealed."""
@@ -66,10 +70,11 @@ class Promotion:
     async def run(self) -> PromoteLinkResponse:
         """Raises ApiError if waiting cannot help."""
         deadline = self._now() + min(self._request.wait_ms / 1000, WAIT_MAX_S)
+        answer_by = self._now() + ANSWER_S
         while True:
             began = self._now()
             try:
-                async with self._follower.promoting:
+                async with _until(answer_by, "an attempt takes too long"), self._follower.promoting:
                     await (self._force() if self._request.force else self._attempt())
                 return await in_slices(self._report, await self._chosen())
             except ApiError as error:
@@ -106,7 +111,9 @@ class Promotion:
             return
         verification.check_promotable(follower.link, topics)
         names = [each.name for each in topics]
-        await verification.check_quiet(follower, await follower.remote.metadata(names), topics, self._request.quiet_ms)
+        async with _until(self._now() + SOURCE_S, "the source does not answer"):
+            cluster = await follower.remote.metadata(names)
+        copying = await verification.check_quiet(follower, cluster, topics, self._request.quiet_ms)
         await self._follow_the_rest(topics)
         if {each.topic_id for each in await self._left() or ()} != {each.topic_id for each in topics}:
             raise not_yet("new topics of the source are being copied")
@@ -114,7 +121,7 @@ class Promotion:
         try:
             await self._retried(partial(self._settle, sealed))
             cluster = await follower.remote.agreed_metadata(names)
-            await verification.check_checksums(follower, cluster, sealed, self._led)
+            await verification.check_checksums(follower, cluster, sealed, self._led, copying=copying)
             await self._retried(partial(self._copy_last_offsets, cluster, sealed))
             await verification.check_same_ends(
                 follower, await follower.remote.agreed_metadata(names), sealed, self._led
@@ -257,6 +264,15 @@ class Promotion:
                 )
             )
         return rows
+
+
+@asynccontextmanager
+async def _until(deadline: float, reason: str) -> AsyncIterator[None]:
+    try:
+        async with asyncio.timeout_at(deadline):
+            yield
+    except TimeoutError:
+        raise not_yet(reason) from None
 
 
 class _FinalError(ApiError):

@@ -17,7 +17,7 @@ from raftkafka.metadata.commands import AlterTopicConfigs, Command
 from raftkafka.metadata.decide import links as decide
 from raftkafka.metadata.image import Image, Topic
 from raftkafka.model.api.configs import ResourceType
-from raftkafka.model.api.offsets import LATEST
+from raftkafka.model.api.offsets import EARLIEST
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import NO_TOPIC_ID, TopicId
 from raftkafka.model.slices import sliced
@@ -127,11 +127,11 @@ class Topics:
                     emptied[ours.name, state.index] = row.high_watermark
                 elif row.high_watermark > 0:
                     refusals[ours.name] = _exists(ours, "with other data")
-        for place, end in (await self._remote.source.offsets(cluster, emptied, LATEST)).items():
-            if isinstance(end, ApiError) or end < emptied[place]:
-                refusals[place[0]] = (
-                    end if isinstance(end, ApiError) else _exists(by_name[place[0]], "with higher offsets")
-                )
+        for place, start in (await self._remote.source.offsets(cluster, emptied, EARLIEST)).items():
+            if isinstance(start, ApiError):
+                refusals.setdefault(place[0], start)
+            elif start < emptied[place]:
+                refusals[place[0]] = _exists(by_name[place[0]], "and starts above the source's first record")
         wanted = {place: (each.last_offset, each.batch_size) for place, each in lasts.items()}
         for place, first in (await self._remote.source.first_batches(cluster, wanted)).items():
             if isinstance(first, ApiError) and first.code is not ErrorCode.OFFSET_OUT_OF_RANGE:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Mapping, Sequence
+from typing import Final
 
 from raftkafka.broker.links.copy import diverged
 from raftkafka.broker.links.follower import Follower
@@ -22,6 +23,8 @@ from raftkafka.ports.source import Place, SourceCluster
 from raftkafka.record.copying import is_filler, is_same_batch
 from raftkafka.record.header import BatchHeader, read_header
 from raftkafka.storage.config import log_config
+
+REREAD_BYTES: Final = 2 << 20
 
 
 def not_yet(reason: str) -> ApiError:
@@ -44,8 +47,10 @@ def _stopped(topic: Topic, reason: str) -> ApiError:
     return ApiError(ErrorCode.POLICY_VIOLATION, text)
 
 
-async def check_quiet(follower: Follower, cluster: SourceCluster, topics: Sequence[Topic], quiet_ms: int) -> None:
-    """The source's logs and offsets rest, no transaction is open there, and the copies have caught up."""
+async def check_quiet(follower: Follower, cluster: SourceCluster, topics: Sequence[Topic], quiet_ms: int) -> Led:
+    """The source's logs and offsets rest, no transaction is open there, and the copies have caught up. Returns the
+    leaders' reports.
+    """
     progress, source = follower.progress, follower.remote.source
     places = await in_slices(places_of, topics)
     ends = await _source_ends(follower, cluster, topics, places)
@@ -74,6 +79,7 @@ async def check_quiet(follower: Follower, cluster: SourceCluster, topics: Sequen
     for topic in topics:
         if quiet_ms and reading.offsets and follower.groups.moved_at.get(topic.name, rested_since) > rested_since:
             raise not_yet(f"groups at the source still commit offsets of topic {topic.name!r}")
+    return led
 
 
 def check_settled(sealed: Sequence[Topic], led: Led) -> None:
@@ -90,10 +96,16 @@ def check_settled(sealed: Sequence[Topic], led: Led) -> None:
                 raise not_yet(f"the open transactions of {name} are being aborted")
 
 
-async def check_checksums(follower: Follower, cluster: SourceCluster, sealed: Sequence[Topic], led: Led) -> None:
-    """The source has the last batch of each log. Those before it were verified one by one as they were copied."""
+async def check_checksums(
+    follower: Follower, cluster: SourceCluster, sealed: Sequence[Topic], led: Led, *, copying: Led
+) -> None:
+    """The source has the last batch of each log. Those before it were verified one by one as they were copied.
+
+    `copying` are the leaders' reports from before the seal. If one has compared this very batch with the source's, the
+    batch is read again only within REREAD_BYTES, because the writers are waiting.
+    """
     topics = {each.name: each for each in sealed}
-    lasts = await in_slices(_last_batches, sealed, led)
+    lasts = await in_slices(_last_batches, sealed, led, copying)
     wanted = {place: (each.last_offset, each.batch_size) for place, each in lasts.items()}
     found = await follower.remote.source.first_batches(cluster, wanted)
 
@@ -114,12 +126,16 @@ async def check_checksums(follower: Follower, cluster: SourceCluster, sealed: Se
         raise _stopped(*stop)
 
 
-def _last_batches(sealed: Sequence[Topic], led: Led) -> dict[Place, BatchHeader]:
-    lasts = {}
+def _last_batches(sealed: Sequence[Topic], led: Led, copying: Led) -> dict[Place, BatchHeader]:
+    lasts, left_bytes = {}, REREAD_BYTES
     for place, key in sliced(places_of(sealed).items()):
         final = led[key].final
         if final is not None and final.last_batch and not is_filler(last := read_header(final.last_batch)):
-            lasts[place] = last
+            before = copying.get(key)
+            is_known = before is not None and before.is_verified and before.high_watermark == led[key].high_watermark
+            if not is_known or last.batch_size <= left_bytes:
+                lasts[place] = last
+                left_bytes -= last.batch_size
     return lasts
 
 

@@ -164,6 +164,9 @@ def promote(
     Stop the source's producers and consumers first. The command waits until the source is quiet and the lag is zero,
     verifies the copy and takes the last group offsets. A promotion cannot be undone.
     """
+    from raftkafka.model.errors import ApiError, ErrorCode
+
+    hint = f"the promotion may still complete: see `rk link status {printable(name)}`"
     last = None
 
     def tell(reason: str) -> None:
@@ -181,7 +184,11 @@ def promote(
             ),
         )
     except KeyboardInterrupt:
-        say(f"the promotion may still complete: see `rk link status {printable(name)}`")
+        say(hint)
+        raise
+    except ApiError as error:
+        if error.code in (ErrorCode.BROKER_NOT_AVAILABLE, ErrorCode.NETWORK_EXCEPTION, ErrorCode.NOT_CONTROLLER):
+            raise ApiError(error.code, f"{error.message}; {hint}") from error
         raise
     if json:
         as_json({"link": name, "forced": force, **documents.promoted(promoted)})

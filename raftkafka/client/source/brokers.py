@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Collection, Sequence
 from functools import partial
 from typing import Any
@@ -69,14 +70,20 @@ class Brokers:
         for address in tuple(self._order):
             try:
                 return await self._connection(address).request(api, **fields)
+            except asyncio.CancelledError:
+                self._ask_last(address)  # the caller may have run out of patience with it
+                raise
             except ApiError as error:
                 if error.code is ErrorCode.UNSUPPORTED_VERSION:
                     raise
-                self._order = [*[each for each in self._order if each != address], address]
+                self._ask_last(address)
                 if error.code is not ErrorCode.NETWORK_EXCEPTION:
                     raise
                 failures.append(error)
         raise failures[0]
+
+    def _ask_last(self, address: Address) -> None:
+        self._order = [*[each for each in self._order if each != address], address]
 
     def _connection(self, address: Address) -> BrokerConnection:
         if address not in self._connections:

@@ -11,7 +11,7 @@ from raftkafka.metadata.links import Mirror
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.ports.source import Received
 from raftkafka.record.build import encode_records
-from raftkafka.record.header import iter_headers, read_header
+from raftkafka.record.header import TRANSACTIONAL, iter_headers, read_header, set_attributes
 from raftkafka.record.rewrite import emptied
 
 
@@ -20,12 +20,14 @@ def batch(offset, *values):
 
 
 class Copying:
+    now_ms = 1_000
+
     def __init__(self, world, partition):
         self.world, self.partition, self.log = world, partition, partition.log
         partition.set_mirror(Mirror(link="l"))
 
     async def begin(self, source_start=0):
-        self.copy = Copy(self.partition, self.partition.mirror, lambda: 1_000)
+        self.copy = Copy(self.partition, self.partition.mirror, lambda: self.now_ms)
         last = await last_batch(self.partition)
         self.copy.begin(last and read_header(last), source_epoch=0, source_start=source_start)
 
@@ -84,6 +86,23 @@ async def test_a_last_batch_that_the_source_has_compacted_is_no_difference(copyi
     await copying.begin()
     await copying.take(batch(5, b"d"))
     assert (copying.copy.divergence, copying.asks_for) == (None, 6)
+
+
+def in_transaction(offset, sequence):
+    records = encode_records(
+        [(b"k", b"v", 1_000, ())], base_offset=offset, producer_id=7, producer_epoch=0, base_sequence=sequence
+    )
+    set_attributes(records, 0, TRANSACTIONAL)
+    return bytes(records)
+
+
+@pytest.mark.parametrize(("away_ms", "offset", "stops"), [(86_400_001, 5, True), (86_400_001, 1, False), (5, 5, False)])
+async def test_a_transaction_whose_marker_may_be_compacted_away_stops_the_copy(copying, away_ms, offset, stops):
+    copying.log.reconfigure(replace(copying.log.config, cleanup_policy="compact"))
+    await copying.take(in_transaction(0, 0))
+    copying.now_ms += away_ms
+    await copying.take(in_transaction(offset, 1))
+    assert (copying.copy.divergence is not None, copying.log.log_end_offset) == (stops, 1 if stops else offset + 1)
 
 
 async def test_a_damaged_batch_is_not_stored(copying):
