@@ -23,7 +23,7 @@ from tests.simulation.detection import Detection, Mutation, print_table, search
 from tests.simulation.links.run import simulate
 from tests.simulation.mutations import _replaced
 
-SEEDS_MAX = 200
+SEEDS_MAX = 400
 Bug = contextlib.AbstractContextManager[None]
 
 

@@ -119,7 +119,7 @@ class SourceOperator:
         producer = Idempotent(sites.source, self._random, "rewriter")
         await producer.init()
         await (self._create_again() if name == SCRATCH else self._elect_uncleanly(producer))
-        for _ in range(self._random.choice([0, 1, 12])):
+        for _ in range(self._random.choice([0, 1, 6, 12])):
             await producer.write((name, 0))
 
     async def _create_again(self) -> None:
