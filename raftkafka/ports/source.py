@@ -7,7 +7,7 @@ that concerns one topic, partition or group is an `ApiError` in its place in the
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping
-from typing import NamedTuple, Protocol
+from typing import Final, NamedTuple, Protocol
 
 from raftkafka.model.api.links import SourceAccess
 from raftkafka.model.api.quotas import DescribedQuota
@@ -70,6 +70,8 @@ class SourceGroup(NamedTuple):
 
 GroupOffsets = dict[Place, tuple[int, str]]
 """Offsets with their metadata."""
+
+AT_THE_END: Final = (1 << 63) - 1
 
 
 class Wanted(NamedTuple):
@@ -142,7 +144,7 @@ class Source(Protocol):
         self, groups: Mapping[str, SourceGroup], *, stable_in: Collection[str] = ()
     ) -> dict[str, GroupOffsets | ApiError]:
         """A group fails while a transaction may change its offsets in the topics `stable_in`. With such topics, the
-        undecided offsets of the others are left out.
+        undecided offsets of the others are left out, and a share group without lag in these has the offset AT_THE_END.
         """
         ...
 

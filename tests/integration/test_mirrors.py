@@ -297,11 +297,17 @@ async def test_a_transaction_on_other_topics_does_not_hold_up_a_promotion(sites)
 
 async def test_a_share_group_keeps_its_start_offset_and_configs(sites):
     await sites.write(sites.there, "a", "b", "c")
-    await sites.source.alter_share_group_offsets("workers", {T0: 2})
+    await sites.source.alter_share_group_offsets("workers", {T0: 1})
     await sites.there.configure_group("workers", {"share.isolation.level": "read_committed"})
     await sites.link()
-    await sites.promote()
-    assert (await sites.admin.list_share_group_offsets("workers"))[T0].start_offset == 2
+
+    async def starts():
+        return [each.start_offset for each in (await sites.admin.list_share_group_offsets("workers")).values()]
+
+    await until_equal(starts, [1])
+    await sites.source.alter_share_group_offsets("workers", {T0: 2})
+    assert (await sites.promote()).notes == ()
+    assert await starts() == [2]
     [configs] = (await sites.admin.describe_configs([ConfigResource(ResourceType.GROUP, "workers")])).values()
     assert {each.name: each.value for each in configs}["share.isolation.level"] == "read_committed"
 

@@ -32,7 +32,7 @@ from raftkafka.share import snapshot
 RENEWALS_PER_RETENTION: Final = 100
 """An unchanged offset is written again this often, so that it does not expire soon after a promotion."""
 
-_Outcome = Response | Awaitable[Response] | None
+_Outcome = Response | ErrorCode | Awaitable[Response | ErrorCode] | None
 
 
 class OffsetCopier:
@@ -46,7 +46,7 @@ class OffsetCopier:
         codes = []
         for code, outcome in outcomes:
             response = await outcome if isinstance(outcome, asyncio.Future) else outcome
-            codes.append((response is not None and error_of(response)) or code)
+            codes.append((error_of(response) if isinstance(response, Response) else response) or code)
         return CopyOffsetsResponse(error_codes=tuple(codes))
 
     def _begin(self, copied: CopiedGroup) -> tuple[ErrorCode, _Outcome]:
@@ -55,7 +55,7 @@ class OffsetCopier:
             group = shard.parts.groups.get(copied.group_id)
             if group is not None and isinstance(group.membership, ShareMembership) != copied.is_share_group:
                 return ErrorCode.GROUP_ID_NOT_FOUND, None
-            if group is not None and not group.membership.is_idle:
+            if group is not None and _has_members(group):
                 return ErrorCode.NON_EMPTY_GROUP, None
             return (self._reset if copied.is_share_group else self._commit)(shard, group, copied)
         except ApiError as error:
@@ -92,27 +92,24 @@ class OffsetCopier:
         return code, self._groups.shard_of(copied.group_id).commit(commit, plan, encoded)
 
     def _reset(self, shard: GroupShard, group: Group | None, copied: CopiedGroup) -> tuple[ErrorCode, _Outcome]:
-        membership = None if group is None else group.membership
-        # The first reset of a group raises its epoch once.
-        had_members = membership is not None and membership.generation > FIRST_EPOCH + 1
+        own = group.membership if group is not None and isinstance(group.membership, ShareMembership) else None
+        # The first reset of a group raises its epoch once. Only members raise it further.
+        has_read = own is not None and own.generation > FIRST_EPOCH + 1
         code, topics = ErrorCode.NONE, []
         for topic in sliced(copied.topics):
-            rows = []
+            name, rows = self._marked(topic)[0], []
             for each in sliced_rows(topic.partitions):
-                state = (
-                    membership.states.get(topic.topic_id, each.partition)
-                    if isinstance(membership, ShareMembership)
-                    else None
-                )
-                own = snapshot.summary(state.snapshot).start_offset if state is not None and state.snapshot else -1
-                if had_members and own > each.offset:
+                state = None if own is None else own.states.get(topic.topic_id, each.partition)
+                start = snapshot.summary(state.snapshot).start_offset if state is not None and state.snapshot else -1
+                if has_read and start > each.offset:
                     code = ErrorCode.NON_EMPTY_GROUP
-                elif own != each.offset or not had_members:
+                elif start != each.offset:
                     rows.append(NewStartOffset(partition=each.partition, start_offset=each.offset))
             if rows:
-                topics.append(NewStartOffsetsTopic(topic_name=self._marked(topic)[0], partitions=tuple(rows)))
+                topics.append(NewStartOffsetsTopic(topic_name=name, partitions=tuple(rows)))
         if not topics:
-            return code, None
+            # An earlier reset to these offsets may still be on its way to the replicas.
+            return code, shard.share_states.committed(copied.group_id)
         return code, shard.share_states.reset(AlterShareGroupOffsets(group_id=copied.group_id, topics=tuple(topics)))
 
     def _marked(self, copied: CopiedTopic) -> tuple[str, Mirror]:
@@ -123,6 +120,11 @@ class OffsetCopier:
         if any(each.partition >= len(topic.partitions) for each in copied.partitions):
             raise ApiError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
         return topic.name, topic.mirror
+
+
+def _has_members(group: Group) -> bool:
+    membership = group.membership
+    return bool(membership.by_id) if isinstance(membership, ShareMembership) else not membership.is_idle
 
 
 def _is_progress(own: CommittedOffset, mirror: Mirror) -> bool:

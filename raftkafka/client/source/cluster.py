@@ -18,7 +18,7 @@ from raftkafka.model.api.quotas import DescribedQuota, QuotaEntityPart, QuotaVal
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.rights import AclBinding, AclOperation, AclPermission, AclResourceType, PatternType
 from raftkafka.model.slices import sliced
-from raftkafka.ports.source import GroupOffsets, SourceConfig, SourceGroup
+from raftkafka.ports.source import AT_THE_END, GroupOffsets, SourceConfig, SourceGroup
 from raftkafka.wire.kafka import client as wire
 
 NAMES_PER_REQUEST: Final = 100
@@ -69,7 +69,7 @@ class OtherCluster(Logs):
             try:
                 for some in _chunks(names):
                     if are_share_groups:
-                        found.update(await self._start_offsets(self._of(node_id), some))
+                        found.update(await self._start_offsets(self._of(node_id), some, stable_in))
                     else:
                         found.update(await self._offsets_of(self._of(node_id), some, stable_in))
                 missing = ApiError(ErrorCode.NOT_COORDINATOR, f"broker {node_id} has not answered in full")
@@ -90,10 +90,12 @@ class OtherCluster(Logs):
             groups = [{**await ask(group_id=each), "group_id": each} for each in names]
         return await self._options.run(partial(_committed, groups, "name", "committed_offset", stable_in))
 
-    async def _start_offsets(self, broker: BrokerConnection, names: list[str]) -> _Committed:
+    async def _start_offsets(
+        self, broker: BrokerConnection, names: list[str], stable_in: Collection[str]
+    ) -> _Committed:
         wanted = [{"group_id": each, "topics": None} for each in names]
         response = await broker.request(wire.DESCRIBE_SHARE_GROUP_OFFSETS, groups=wanted)
-        return await self._options.run(partial(_committed, response["groups"], "topic_name", "start_offset", ()))
+        return await self._options.run(partial(_start_offsets, response["groups"], stable_in))
 
     async def acls(self) -> list[AclBinding]:
         response = await self._ask_any(
@@ -165,6 +167,15 @@ def _committed(groups: list[wire.Message], topic_key: str, offset_key: str, stab
         except ApiError as error:
             found[group["group_id"]] = error
     return found
+
+
+def _start_offsets(groups: list[wire.Message], stable_in: Collection[str]) -> _Committed:
+    """Kafka stores a start offset lazily, so it may lie below records that are all finished."""
+    for topic in sliced([each for group in groups for each in group["topics"] if each["topic_name"] in stable_in]):
+        for each in topic["partitions"]:
+            if each["lag"] == 0 and each["start_offset"] >= 0:
+                each["start_offset"] = AT_THE_END
+    return _committed(groups, "topic_name", "start_offset", ())
 
 
 def _acls(response: wire.Message) -> list[AclBinding]:

@@ -68,7 +68,7 @@ DESCRIBE_CONFIGS: Final = _served("DescribeConfigs", 32, 1, 3)
 SASL_AUTHENTICATE: Final = _served("SaslAuthenticate", 36, 0, 1)
 DESCRIBE_CLIENT_QUOTAS: Final = _served("DescribeClientQuotas", 48, 0, 1)
 DESCRIBE_SCRAM_USERS: Final = _served("DescribeUserScramCredentials", 50, 0, 0)
-DESCRIBE_SHARE_GROUP_OFFSETS: Final = _served("DescribeShareGroupOffsets", 90, 0, 0)
+DESCRIBE_SHARE_GROUP_OFFSETS: Final = _served("DescribeShareGroupOffsets", 90, 0, 1)
 
 _RECORDS: Final = Kind(reader=lambda form: lambda given: given.view(), writer=BYTES.writer)
 _TOPIC: Final = (Field("name", STRING, until=12), Field("topic_id", UUID, since=13))
