@@ -25,7 +25,8 @@ NAME: Final = "bench"
 DESCRIBE: Final = DescribeLinks(name=NAME, include_partitions=True)
 DELETE: Final = DeleteLink(name=NAME, deletes_topics=True)
 PROMOTE: Final = PromoteLink(name=NAME, quiet_ms=0, wait_ms=10_000)
-ASKING_S: Final = 0.5
+ASKING_S: Final = 2.0
+"""Each question makes the controller ask about every partition, which takes time from the copy."""
 
 
 class Mirroring:
