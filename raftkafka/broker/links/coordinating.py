@@ -7,8 +7,7 @@ has read here only moves forward.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable
-from typing import Final
+from typing import Any, Final
 
 from raftkafka.broker.groups.coordinator import GroupCoordinator
 from raftkafka.broker.groups.shard import GroupShard
@@ -32,7 +31,7 @@ from raftkafka.share import snapshot
 RENEWALS_PER_RETENTION: Final = 100
 """An unchanged offset is written again this often, so that it does not expire soon after a promotion."""
 
-_Outcome = Response | ErrorCode | Awaitable[Response | ErrorCode] | None
+_Outcome = Response | ErrorCode | asyncio.Future[Any] | None
 
 
 class OffsetCopier:

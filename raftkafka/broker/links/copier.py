@@ -13,8 +13,9 @@ from functools import partial
 from typing import Final
 
 from raftkafka.broker.background import Tasks
-from raftkafka.broker.links.copy import Copy, last_batch
+from raftkafka.broker.links.copy import Copy
 from raftkafka.broker.links.fetcher import SourceFetcher
+from raftkafka.broker.links.log_ends import LogEnd, log_ends
 from raftkafka.broker.links.remote import Remote
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.turns import in_slices
@@ -113,14 +114,17 @@ class LinkCopier:
         except ApiError as error:
             await in_slices(self._give_all_back, due, error.message)
             return
-        for copy in due:
-            if copy.is_over:
-                continue
-            try:
-                await self._hand_out(copy, cluster, starts[copy.place])
-            except ApiError as error:
-                self._give_back(copy, error.message)
-            await asyncio.sleep(0)
+        ends = await log_ends([each.partition for each in due if not each.is_over])
+
+        def hand_out_all() -> None:
+            for copy in sliced(due):
+                try:
+                    if not copy.is_over:
+                        self._hand_out(copy, cluster, starts[copy.place], ends.get(copy.partition))
+                except ApiError as error:
+                    self._give_back(copy, error.message)
+
+        await in_slices(hand_out_all)
         if any(each in self._waiting for each in due):
             self.remote.prefer_another_broker()
 
@@ -128,7 +132,7 @@ class LinkCopier:
         for copy in sliced(copies):
             self._give_back(copy, problem)
 
-    async def _hand_out(self, copy: Copy, cluster: SourceCluster, start: int | ApiError) -> None:
+    def _hand_out(self, copy: Copy, cluster: SourceCluster, start: int | ApiError, end: LogEnd | None) -> None:
         if isinstance(start, ApiError):
             raise start
         leader, topic = cluster.leader_of(copy.place), cluster.topics[copy.place[0]]
@@ -140,12 +144,12 @@ class LinkCopier:
         if leader.epoch < copy.source_epoch and copy.mirror.source_topic_id != NO_TOPIC_ID:
             self._give_back(copy, "the source's metadata is out of date")
             return
-        last = await last_batch(copy.partition)
-        if copy.is_over:
+        if end is None:
+            self._give_back(copy, "its log here cannot be read")
             return
         fetcher = self._fetchers.get(leader.node_id) or self._new_fetcher(leader.node_id)
         del self._waiting[copy]
-        copy.begin(None if last is None else read_header(last), source_epoch=leader.epoch, source_start=start)
+        copy.begin(read_header(end.header) if end.header else None, source_epoch=leader.epoch, source_start=start)
         fetcher.add(copy)
 
     def _new_fetcher(self, node_id: int) -> SourceFetcher:

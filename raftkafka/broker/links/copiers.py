@@ -9,7 +9,8 @@ from collections import Counter
 from contextlib import suppress
 
 from raftkafka.broker.links.copier import LinkCopier, SaveStarts
-from raftkafka.broker.links.copy import Copy, last_batch
+from raftkafka.broker.links.copy import Copy
+from raftkafka.broker.links.log_ends import LogEnd, log_ends
 from raftkafka.broker.links.remote import Remote
 from raftkafka.broker.membership.metadata_store import MetadataStore
 from raftkafka.broker.partitions.partition import Partition
@@ -25,7 +26,6 @@ from raftkafka.model.ids import NO_OFFSET, Offset, ProducerId, TopicIdPartition
 from raftkafka.model.slices import sliced
 from raftkafka.ports.clock import Clock
 from raftkafka.ports.source import Sources
-from raftkafka.record.header import HEADER_BYTES
 
 
 class Copiers:
@@ -100,11 +100,7 @@ class Copiers:
             return DescribeMirrorsResponse(partitions=tuple(rows))
         with suppress(StorageError):  # the replicas of a failed directory no longer lead
             await self._save_starts(led)
-        lasts: list[tuple[Partition, Offset, bytes]] = []
-        for partition in led:
-            with suppress(ApiError):
-                end = partition.log.log_end_offset
-                lasts.append((partition, end, bytes((await last_batch(partition) or b"")[:HEADER_BYTES])))
+        lasts = await log_ends(led)
         return DescribeMirrorsResponse(partitions=tuple(await in_slices(self._final_rows, lasts)))
 
     def _led(self, request: DescribeMirrors) -> list[Partition]:
@@ -125,9 +121,9 @@ class Copiers:
             for producer_id in sliced(partition.log.producers.open_producers()):
                 self._aborted[partition.topic_partition] += partition.abort_copied(producer_id, self._clock.now_ms())
 
-    def _final_rows(self, lasts: list[tuple[Partition, Offset, bytes]]) -> list[LedMirror]:
+    def _final_rows(self, lasts: dict[Partition, LogEnd]) -> list[LedMirror]:
         rows = []
-        for partition, end, header in sliced(lasts):
+        for partition, (end, header) in sliced(lasts.items()):
             if partition.leader is not None:
                 producers = partition.log.producers
                 final = FinalState(

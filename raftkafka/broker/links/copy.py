@@ -14,7 +14,7 @@ from typing import Final
 
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.metadata.links import Mirror
-from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode, StorageError
+from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode
 from raftkafka.model.ids import NO_OFFSET, Offset, TimestampMs
 from raftkafka.model.slices import pause, sliced
 from raftkafka.ports.source import Place, Received, Wanted
@@ -184,21 +184,3 @@ def diverged(place: Place, offset: int) -> str:
         f"the source has other records at offset {offset} of partition {place[1]}: it has truncated its log, or the "
         "topic was created again"
     )
-
-
-async def last_batch(partition: Partition) -> memoryview | None:
-    """The last batch of a log, if it has one.
-
-    Raises:
-        ApiError: the log cannot be read.
-    """
-    log = partition.log
-    end = log.log_end_offset
-    if log.log_start_offset == end:
-        return None
-    try:
-        read = await log.read_cold(Offset(end - 1), max_bytes=1, end=end)
-    except (CorruptionError, StorageError) as error:
-        partition.take_offline(error)
-        raise ApiError(ErrorCode.KAFKA_STORAGE_ERROR, str(error)) from error
-    return memoryview(read.records) if len(read.records) else None

@@ -32,9 +32,12 @@ _log = logging.getLogger("raftkafka.links")
 
 INTERVAL_S: Final = 1.0
 SLOW_INTERVAL_S: Final = 5.0
-REST_MAX_S: Final = 5.0
+RETRY_MAX_S: Final = 5.0
+STRETCH_MAX: Final = 5
 REST_FACTOR: Final = 3
-"""A loop rests this many times as long as its last round took, so a large source cannot keep the controller busy."""
+"""A loop rests this many times as long as its last round took, up to STRETCH_MAX intervals, so a large source does not
+keep the controller busy.
+"""
 PROBLEMS_MAX: Final = 10
 MEASURE_S: Final = 2.0
 AWAY_S: Final = 15.0
@@ -88,10 +91,10 @@ class Follower:
             began = self._now()
             try:
                 problems = await work()
-                rest_s = min(max(interval_s, REST_FACTOR * (self._now() - began)), REST_MAX_S)
+                rest_s = min(max(interval_s, REST_FACTOR * (self._now() - began)), STRETCH_MAX * interval_s)
             except ApiError as error:
                 # A wrong password must not fill the source's log.
-                rest_s = interval_s if error.code.retriable else min(2 * rest_s, REST_MAX_S)
+                rest_s = interval_s if error.code.retriable else min(2 * rest_s, RETRY_MAX_S)
                 problems = [error.message if error.code is ErrorCode.NETWORK_EXCEPTION else str(error)]
             for problem in problems[:PROBLEMS_MAX]:
                 if problem not in self.problems.get(part, ()):

@@ -6,7 +6,8 @@ from dataclasses import replace
 
 import pytest
 
-from raftkafka.broker.links.copy import Copy, last_batch
+from raftkafka.broker.links.copy import Copy
+from raftkafka.broker.links.log_ends import log_ends
 from raftkafka.metadata.links import Mirror
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.ports.source import Received
@@ -28,8 +29,8 @@ class Copying:
 
     async def begin(self, source_start=0):
         self.copy = Copy(self.partition, self.partition.mirror, lambda: self.now_ms)
-        last = await last_batch(self.partition)
-        self.copy.begin(last and read_header(last), source_epoch=0, source_start=source_start)
+        last = (await log_ends([self.partition]))[self.partition].header
+        self.copy.begin(read_header(last) if last else None, source_epoch=0, source_start=source_start)
 
     async def take(self, *batches, start=0, end=1 << 50):
         self.copy.take(Received(ErrorCode.NONE, end, start, memoryview(bytearray(b"".join(batches)))))
