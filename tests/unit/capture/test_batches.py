@@ -7,10 +7,10 @@ from itertools import combinations
 import pytest
 
 from raftkafka.capture.batches import sliced
-from raftkafka.record.fetched import fetched_batches
 from raftkafka.capture.masking import PARTS, Mask
 from raftkafka.model.errors import CorruptionError
 from raftkafka.record.build import encode_records
+from raftkafka.record.fetched import fetched_batches
 from raftkafka.record.iterate import decode_records
 
 RECORDS = [(b"secret", b"secret", 50, [("h", b"secret"), ("h", None)]), (None, b"", 90, []), (b"k", None, 10, [])]
