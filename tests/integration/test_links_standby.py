@@ -40,7 +40,16 @@ def site(new_cluster):
         port.release()
 
 
-async def test_a_forced_promotion_leaves_a_prefix_without_open_transactions(site, new_cluster):
+@pytest.fixture
+def load(site):
+    """The source's clients cannot close while it is dead, so it runs again before they end, also after a failure."""
+    with workload() as running:
+        yield running
+        if not site.is_running(1):
+            site.start()
+
+
+async def test_a_forced_promotion_leaves_a_prefix_without_open_transactions(site, new_cluster, load):
     standby = new_cluster(3, SETTINGS)
     for cluster in (site, standby):
         cluster.start()
@@ -51,33 +60,31 @@ async def test_a_forced_promotion_leaves_a_prefix_without_open_transactions(site
     rk("create", "standby", "--from", site.bootstrap)
     member = Member(source, "billing", TOPICS)
 
-    with workload() as load:
-        load.start(*new_writers(source), member)
-        load.progress(10)
-        until(lambda: len(here.committed("billing")) == 5, "the standby has offsets for every partition")
-        unfinished = source.producer(transactional_id="unfinished", transaction_timeout_ms=600_000)
-        unfinished.init_transactions(PATIENCE_S)
-        unfinished.begin_transaction()
-        for topic, partition in PAYMENTS:
-            unfinished.produce(topic, "aborted by the promotion", partition=partition)
-        assert unfinished.flush(PATIENCE_S) == 0
-        comparison.caught_up(source, here, TOPICS)
+    load.start(*new_writers(source), member)
+    load.progress(10)
+    until(lambda: len(here.committed("billing")) == 5, "the standby has offsets for every partition")
+    unfinished = source.producer(transactional_id="unfinished", transaction_timeout_ms=600_000)
+    unfinished.init_transactions(PATIENCE_S)
+    unfinished.begin_transaction()
+    for topic, partition in PAYMENTS:
+        unfinished.produce(topic, "aborted by the promotion", partition=partition)
+    assert unfinished.flush(PATIENCE_S) == 0
+    comparison.caught_up(source, here, TOPICS)
 
-        # The standby falls behind, so that the source's groups are ahead of its logs when the source dies.
-        rk("alter", "standby", "--throttle", 1_000)
+    # The standby falls behind, so that the source's groups are ahead of its logs when the source dies.
+    rk("alter", "standby", "--throttle", 1_000)
 
-        def is_ahead():
-            ahead, capped, ends = offsets(source, "billing"), offsets(here, "billing"), here.ends(TOPICS)
-            return all(ahead[each] > ends[each] + 100 and capped[each] >= ends[each] - 50 for each in EVENTS)
+    def is_ahead():
+        ahead, capped, ends = offsets(source, "billing"), offsets(here, "billing"), here.ends(TOPICS)
+        return all(ahead[each] > ends[each] + 100 and capped[each] >= ends[each] - 50 for each in EVENTS)
 
-        until(is_ahead, "the group is ahead of the standby")
-        copied = here.ends(TOPICS)
-        assert all(here.ends(TOPICS, "read_committed")[each] < copied[each] for each in PAYMENTS)
-        with load.expecting_kills():
-            site.kill(*site.node_ids)
-            load.end()
+    until(is_ahead, "the group is ahead of the standby")
+    copied = here.ends(TOPICS)
+    assert all(here.ends(TOPICS, "read_committed")[each] < copied[each] for each in PAYMENTS)
+    with load.expecting_kills():
+        site.kill(*site.node_ids)
 
-    assert "force" in rk("promote", "standby", "--wait-ms", 2_000, code=1)
+    assert "is not promoted" in rk("promote", "standby", "--wait-ms", 2_000, code=1)
     promoted = {
         (each["topic"], each["partition"]): each for each in rk.json("promote", "standby", "--force")["partitions"]
     }
@@ -93,9 +100,10 @@ async def test_a_forced_promotion_leaves_a_prefix_without_open_transactions(site
         assert all(offset <= ends[partition] for partition, offset in committed.items()), (group, committed, ends)
     logs, committed_logs = here.read(TOPICS), here.read(TOPICS, "read_committed")
 
-    # The source returns only to be compared.
+    # The source returns to be compared.
     site.start()
     await site.ready()
+    load.end()
     source_ends = until(lambda: source.ends(TOPICS), "the source is back")
     for partition, original in source.read(TOPICS).items():
         assert logs[partition] == original[: len(logs[partition])] != [], partition
@@ -111,9 +119,9 @@ async def test_a_forced_promotion_leaves_a_prefix_without_open_transactions(site
     assert here.ends(TOPICS) == ends, "a promoted standby no longer follows"
 
     writers = new_writers(here)
-    with workload() as load:
-        load.start(*writers)
-        load.progress()
+    load.start(*writers)
+    load.progress()
+    load.end()
     comparison.assert_nothing_lost(here.read(TOPICS), writers)
     until(lambda: here.ends(TOPICS) == here.ends(TOPICS, "read_committed"), "the last markers are written")
     unread = {
