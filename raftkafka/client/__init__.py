@@ -55,6 +55,7 @@ if TYPE_CHECKING:
     )
     from raftkafka.model.api.configs import AlterableConfig, AlterOperation, ResourceType
     from raftkafka.model.api.elections import ElectionType
+    from raftkafka.model.api.links import LinkSettings, SourceAccess, SourceTls, SourceTokens
     from raftkafka.model.api.partitions import NewPartitions
     from raftkafka.model.api.quotas import QuotaAlteration, QuotaEntityPart, QuotaFilter, QuotaMatch, QuotaOperation
     from raftkafka.model.api.scram import ScramDeletion, ScramUpsertion
@@ -98,6 +99,10 @@ _HOMES = {
     "ErrorCode": "raftkafka.model.errors",
     "FatalProducerError": "raftkafka.client.producer.errors",
     "FencedInstanceIdError": "raftkafka.client.consumer.group.errors",
+    "LinkSettings": "raftkafka.model.api.links",
+    "SourceAccess": "raftkafka.model.api.links",
+    "SourceTls": "raftkafka.model.api.links",
+    "SourceTokens": "raftkafka.model.api.links",
     "NewPartitions": "raftkafka.model.api.partitions",
     "NewTopic": "raftkafka.model.api.topics",
     "NotReachableError": "raftkafka.client.types",
@@ -163,6 +168,7 @@ __all__ = [
     "ErrorCode",
     "FatalProducerError",
     "FencedInstanceIdError",
+    "LinkSettings",
     "NewPartitions",
     "NewTopic",
     "NotReachableError",
@@ -190,6 +196,9 @@ __all__ = [
     "ShareRecord",
     "ShiftBy",
     "SkippedLetter",
+    "SourceAccess",
+    "SourceTls",
+    "SourceTokens",
     "ToCurrent",
     "ToEarliest",
     "ToLatest",

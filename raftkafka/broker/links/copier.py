@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
+from asyncio.tasks import sleep
 from collections.abc import Awaitable, Callable, Iterable
 from contextlib import suppress
 from functools import partial
@@ -101,7 +102,7 @@ class LinkCopier:
             if now - checked_at >= METADATA_MAX_AGE_S:
                 checked_at = now
                 await self._look_for_newer_leaders()
-            await asyncio.sleep(ROUTE_INTERVAL_S)
+            await sleep(ROUTE_INTERVAL_S)
             next_at = min([each.retry_at for each in self._waiting], default=now + METADATA_MAX_AGE_S)
             with suppress(TimeoutError):
                 async with asyncio.timeout_at(min(next_at, checked_at + METADATA_MAX_AGE_S)):
@@ -183,7 +184,7 @@ class LinkCopier:
 
     async def _save_forever(self) -> None:
         while True:
-            await asyncio.sleep(IDLE_S)
+            await sleep(IDLE_S)
             moved, self._moved_starts = self._moved_starts, {}
             with suppress(StorageError):  # the directory has reported it, and the next checkpoint repeats this
                 await self._save_starts(moved)

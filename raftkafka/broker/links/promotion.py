@@ -111,8 +111,11 @@ class Promotion:
             return
         verification.check_promotable(follower.link, topics)
         names = [each.name for each in topics]
-        async with _until(self._now() + SOURCE_S, "the source does not answer"):
-            cluster = await follower.remote.metadata(names)
+        try:
+            async with _until(self._now() + SOURCE_S, "the source does not answer"):
+                cluster = await follower.remote.metadata(names)
+        except ApiError as error:
+            raise not_yet(f"{error.message}; if the source is lost, promote by force") from error
         copying = await verification.check_quiet(follower, cluster, topics, self._request.quiet_ms)
         await self._follow_the_rest(topics)
         if {each.topic_id for each in await self._left() or ()} != {each.topic_id for each in topics}:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from asyncio.tasks import sleep
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from dataclasses import replace
@@ -144,7 +145,7 @@ class Links:
 
     async def _examined(self, link: Link, step: Callable[[Survey], Awaitable[_T]]) -> _T:
         # A node's first link has just imported the cipher, and now imports RE2. Each gets a turn of its own.
-        await asyncio.sleep(0)
+        await sleep(0)
         follower = Follower(self._site, link)
         try:
             async with asyncio.timeout(SURVEY_S):

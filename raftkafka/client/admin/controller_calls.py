@@ -55,6 +55,8 @@ class ControllerCalls(ABC):
         except ApiError as error:
             if right and error.code is ErrorCode.CLUSTER_AUTHORIZATION_FAILED:
                 raise ApiError(error.code, f"Your user lacks the right {right} on this cluster.") from error
+            if error.code is ErrorCode.NOT_CONTROLLER and error.message == error.code.name:
+                raise ApiError(error.code, "No controller has answered in time.") from error
             if error.code is not ErrorCode.UNSUPPORTED_VERSION:
                 raise
             text = f"This broker runs a release that cannot {ability}. Upgrade it first."

@@ -9,6 +9,7 @@ import asyncio
 import os
 import socket
 import ssl
+from asyncio.tasks import sleep
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager
 from functools import partial
@@ -84,7 +85,7 @@ class BrokerConnection:
         now = asyncio.get_running_loop().time
         async with self._turn:
             if self._quiet_until > now():
-                await asyncio.sleep(self._quiet_until - now())
+                await sleep(self._quiet_until - now())
             await self._ensure_open()
             if self._version_of(api) is None:
                 raise _not_served(self.address, api)
