@@ -120,7 +120,8 @@ class OtherCluster(Logs):
         )
 
     async def scram_users(self) -> list[str]:
-        response = _checked(await self._ask_any(wire.DESCRIBE_SCRAM_USERS, users=None), "cannot list the SCRAM users")
+        # Null also means all users, but Kafka never answers if it has to refuse that.
+        response = _checked(await self._ask_any(wire.DESCRIBE_SCRAM_USERS, users=[]), "cannot list the SCRAM users")
         return [each["user"] for each in response["results"] if not each["error_code"]]
 
 
