@@ -1,5 +1,5 @@
 /*
- * Encodes, decodes and checks the records of a batch: the compiled loops of layout.py, walk.py and scanning.py.
+ * Encodes, decodes and checks the records of a batch: the compiled loops of layout.py, walk.py, scanning.py and copying.py.
  *
  * Layer 1, optional. Each function returns the same result as the Python code, or None for unusual input: malformed
  * bytes, numbers beyond 64 bits, unexpected types. The caller then falls back to the Python code, which does the work
@@ -618,6 +618,41 @@ static PyObject *renumber(PyObject *module, PyObject *given)
     return out;
 }
 
+/* ---- Copying ---- */
+
+PyDoc_STRVAR(stamp_epochs_doc, "stamp_epochs(records, leader_epoch, span, bytes_max, batches_max, /)\n--\n\n"
+                               "See copying.stamp_epochs_in_python.");
+
+static PyObject *stamp_epochs(PyObject *module, PyObject *arguments)
+{
+    enum { EPOCH_AT = 12, FORMAT_AT = 16, LENGTH_MIN = 49 };
+    Py_buffer records;
+    Py_ssize_t at = 0, bytes_max, batches_left;
+    long long span;
+    int64_t first = 0;
+    int epoch;
+
+    (void)module;
+    if (!PyArg_ParseTuple(arguments, "w*iLnn", &records, &epoch, &span, &bytes_max, &batches_left))
+        return NULL;
+    for (; batches_left > 0 && span > 0 && at < bytes_max && records.len - at > FORMAT_AT; batches_left--) {
+        uint8_t *batch = (uint8_t *)records.buf + at;
+        int64_t offset = big_endian_64(batch);
+        int32_t length = (int32_t)big_endian_32(batch + 8);
+
+        if (at == 0)
+            first = offset;
+        if (length < LENGTH_MIN || length > records.len - at - EPOCH_AT || (int8_t)batch[FORMAT_AT] < 2 ||
+            offset < first || (uint64_t)offset - (uint64_t)first >= (uint64_t)span)
+            break;
+        for (int byte = 0; byte < 4; byte++)
+            batch[EPOCH_AT + byte] = (uint8_t)((uint32_t)epoch >> (24 - 8 * byte));
+        at += EPOCH_AT + (Py_ssize_t)length;
+    }
+    PyBuffer_Release(&records);
+    return PyLong_FromSsize_t(at);
+}
+
 static PyMethodDef functions[] = {
     {"lay_out_values", lay_out_values, METH_O, lay_out_values_doc},
     {"lay_out_records", lay_out_records, METH_O, lay_out_records_doc},
@@ -626,6 +661,7 @@ static PyMethodDef functions[] = {
     {"scan", (PyCFunction)(void (*)(void))scan, METH_FASTCALL, scan_doc},
     {"ordinary_header", (PyCFunction)(void (*)(void))ordinary_header, METH_FASTCALL, ordinary_header_doc},
     {"renumber", renumber, METH_O, renumber_doc},
+    {"stamp_epochs", stamp_epochs, METH_VARARGS, stamp_epochs_doc},
     {NULL, NULL, 0, NULL},
 };
 

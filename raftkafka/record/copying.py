@@ -12,6 +12,7 @@ from typing import Final
 from raftkafka.model.errors import CorruptionError
 from raftkafka.model.slices import pause
 from raftkafka.record.assembling import blank_header
+from raftkafka.record.compiled import COMPILED, IS_COMPILED
 from raftkafka.record.fetched import converted
 from raftkafka.record.header import BATCH_LENGTH_MIN, DELETE_HORIZON, LENGTH_OVERHEAD, MAGIC, BatchHeader
 from raftkafka.record.rewrite import emptied
@@ -34,37 +35,50 @@ def pieces(records: memoryview, leader_epoch: int) -> Iterator[memoryview]:
     Raises:
         CorruptionError: the bytes are no batches.
     """
-    at = 0
+    stamp, at = stamp_epochs if COMPILED.get() else stamp_epochs_in_python, 0
     while at + _START.size <= len(records):
         offset, length, magic = _START.unpack_from(records, at)
         if at + LENGTH_OVERHEAD + length > len(records):
             return
         if length < (_START.size - LENGTH_OVERHEAD if magic < MAGIC else BATCH_LENGTH_MIN):
             raise CorruptionError(f"the batch at offset {offset} has only {length} bytes")
-        run = _converted_run if magic < MAGIC else _stamped_run
-        piece, used = run(records[at:], offset + SPAN_MAX // 2, leader_epoch)
+        if magic < MAGIC:
+            piece, used = _converted_run(records[at:], offset + SPAN_MAX // 2, leader_epoch)
+        else:
+            used = stamp(records[at:], leader_epoch, SPAN_MAX // 2, PIECE_BYTES, PIECE_BATCHES)
+            piece = records[at : at + used]
         yield piece
         at += used
 
 
-def _stamped_run(records: memoryview, offset_limit: int, leader_epoch: int) -> tuple[memoryview, int]:
-    """The first piece, and the bytes that it has used. With small batches, this loop sets the speed of a link."""
-    read, stamp, size, at = _START.unpack_from, _EPOCH.pack_into, len(records), 0
-    stop = min(PIECE_BYTES, size - _START.size + 1)
-    for _ in range(PIECE_BATCHES):
-        offset, length, magic = read(records, at)
+def stamp_epochs_in_python(
+    records: memoryview, leader_epoch: int, span: int, bytes_max: int, batches_max: int, /
+) -> int:
+    """Stamp the leading whole batches that begin within `span` offsets of the first and within `bytes_max` bytes. Return
+    their size. With small batches, this loop sets the speed of a link.
+    """
+    at = first = 0
+    for _ in range(batches_max):
+        if at >= bytes_max or at + _START.size > len(records):
+            break
+        offset, length, magic = _START.unpack_from(records, at)
+        first = first if at else offset
         end = at + LENGTH_OVERHEAD + length
-        if end > size or magic < MAGIC or length < BATCH_LENGTH_MIN or offset >= offset_limit:
+        if end > len(records) or magic < MAGIC or length < BATCH_LENGTH_MIN or not 0 <= offset - first < span:
             break
-        stamp(records, at + _EPOCH_AT, leader_epoch)
+        _EPOCH.pack_into(records, at + _EPOCH_AT, leader_epoch)
         at = end
-        if at >= stop:
-            break
-    return records[:at], at
+    return at
+
+
+if IS_COMPILED:
+    from raftkafka.record._codec import stamp_epochs
+else:
+    stamp_epochs = stamp_epochs_in_python
 
 
 def _converted_run(records: memoryview, offset_limit: int, leader_epoch: int) -> tuple[memoryview, int]:
-    """As `_stamped_run`, for the older formats."""
+    """The first piece of messages in the older formats, and the bytes that it has used."""
     piece, size, at = bytearray(), len(records), 0
     for _ in range(PIECE_BATCHES):
         offset, length, magic = _START.unpack_from(records, at)
