@@ -10,6 +10,7 @@ Layer 3. The log is its only lasting state. Invariants:
 from __future__ import annotations
 
 from collections.abc import Callable
+from dataclasses import dataclass
 from typing import Final
 
 from raftkafka.broker.partitions.partition import Partition
@@ -24,6 +25,25 @@ from raftkafka.record.header import BatchHeader, iter_headers, read_header
 FILLERS_AT_ONCE: Final = 16
 RETRY_MIN_S: Final = 0.05
 RETRY_MAX_S: Final = 3.0
+
+
+@dataclass(slots=True)
+class Search:
+    """A read beyond a gap that has fewer offsets than there are open transactions, to find those that go on after it."""
+
+    next_offset: int
+    gap_size: int
+    unseen: set[int]
+    """The producers whose markers may have been in the gap."""
+
+    @property
+    def is_done(self) -> bool:
+        return len(self.unseen) <= self.gap_size
+
+    def read(self, piece: memoryview) -> None:
+        for _, header in iter_headers(piece):
+            self.unseen.discard(header.producer_id)
+            self.next_offset = header.last_offset + 1
 
 
 class Copy:
@@ -50,6 +70,7 @@ class Copy:
         self._is_bridging = False
         self._doubted: set[int] = set()
         """The producers whose open transactions the source may have ended, and then compacted away."""
+        self._search: Search | None = None
 
     @property
     def is_ready(self) -> bool:
@@ -69,10 +90,13 @@ class Copy:
         """Prepare to fetch from a leader of the source. `last` is the last batch of the log."""
         self.source_epoch, self.source_start, self._last = source_epoch, source_start, last
         self.is_verified = last is None or is_filler(last) or last.last_offset < source_start
+        self._search = None
 
     def wanted(self, max_bytes: int) -> Wanted:
         end = self.partition.log.log_end_offset
         offset = max(end, self.source_start) if self.is_verified else end - 1
+        if self._search is not None and not self._search.is_done:
+            offset = self._search.next_offset
         return Wanted(self.mirror.source_topic_id, self.source_epoch, offset, 1 if self._is_bridging else max_bytes)
 
     def take(self, received: Received) -> None:
@@ -84,14 +108,22 @@ class Copy:
         if received.error_code:
             raise ApiError(received.error_code, f"the source answers {received.error_code.name}")
         self.source_end = received.high_watermark
-        self.source_start = max(self.source_start, received.log_start_offset)
+        search = None if self._search is None or self._search.is_done else self._search
+        if received.log_start_offset > self.source_start:
+            self.source_start, self._search = received.log_start_offset, None
         log = self.partition.log
         before = log.log_end_offset
         try:
             for piece in pieces(received.records, self.leader_epoch):
+                if search is not None:
+                    search.read(piece)
+                    pause()
+                    continue
                 new = self._after_overlap(piece)
-                if new and log.log_end_offset < self.source_start:
-                    self._abort_in_gap(min(read_header(new).base_offset, self.source_start))
+                gap_size = min(read_header(new).base_offset, self.source_start) - log.log_end_offset if new else 0
+                if gap_size > 0 and not self._abort_in_gap(gap_size):
+                    self._search = Search(self.source_start, gap_size, set(log.producers.open_producers()))
+                    break
                 if new and log.config.compacts:
                     self._look_for_missed_markers(new)
                 if self.divergence is not None or (new and not self._bridge_to(read_header(new).base_offset)):
@@ -111,9 +143,9 @@ class Copy:
             return False
         partition, start = self.partition, self.source_start
         # If the source has records, the first of them moves the end. Its batch may begin below the start.
-        if start == self.source_end:
-            self._abort_in_gap(start)
-        if partition.log.log_end_offset < start == self.source_end and self._bridge_to(start - 1):
+        log = partition.log
+        is_free = log.log_end_offset < start == self.source_end and self._abort_in_gap(start - log.log_end_offset)
+        if is_free and log.log_end_offset < start and self._bridge_to(start - 1):
             self._append(filler(start - 1, self.leader_epoch))
         return not self.is_over and partition.raise_log_start(Offset(min(start, partition.high_watermark)))
 
@@ -149,17 +181,22 @@ class Copy:
                 return
             self._doubted.discard(header.producer_id)
 
-    def _abort_in_gap(self, gap_end: int) -> None:
-        """End the open transactions in the free offsets below `gap_end`, which the source has deleted.
+    def _abort_in_gap(self, gap_size: int) -> bool:
+        """End the open transactions in the next offsets, which the source has deleted. False if they do not all fit.
 
         Their markers may have been there, and the last stable offset would never move again. Their records are about to
         fall below the log start. A transaction that goes on at the source begins here again with its next batch.
         """
         partition = self.partition
-        for producer_id in sliced(partition.log.producers.open_producers()):
-            if partition.log.log_end_offset >= gap_end or self.is_over:
-                return
+        producers = partition.log.producers.open_producers() if self._search is None else sorted(self._search.unseen)
+        if len(producers) > gap_size:
+            return False
+        self._search = None
+        for producer_id in sliced(producers):
+            if self.is_over:
+                raise ApiError(ErrorCode.NOT_LEADER_OR_FOLLOWER)
             partition.abort_copied(producer_id, self._now_ms())
+        return True
 
     def _bridge_to(self, offset: int) -> bool:
         """Bring the log end near enough to `offset` for an append there. False if that takes more rounds."""

@@ -89,9 +89,9 @@ async def test_a_last_batch_that_the_source_has_compacted_is_no_difference(copyi
     assert (copying.copy.divergence, copying.asks_for) == (None, 6)
 
 
-def in_transaction(offset, sequence):
+def in_transaction(offset, sequence, producer=7):
     records = encode_records(
-        [(b"k", b"v", 1_000, ())], base_offset=offset, producer_id=7, producer_epoch=0, base_sequence=sequence
+        [(b"k", b"v", 1_000, ())], base_offset=offset, producer_id=producer, producer_epoch=0, base_sequence=sequence
     )
     set_attributes(records, 0, TRANSACTIONAL)
     return bytes(records)
@@ -104,6 +104,20 @@ async def test_a_transaction_whose_marker_may_be_compacted_away_stops_the_copy(c
     copying.now_ms += away_ms
     await copying.take(in_transaction(offset, 1))
     assert (copying.copy.divergence is not None, copying.log.log_end_offset) == (stops, 1 if stops else offset + 1)
+
+
+@pytest.mark.parametrize("goes_on", [7, 8])
+async def test_a_short_gap_ends_the_transaction_that_does_not_go_on_after_it(copying, goes_on):
+    await copying.take(in_transaction(0, 0, 7), in_transaction(1, 0, 8))
+    await copying.take(start=3, end=3)
+    copying.copy.follow_start()
+    source = {3: batch(3, b"a"), 4: batch(4, b"b"), 5: in_transaction(5, 1, goes_on)}
+    asked = []
+    while (offset := copying.asks_for) in source:
+        asked.append(offset)
+        await copying.take(source[offset], start=3, end=6)
+    assert asked == [3, 3, 4, 5, 3, 4, 5]
+    assert (copying.log.producers.open_producers(), copying.log.log_end_offset) == ([goes_on], 6)
 
 
 async def test_a_damaged_batch_is_not_stored(copying):
