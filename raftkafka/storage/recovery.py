@@ -148,6 +148,8 @@ async def _recover(
         if recovery_point > log_start_offset:
             _mark(found, segments[0].path, log_start_offset)
         return found
+    if epochs is not None and await _begins_too_late(disk, epochs, segments[0], log_start_offset):
+        epochs = None
     trusted_from = _NOWHERE if clean else recovery_point
     # If a swap cannot be completed, segments below the recovery point may be missing.
     first = _first_to_walk(segments, trusted_from, everything=epochs is None or not swapped)
@@ -313,6 +315,17 @@ def _drop_snapshots(disk: Disk, directory: str, names: list[str], *, above: int)
     if outdated:
         disk.sync_dir(directory)
     return [offset for offset in offsets if offset <= above]
+
+
+async def _begins_too_late(disk: Disk, epochs: EpochHistory, first: Segment, log_start_offset: int) -> bool:
+    """Whether records lack their epochs. A crash can keep a trimmed epoch file and lose the log start that trimmed it."""
+    _, start = epochs.span_at(-1)
+    if start is None or start <= max(log_start_offset, first.base_offset):
+        return False
+    header = await disk.read_cold(first.opened(), 0, HEADER_BYTES)
+    first.unload()
+    batch = shape_at(header, 0) if len(header) == HEADER_BYTES else None
+    return batch is None or batch.base_offset < start  # a compacted log may begin with a gap
 
 
 def _first_to_walk(segments: list[Segment], trusted_from: int, *, everything: bool) -> int:

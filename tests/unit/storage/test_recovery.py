@@ -252,6 +252,18 @@ async def test_epochs_come_back_from_the_batches(logs, disk):
     assert log.epochs.entries() == expected
 
 
+async def test_records_are_readable_after_a_crash_has_lost_the_log_start_that_trimmed_their_epochs(logs, disk):
+    log = await logs.open(disk, **SMALL)
+    batches = [logs.append(log, bytes(150), epoch=at // 4) for at in range(20)]
+    expected = log.epochs.entries()
+    log.advance_log_start(13)
+    await logs.flush(log, disk)
+    disk.crash()
+    log = await logs.open(disk, recovery_point=20, **SMALL)
+    assert (await log.read_cold(0, max_bytes=1, end=20)).records == batches[0]
+    assert log.epochs.entries() == expected
+
+
 async def test_an_idle_log_waits_for_no_device_when_it_is_closed_or_opened(logs, disk, monkeypatch):
     """A node has tens of thousands of logs, and each sync on its event loop would block all the others."""
     log = await logs.open(disk, **SMALL)
