@@ -397,10 +397,13 @@ async def _walk_from(
 
 
 def _check_ends(found: Recovered, saved_epochs: EpochHistory, recovery_point: int) -> None:
-    """Detect missing segments: a cleanly closed log starts with its first epoch and ends at its recovery point."""
+    """Detect missing segments: a cleanly closed log starts with its first epoch and ends at its recovery point.
+
+    If all records were deleted, the epoch file may be older than the log start.
+    """
     first, last = found.segments[0], found.segments[-1]
     _, start = saved_epochs.span_at(-1)
-    if start is not None and start < first.base_offset:
+    if start is not None and (start := max(start, found.log_start_offset)) < first.base_offset:
         _mark(found, first.path, start)
     elif last.next_offset < recovery_point:
         _mark(found, last.path, last.next_offset)

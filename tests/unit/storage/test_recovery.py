@@ -143,6 +143,18 @@ async def test_a_segment_that_is_missing_after_an_orderly_stop_is_damage(logs, d
     assert (await logs.open(disk, clean=True, recovery_point=20, **SMALL)).corruption is not None
 
 
+async def test_an_orderly_stop_right_after_all_records_were_deleted_is_no_damage(logs, disk):
+    log = await logs.open(disk, **SMALL)
+    for _ in range(20):
+        logs.append(log, bytes(100))
+    await logs.flush(log, disk)
+    log.advance_log_start(20)
+    assert log.delete_old_segments(now_ms=0, high_watermark=20)
+    log.close()
+    log = await logs.open(disk, clean=True, recovery_point=20, log_start_offset=20, **SMALL)
+    assert (log.corruption, log.log_start_offset, log.log_end_offset) == (None, 20, 20)
+
+
 async def test_an_orderly_start_reads_little(logs, disk, monkeypatch):
     log = await logs.open(disk, index_interval_bytes=500)
     batches = [logs.append(log, bytes(100), epoch=at // 10) for at in range(50)]
