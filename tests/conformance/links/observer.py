@@ -150,6 +150,7 @@ class Observer:
         return [message.offset() for _, message in reports]
 
     def delete_records(self, topic: str, before: int, partition: int = 0) -> None:
+        self.admin.list_topics(topic, timeout=30)  # after a restart of the broker, the client may remember no leader
         _results(self.admin.delete_records([TopicPartition(topic, partition, before)]))
 
     def starts(self, topics: Iterable[str]) -> dict[Partition, int]:
