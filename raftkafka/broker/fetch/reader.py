@@ -51,7 +51,7 @@ class FetchReader:
             topic = self.store.image.topic_by_name(row.deleted_topic)
             is_taken = topic is not None and topic.partition(wanted.partition) is not None
             raise ApiError(ErrorCode.INCONSISTENT_TOPIC_ID if is_taken else ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
-        # The log of a deleted topic stays open until the reconciler reaches it.
+        # A deleted partition stays in the table until its log is deleted.
         if partition is None or wanted.topic_id not in self.store.image.topics:
             known = self.store.image.partition(row.key) is not None
             raise ApiError(ErrorCode.NOT_LEADER_OR_FOLLOWER if known else ErrorCode.UNKNOWN_TOPIC_ID)

@@ -245,9 +245,9 @@ class Partition:
         self.leader_id = state.leader
         self.leader_epoch = state.leader_epoch
 
-    def leave(self) -> None:
-        """Stop serving a replica that is no longer assigned here. Its log is deleted later."""
-        self.close()
+    def leave(self, code: ErrorCode = ErrorCode.NOT_LEADER_OR_FOLLOWER) -> None:
+        """Stop serving a replica that is deleted or no longer assigned here. Its log is deleted later."""
+        self.close(code)
         self.state = None
         self.leader_id = NO_NODE
         self.leader_epoch = NO_EPOCH

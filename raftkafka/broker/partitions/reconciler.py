@@ -238,13 +238,11 @@ class Reconciler:
         """True when nothing is left to do; False when the worker has to open or delete a log."""
         state = image.partition(key)
         partition = self._replicas.get(key)
+        if partition is not None and (state is None or self._node_id not in state.replicas):
+            self._retire(partition)
         if state is None:
             return partition is None and key not in self.failed
         if self._node_id not in state.replicas:
-            if partition is not None:
-                self._fetchers.forget(key)
-                partition.leave()
-                self._role_changed(partition)
             # Keep the log until the image is current. The replica may since have been assigned here again and hold
             # acknowledged records.
             return (partition is None and key not in self.failed) or not self._may_lead
@@ -259,6 +257,14 @@ class Reconciler:
         self._take_role(partition, state)
         self._role_changed(partition)
         return True
+
+    def _retire(self, partition: Partition) -> None:
+        """Stop serving a replica at once. Its log may wait for the worker for long."""
+        key = partition.topic_partition
+        is_deleted = self._store.image.partition(key) is None
+        self._fetchers.forget(key)
+        partition.leave(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION if is_deleted else ErrorCode.NOT_LEADER_OR_FOLLOWER)
+        self._role_changed(partition)
 
     def _take_role(self, partition: Partition, state: PartitionState) -> None:
         key = partition.topic_partition
@@ -394,9 +400,6 @@ class Reconciler:
         await self._logs.set_aside(partition)
 
     async def _delete(self, partition: Partition) -> None:
-        self._fetchers.forget(partition.topic_partition)
         self._replicas.remove(partition.topic_partition)
-        gone = self._store.image.partition(partition.topic_partition) is None
-        partition.close(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION if gone else ErrorCode.NOT_LEADER_OR_FOLLOWER)
-        self._role_changed(partition)
+        self._retire(partition)
         await self._logs.delete(partition)

@@ -193,6 +193,23 @@ async def test_a_deleted_topic_is_gone_from_table_and_disk(world, logs):
     assert len(world.replicas) == 0
 
 
+async def test_a_deleted_topic_is_not_served_while_its_log_waits_for_the_disk(world, logs):
+    world.run()
+    partition = await world.leading("mine", 1, 2)
+    waiting = world.send(partition)
+    logs.gate.clear()
+    world.create("slow", 1)
+    await world.until(lambda: "slow" in logs.opening)
+    world.delete(partition.topic_partition)
+    assert not partition.is_leader
+    assert (await waiting).partitions[0].error_code is ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+    assert world.send(partition, acks=1).partitions[0].error_code is ErrorCode.UNKNOWN_TOPIC_ID
+    assert world.ask(partition, 0).partitions[0].error_code is ErrorCode.UNKNOWN_TOPIC_ID
+    assert directories(world) == ["mine-0"]
+    logs.gate.set()
+    await world.until(lambda: directories(world) == ["slow-0"])
+
+
 async def test_opening_and_deleting_many_logs_leaves_the_loop_to_others_in_between(world, logs):
     """A restart with a thousand partitions must not hold the loop for so long that an election follows."""
     keys = [world.create(f"mine-{number}", 1) for number in range(4 * LOGS_AT_ONCE)]
