@@ -15,6 +15,7 @@ import signal
 import sys
 from collections.abc import Callable, Coroutine, Mapping
 from dataclasses import replace
+from functools import partial
 from logging.handlers import WatchedFileHandler
 from pathlib import Path
 from types import MappingProxyType
@@ -28,13 +29,13 @@ from raftkafka.adapters.journal import JournalHandler, goes_to_journal
 from raftkafka.adapters.service_manager import ServiceManager
 from raftkafka.adapters.settings_files import load_file
 from raftkafka.broker.access.audit import AUDIT_LOG
-from raftkafka.broker.background import DUTY
-from raftkafka.model.errors import ConfigurationError, InvariantViolationError, RaftKafkaError
+from raftkafka.model.errors import ConfigurationError, RaftKafkaError
 from raftkafka.model.settings.load import UnusableSettingsError
 from raftkafka.model.settings.values import Settings
 from raftkafka.node.collector import Collector
 from raftkafka.node.descriptors import files_within, raise_limit, within_limit
 from raftkafka.node.lifecycle import Node
+from raftkafka.node.loop_errors import handle_loop_error
 from raftkafka.node.memory import within_memory
 from raftkafka.node.own_names import wait_for_own_names
 from raftkafka.node.refusals import blames_settings
@@ -161,14 +162,7 @@ async def _run(settings: Settings, disk: OsDisk, supervision: Supervision, along
     for number in (signal.SIGTERM, signal.SIGINT):
         loop.add_signal_handler(number, stop.set)
     node = Node(settings, disk=disk)
-
-    def on_exception(loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
-        loop.default_exception_handler(context)
-        if DUTY in context:
-            # A broker without its fetcher or heartbeats is worse than a stopped one, so exit and get restarted.
-            node.fail(InvariantViolationError(f"{context[DUTY]} has stopped: {context['exception']!r}"))
-
-    loop.set_exception_handler(on_exception)
+    loop.set_exception_handler(partial(handle_loop_error, node.fail))
     with supervision:
         supervision.starting()
         await _until_named_or_stopped(settings, stop)

@@ -1,0 +1,90 @@
+"""What a node does with the errors that its event loop reports."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import logging
+import socket
+import ssl
+import threading
+from functools import partial
+
+import pytest
+import uvloop
+
+from raftkafka.broker import background
+from raftkafka.node.loop_errors import handle_loop_error
+from tests.certificates import certify
+
+
+def run(work, failures):
+    async def main():
+        asyncio.get_running_loop().set_exception_handler(partial(handle_loop_error, failures.append))
+        await work()
+        for _ in range(3):
+            await asyncio.sleep(0)
+
+    uvloop.run(main())
+
+
+def errors(caplog):
+    return [each.getMessage().splitlines()[0] for each in caplog.records if each.levelno >= logging.ERROR]
+
+
+def test_a_duty_that_stops_ends_the_node_and_another_error_is_logged(caplog):
+    async def fetch():
+        raise RuntimeError("a bug")
+
+    async def work():
+        background.start(fetch(), name="fetcher")
+        asyncio.get_running_loop().call_soon(int, "x")
+
+    run(work, failures := [])
+    assert [str(each) for each in failures] == ["fetcher has stopped: RuntimeError('a bug')"]
+    assert len(errors(caplog)) == 2
+
+
+@pytest.fixture
+def server(tmp_path):
+    """Its port, the context of a client, and an event that is set once it has answered a TLS handshake."""
+    own = certify("server")
+    (tmp_path / "server.pem").write_bytes(own.key_pem + own.pem)
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.load_cert_chain(tmp_path / "server.pem")
+    has_answered = threading.Event()
+
+    def serve():
+        incoming, outgoing = ssl.MemoryBIO(), ssl.MemoryBIO()
+        with listening.accept()[0] as connection, contextlib.suppress(ConnectionError):
+            incoming.write(connection.recv(1 << 16))
+            with contextlib.suppress(ssl.SSLWantReadError):
+                context.wrap_bio(incoming, outgoing, server_side=True).do_handshake()
+            connection.sendall(outgoing.read())
+            has_answered.set()
+            connection.recv(1 << 16)
+
+    with socket.create_server(("127.0.0.1", 0)) as listening:
+        thread = threading.Thread(target=serve, daemon=True)
+        thread.start()
+        yield listening.getsockname()[1], ssl.create_default_context(cadata=own.der), has_answered
+        thread.join(60)
+
+
+def test_giving_up_a_tls_connection_in_the_turn_of_its_handshake_is_no_error(server, caplog):
+    port, context, has_answered = server
+
+    async def work():
+        loop = asyncio.get_running_loop()
+        with socket.create_connection(("127.0.0.1", port)) as connected:
+            connecting = asyncio.ensure_future(
+                loop.create_connection(asyncio.Protocol, sock=connected, ssl=context, server_hostname="localhost")
+            )
+            await asyncio.sleep(0)
+            await asyncio.sleep(0)
+            connecting.cancel()
+            assert has_answered.wait(60)
+            await asyncio.wait([connecting])
+
+    run(work, failures := [])
+    assert (failures, errors(caplog)) == ([], [])
