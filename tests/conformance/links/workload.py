@@ -94,7 +94,7 @@ class Writer(Client):
 class TransactionalWriter(Writer):
     """Aborts a third of its transactions. Each one also commits an offset for the group with the writer's name.
 
-    It sends no offsets while it `expects_kills`: that call can block beyond its timeout if a broker dies.
+    It sends no offsets while it `expects_kills`: librdkafka can hang in that call if a broker dies (docs/programs.md).
     """
 
     def run(self) -> None:
@@ -175,14 +175,18 @@ class Workload:
         for client, goal in [(each, each.rounds + rounds) for each in working]:
             until(lambda client=client, goal=goal: self._has_reached(client, goal), f"{client.name} makes progress")
 
-    @contextlib.contextmanager
-    def expecting_kills(self) -> Iterator[None]:
-        clients = list(self._runs)
-        for client in clients:
+    def expect_kills(self) -> None:
+        for client in self._runs:
             client.expects_kills = True
         self.progress(1)
+
+    @contextlib.contextmanager
+    def expecting_kills(self) -> Iterator[None]:
+        """All brokers must run again at the end."""
+        self.expect_kills()
         yield
-        for client in clients:
+        self.progress(1)
+        for client in self._runs:
             client.expects_kills = False
 
     def end(self) -> None:
