@@ -81,7 +81,6 @@ async def test_a_forced_promotion_leaves_a_prefix_without_open_transactions(site
     until(is_ahead, "the group is ahead of the standby")
     copied = here.ends(TOPICS)
     assert all(here.ends(TOPICS, "read_committed")[each] < copied[each] for each in PAYMENTS)
-    load.expect_kills()
     site.kill(*site.node_ids)
 
     assert "is not promoted" in rk("promote", "standby", "--wait-ms", 2_000, code=1)

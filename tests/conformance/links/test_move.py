@@ -51,9 +51,8 @@ async def test_a_move_under_load_keeps_every_offset(version, user, new_cluster, 
 
         assert "ann" in move.rk("check", *kafka.login(user)) or version is Kafka24
         move.rk("create", "move", *kafka.login(user), "--exclude-topics", "scratch.*", "--exclude-groups", "scratch.*")
-        with load.expecting_kills():
-            for node_id, change in zip(cluster.node_ids, (move.add, move.remove, move.alter), strict=True):
-                await move.kill_and_restart(node_id, change)
+        for node_id, change in zip(cluster.node_ids, (move.add, move.remove, move.alter), strict=True):
+            await move.kill_and_restart(node_id, change)
         move.assert_writes_are_refused()
         pause_s = move.switch()
         print(f"\nfrom {version.__name__}, the writers pause for {pause_s:.1f} s")

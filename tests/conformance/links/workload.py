@@ -30,7 +30,6 @@ class Client:
     def __init__(self, side: Observer, name: str) -> None:
         self.name = name
         self.rounds = 0
-        self.expects_kills = False
         self.ending = threading.Event()
         self._side = side
 
@@ -94,7 +93,7 @@ class Writer(Client):
 class TransactionalWriter(Writer):
     """Aborts a third of its transactions. Each one also commits an offset for the group with the writer's name.
 
-    It sends no offsets while it `expects_kills`: librdkafka can hang in that call if a broker dies (docs/programs.md).
+    The idle timeout ends a hang of librdkafka in that call after a broker has died (docs/programs.md).
     """
 
     def run(self) -> None:
@@ -106,7 +105,9 @@ class TransactionalWriter(Writer):
                 print(f"{self.name} starts again: {error}")
 
     def _transact(self) -> None:
-        producer = self._side.producer(transactional_id=self.name, compression_type=self._codec)
+        producer = self._side.producer(
+            transactional_id=self.name, compression_type=self._codec, connections_max_idle_ms=10_000
+        )
         with contextlib.closing(self._side.consumer(self.name)) as consumer:
             group = consumer.consumer_group_metadata()
         producer.init_transactions(_CALL_S)
@@ -121,8 +122,7 @@ class TransactionalWriter(Writer):
                 time.sleep(_ROUND_S / 2)
             first = self.partitions[0]
             offset = TopicPartition(*first, max(self.acknowledged[first], default=0))
-            if not self.expects_kills:
-                producer.send_offsets_to_transaction([offset], group, _CALL_S)
+            producer.send_offsets_to_transaction([offset], group, _CALL_S)
             (producer.abort_transaction if aborts else producer.commit_transaction)(_CALL_S)
             self.rounds += 1
             if self.ending.is_set():
@@ -174,20 +174,6 @@ class Workload:
         working = [each for each in self._runs if not getattr(each, "is_held", False)]
         for client, goal in [(each, each.rounds + rounds) for each in working]:
             until(lambda client=client, goal=goal: self._has_reached(client, goal), f"{client.name} makes progress")
-
-    def expect_kills(self) -> None:
-        for client in self._runs:
-            client.expects_kills = True
-        self.progress(1)
-
-    @contextlib.contextmanager
-    def expecting_kills(self) -> Iterator[None]:
-        """All brokers must run again at the end."""
-        self.expect_kills()
-        yield
-        self.progress(1)
-        for client in self._runs:
-            client.expects_kills = False
 
     def end(self) -> None:
         runs, self._runs = self._runs, {}
