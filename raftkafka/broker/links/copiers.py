@@ -5,6 +5,7 @@ Layer 3. Invariant: a copy lasts for one leader epoch and one version of its top
 
 from __future__ import annotations
 
+import asyncio
 from collections import Counter
 from contextlib import suppress
 
@@ -83,10 +84,18 @@ class Copiers:
             return
         for name in [name for name, each in self._copiers.items() if image.links.get(name) != each.remote.link]:
             self._copiers.pop(name).stop()
-        for copy in [each for each in self._copies.values() if each.mirror.link not in self._copiers]:
-            again = Copy(copy.partition, copy.mirror, self._clock.now_ms)
-            again.source_end = copy.source_end
-            self._start(again)
+        if self._copies:
+            in_slices(self._renew_idle_copies).add_done_callback(asyncio.Future.result)
+
+    def _renew_idle_copies(self) -> None:
+        for key in sliced(list(self._copies)):
+            if (copy := self._copies.get(key)) is None:
+                continue
+            copier = self._copiers.get(copy.mirror.link)
+            if copier is None or copier.copies.get(copy.place) is not copy:
+                again = Copy(copy.partition, copy.mirror, self._clock.now_ms)
+                again.source_end = copy.source_end
+                self._start(again)
 
     # Reports
 
@@ -150,7 +159,7 @@ class Copiers:
             log_start_offset=partition.log.log_start_offset,
             high_watermark=partition.high_watermark,
             source_end_offset=NO_OFFSET if copy is None else Offset(max(copy.source_end, NO_OFFSET)),
-            is_verified=copy is not None and copy.is_verified,
+            is_verified=copy is not None and copy.is_verified and not copy.is_over,
             divergence=None if copy is None else copy.divergence,
             problem=problem,
             final=final,

@@ -127,7 +127,7 @@ class Follower:
                 )
             )
         mirrored = [each for each in await self.mirrors() if each.is_mirrored]
-        self.progress.keep_only(mirrored)
+        await in_slices(self.progress.keep_only, mirrored)
         held = await self.progress.ask_leaders(mirrored)
         await self.stops.stop_diverged(mirrored, held)
         if self.problems.get("topics") or self.stops.suspicions or self.progress.failures:

@@ -17,7 +17,7 @@ from raftkafka.model.api.mirrors import DescribeMirrors, DescribeMirrorsResponse
 from raftkafka.model.api.offsets import LATEST
 from raftkafka.model.errors import ApiError
 from raftkafka.model.ids import NO_NODE, NodeId, TopicId
-from raftkafka.model.slices import sliced
+from raftkafka.model.slices import sliced, sliced_sparsely
 from raftkafka.ports.peer import MIRRORS, PeerUnavailableError
 from raftkafka.ports.source import Place, SourceCluster
 
@@ -63,10 +63,12 @@ class Progress:
         return -1 if led is None or end < 0 else max(0, end - led.high_watermark)
 
     def keep_only(self, topics: Sequence[Topic]) -> None:
-        ids = {each.topic_id for each in topics}
+        """May pause."""
+        ids = {each.topic_id for each in sliced_sparsely(topics)}
         for table in (self.led, self.source_ends):
-            for key in [each for each in table if each[0] not in ids]:
-                del table[key]
+            for key in sliced_sparsely(list(table)):
+                if key[0] not in ids:
+                    table.pop(key, None)
 
     async def read_source_ends(self, cluster: SourceCluster, topics: Sequence[Topic]) -> dict[Key, int]:
         """The ends that the source has told now. It notes the failures."""

@@ -12,7 +12,7 @@ from raftkafka.client.source.connection import BrokerConnection
 from raftkafka.client.source.fetching import SessionStream, fetch_topics, received
 from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode
 from raftkafka.model.ids import NO_TOPIC_ID
-from raftkafka.model.slices import sliced
+from raftkafka.model.slices import sliced, sliced_rows
 from raftkafka.ports.source import FirstBatch, Place, Received, SourceCluster, Wanted
 from raftkafka.record.fetched import first_header
 from raftkafka.wire.kafka import client as wire
@@ -58,7 +58,7 @@ class Logs(Brokers):
     ) -> dict[Place, FirstBatch | ApiError | None]:
         async def ask(leader: BrokerConnection, epochs: _Epochs) -> dict[Place, FirstBatch | ApiError | None]:
             found: dict[Place, FirstBatch | ApiError | None] = {}
-            left = {place: Wanted(NO_TOPIC_ID, epoch, *offsets[place]) for place, epoch in epochs.items()}
+            left = await self._options.run(partial(_wanted, epochs, offsets))
             while left:
                 # Only the first partition with records gets a batch that exceeds its limit.
                 answers = await self._fetch(leader, left, max_wait_ms=0)
@@ -76,11 +76,10 @@ class Logs(Brokers):
     ) -> dict[Place, Received | ApiError]:
         topics = await self._options.run(partial(fetch_topics, rows))
         response = await leader.request(wire.FETCH, topics=topics, min_bytes=1, max_bytes=RESPONSE_BYTES, **fields)
-        listed = await self._options.run(partial(received, response, {}))
-        found = {place: listed[place] for place in rows if place in listed}
+        found = await self._options.run(partial(_fetched, response, rows))
         if response["error_code"] or not (found or response["throttle_time_ms"] > 0):
             raise ApiError(response["error_code"] or ErrorCode.NETWORK_EXCEPTION, f"{leader.address} refuses a fetch")
-        return {place: _refusal(place, each.error_code) if each.error_code else each for place, each in found.items()}
+        return found
 
     async def _of_leaders(
         self,
@@ -127,11 +126,23 @@ def _offset_topics(epochs: _Epochs, timestamp: int) -> list[wire.Message]:
 
 def _listed(response: wire.Message) -> dict[Place, int | ApiError]:
     found: dict[Place, int | ApiError] = {}
-    for topic in response["topics"]:
-        for each in sliced(topic["partitions"]):
+    for topic in sliced(response["topics"]):
+        for each in sliced_rows(topic["partitions"]):
             place = topic["name"], each["partition"]
             found[place] = _refusal(place, each["error_code"]) if each["error_code"] else each["offset"]
     return found
+
+
+def _wanted(epochs: _Epochs, offsets: Mapping[Place, tuple[int, int]]) -> dict[Place, Wanted]:
+    return {place: Wanted(NO_TOPIC_ID, epoch, *offsets[place]) for place, epoch in sliced(epochs.items())}
+
+
+def _fetched(response: wire.Message, asked: Collection[Place]) -> dict[Place, Received | ApiError]:
+    return {
+        place: _refusal(place, each.error_code) if each.error_code else each
+        for place, each in sliced(received(response, {}).items())
+        if place in asked
+    }
 
 
 def _first_batches(answers: Mapping[Place, Received | ApiError]) -> dict[Place, FirstBatch | ApiError]:
