@@ -17,7 +17,7 @@ from benchmarks.stalls.scene import PASSWORD, USER, Scene
 _LOGIN = b64encode(f"{USER}:{PASSWORD}".encode()).decode()
 
 
-async def _call(scene: Scene, target: str, body: object = None) -> bytes:
+async def call(scene: Scene, target: str, body: object = None) -> bytes:
     """Measure a GET, or a POST if there is a body. Returns the body of the response."""
     sent = "" if body is None else json.dumps(body)
     head = [
@@ -41,7 +41,7 @@ def _route(
     async def play(scene: Scene) -> None:
         group = await reader_of_all(scene) if "{group}" in target else ""
         path = target.format(group=group, topic=WIDE_TOPIC, now=scene.now_ms())
-        found = breadth(json.loads(await _call(scene, f"/api/v1{path}", body and body(scene))))
+        found = breadth(json.loads(await call(scene, f"/api/v1{path}", body and body(scene))))
         demand(found >= items(scene), f"the response has {found} items instead of {items(scene)}")
 
     return Row(f"http {'POST' if body else 'GET'} {target.partition('?')[0]}", play, **row)
@@ -52,7 +52,7 @@ def _page(limit: int) -> Callable[[Scene], int]:
 
 
 async def _scrape(scene: Scene) -> None:
-    demand((await _call(scene, "/metrics")).count(b"\n") > scene.size, "the metrics lack partitions")
+    demand((await call(scene, "/metrics")).count(b"\n") > scene.size, "the metrics lack partitions")
 
 
 _WIDE = {"needs": ("wide",)}

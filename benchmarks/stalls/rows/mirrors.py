@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Awaitable, Callable
 from typing import Any
 
 from benchmarks.stalls import contents
+from benchmarks.stalls.links import demand
 from benchmarks.stalls.mirroring import DELETE, DESCRIBE, NAME, Mirroring
 from benchmarks.stalls.row import Row, ask, in_protocols, job, nothing
+from benchmarks.stalls.rows.http import call
 from benchmarks.stalls.rows.records import values
 from benchmarks.stalls.scene import Scene
 from raftkafka.model.api.cluster import Metadata
@@ -123,11 +126,24 @@ async def _pause_and_resume(scene: Scene, protocol: str) -> None:
         await scene.until_idle_and(mirroring.has_caught_up)
 
 
+async def _show_link(scene: Scene) -> None:
+    await _following(scene)
+    shown = json.loads(await call(scene, f"/api/v1/links/{NAME}"))
+    demand(shown["total"] == scene.size, f"the link has {shown['total']} topics")
+
+
+async def _scrape(scene: Scene) -> None:
+    await _following(scene)
+    demand(f'link="{NAME}"'.encode() in await call(scene, "/metrics"), "the metrics lack the link")
+
+
 ROWS = [
     *ask(CheckLink, _check, items=nothing, check=_counts_all, **_NO_TOPICS),
     *ask(CreateLink, _create, items=nothing, check=_counts_all, done=_has_caught_up, **_NO_TOPICS),
     job("copying by a link", _copy_records, "link {}", **_NO_TOPICS),
     *ask(DescribeLinks, _on_link(DESCRIBE), **_NO_TOPICS),
+    Row("http GET /links/{link}", _show_link, **_NO_TOPICS),
+    Row("http GET /metrics, with a link", _scrape, **_NO_TOPICS),
     *ask(DescribeMirrors, _describe_mirrors, as_node=1, **_NO_TOPICS),
     *ask(CopyOffsets, _copy_offsets, as_node=1, **_NO_TOPICS),
     *in_protocols(AlterLink, _pause_and_resume, "pause and resume", **_NO_TOPICS),
