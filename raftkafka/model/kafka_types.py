@@ -9,9 +9,10 @@ bytes.
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from io import BytesIO
 from struct import Struct, pack
-from typing import Final, NoReturn
+from typing import Any, Final, NoReturn, TypeVar, cast
 
 from raftkafka.model.errors import ProtocolError
 from raftkafka.model.slices import pause, sliced, sliced_rows
@@ -27,6 +28,10 @@ NO_LIMIT: Final = 1 << 62
 STRING_MAX_BYTES: Final = (1 << 15) - 1
 PARTS_PER_PIECE: Final = 256
 PIECE_MAX_BYTES: Final = 1 << 20
+_SHARED_MAX: Final = 16
+_SHARED_MAX_BYTES: Final = 16 << 10
+
+_T = TypeVar("_T")
 
 
 def _malformed(what: str) -> NoReturn:
@@ -177,7 +182,7 @@ class Reader:
     Every method raises ProtocolError if the input is truncated or malformed.
     """
 
-    __slots__ = ("_at", "_elements_left", "_elements_max", "_raw", "version")
+    __slots__ = ("_at", "_elements_left", "_elements_max", "_raw", "_seen", "version")
 
     def __init__(self, raw: bytes, version: int | None = None, *, elements_max: int = NO_LIMIT) -> None:
         """A record begins with its version; a request has it in its header. `elements_max` limits the total length of
@@ -186,6 +191,7 @@ class Reader:
         self._elements_left = self._elements_max = elements_max
         self._raw = raw
         self._at = 0
+        self._seen: tuple[tuple[object, bytes, Any], ...] = ()
         self.version = self.int16() if version is None else version
 
     @property
@@ -251,6 +257,18 @@ class Reader:
         value = self.nullable_string()
         if value is None:
             _malformed("null in place of a string")
+        return value
+
+    def shared(self, read: Callable[[Reader], _T]) -> _T:
+        """`read(self)`, or the very result of a recent call if the same bytes follow again."""
+        start = self._at
+        for reader, raw, earlier in self._seen:
+            if reader is read and self._raw[start : start + len(raw)] == raw:
+                self._at += len(raw)
+                return cast("_T", earlier)
+        value = read(self)
+        if self._at - start <= _SHARED_MAX_BYTES:
+            self._seen = ((read, self._raw[start : self._at], value), *self._seen[: _SHARED_MAX - 1])
         return value
 
     def nullable_byte_string(self) -> bytes | None:

@@ -8,8 +8,8 @@ from __future__ import annotations
 import asyncio
 import logging
 from asyncio.tasks import sleep
-from collections.abc import Awaitable, Callable
-from contextlib import suppress
+from collections.abc import Awaitable, Callable, Iterator
+from contextlib import contextmanager, suppress
 from typing import Final
 
 from raftkafka.broker.background import Tasks
@@ -60,6 +60,8 @@ class Follower:
         self.problems: dict[str, list[str]] = {}
         self.promoting = asyncio.Lock()
         self._changing_topics = asyncio.Lock()
+        self._may_repeat = asyncio.Event()
+        self._may_repeat.set()
         self._tasks = Tasks(f"link {link.name}")
         self._now = asyncio.get_running_loop().time
 
@@ -81,6 +83,15 @@ class Follower:
         self._tasks.cancel()
         self.remote.close()
 
+    @contextmanager
+    def resting(self) -> Iterator[None]:
+        """No loop begins a round. It would compete with a promotion, for which writers wait."""
+        self._may_repeat.clear()
+        try:
+            yield
+        finally:
+            self._may_repeat.set()
+
     async def mirrors(self, *states: MirrorState) -> list[Topic]:
         """The link's topics in these states, or in any."""
         return await in_slices(decide.topics_of, self.site.store.image, self.link.name, *states)
@@ -88,6 +99,7 @@ class Follower:
     async def _repeat(self, part: str, work: Callable[[], Awaitable[list[str]]], interval_s: float) -> None:
         rest_s = interval_s
         while True:
+            await self._may_repeat.wait()
             began = self._now()
             try:
                 problems = await work()

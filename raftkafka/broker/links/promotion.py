@@ -43,6 +43,7 @@ SEALED_S: Final = 3.0
 LAST_OFFSETS_S: Final = 2.0
 """How long a promotion by force tries to get offsets from a source that has answered lately."""
 NOTES_MAX: Final = 100
+_TOO_SLOW: Final = "an attempt takes too long; if this repeats, promote fewer topics at a time"
 _FINAL: Final = frozenset(
     {
         ErrorCode.NOT_CONTROLLER,
@@ -74,7 +75,7 @@ class Promotion:
         while True:
             began = self._now()
             try:
-                async with _until(answer_by, "an attempt takes too long"), self._follower.promoting:
+                async with _until(answer_by, _TOO_SLOW), self._follower.promoting:
                     await (self._force() if self._request.force else self._attempt())
                 return await in_slices(self._report, await self._chosen())
             except ApiError as error:
@@ -110,13 +111,17 @@ class Promotion:
         if (topics := await self._left()) is None:
             return
         verification.check_promotable(follower.link, topics)
-        names = [each.name for each in topics]
         try:
             async with _until(self._now() + SOURCE_S, "the source does not answer"):
-                cluster = await follower.remote.metadata(names)
+                cluster = await follower.remote.metadata([each.name for each in topics])
         except ApiError as error:
             raise not_yet(f"{error.message}; if the source is lost, promote by force") from error
         copying = await verification.check_quiet(follower, cluster, topics, self._request.quiet_ms)
+        with follower.resting():
+            await self._switch(topics, copying)
+
+    async def _switch(self, topics: Sequence[Topic], copying: Led) -> None:
+        follower, names = self._follower, [each.name for each in topics]
         await self._follow_the_rest(topics)
         if {each.topic_id for each in await self._left() or ()} != {each.topic_id for each in topics}:
             raise not_yet("new topics of the source are being copied")

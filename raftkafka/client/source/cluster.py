@@ -137,16 +137,20 @@ def _checked(message: wire.Message, problem: str) -> wire.Message:
 
 
 def _configs(response: wire.Message) -> dict[str, dict[str, SourceConfig] | ApiError]:
-    return {
-        each["resource_name"]: ApiError(each["error_code"], f"cannot read the configs of {each['resource_name']!r}")
-        if each["error_code"]
-        else {
-            one["name"]: SourceConfig(one["value"], one["source"] in _OWN)
-            for one in each["configs"]
-            if one["value"] is not None
-        }
-        for each in sliced(response["resources"])
-    }
+    """Resources that share their decoded configs also share the result."""
+    found: dict[str, dict[str, SourceConfig] | ApiError] = {}
+    by_identity: dict[int, dict[str, SourceConfig]] = {}
+    for each in sliced(response["resources"]):
+        name, rows = each["resource_name"], each["configs"]
+        if id(rows) not in by_identity:
+            by_identity[id(rows)] = {
+                one["name"]: SourceConfig(one["value"], one["source"] in _OWN)
+                for one in rows
+                if one["value"] is not None
+            }
+        code = each["error_code"]
+        found[name] = ApiError(code, f"cannot read the configs of {name!r}") if code else by_identity[id(rows)]
+    return found
 
 
 def _offsets_problem(group: str) -> str:

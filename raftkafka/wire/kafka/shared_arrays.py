@@ -8,11 +8,16 @@ from typing import Any
 from raftkafka.model.kafka_types import FlexibleWriter, Writer
 from raftkafka.model.shared import Shared, map_once
 from raftkafka.model.slices import sliced
-from raftkafka.wire.kafka.layout import Form, Kind, Write, array
+from raftkafka.wire.kafka.layout import Form, Kind, Read, Write, array
 
 
 def shared_array(of: Kind, *, nullable: bool = False) -> Kind:
-    """As `array`, but a `Shared` value is encoded only once."""
+    """As `array`, but a `Shared` value is encoded only once. A client decodes equal arrays of one response once."""
+    plain = array(of, nullable=nullable)
+
+    def reader(form: Form) -> Read:
+        read = plain.reader(form)
+        return (lambda given: given.shared(read)) if form.as_dicts else read
 
     def writer(form: Form) -> Write:
         write_one = of.writer(form)
@@ -34,4 +39,4 @@ def shared_array(of: Kind, *, nullable: bool = False) -> Kind:
 
         return write
 
-    return replace(array(of, nullable=nullable), writer=writer)
+    return replace(plain, reader=reader, writer=writer)
