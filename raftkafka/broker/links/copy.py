@@ -10,9 +10,9 @@ Layer 3. The log is its only lasting state. Invariants:
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import dataclass
 from typing import Final
 
+from raftkafka.broker.links.gaps import Search, Sightings, before_gap, first_offsets, is_emptied_marker
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.metadata.links import Mirror
 from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode
@@ -20,30 +20,11 @@ from raftkafka.model.ids import NO_OFFSET, Offset, TimestampMs
 from raftkafka.model.slices import pause, sliced
 from raftkafka.ports.source import Place, Received, Wanted
 from raftkafka.record.copying import SPAN_MAX, filler, is_filler, is_same_batch, pieces
-from raftkafka.record.header import BatchHeader, iter_headers, read_header
+from raftkafka.record.header import BatchHeader, read_header
 
 FILLERS_AT_ONCE: Final = 16
 RETRY_MIN_S: Final = 0.05
 RETRY_MAX_S: Final = 3.0
-
-
-@dataclass(slots=True)
-class Search:
-    """A read beyond a gap that has fewer offsets than there are open transactions, to find those that go on after it."""
-
-    next_offset: int
-    gap_size: int
-    unseen: set[int]
-    """The producers whose markers may have been in the gap."""
-
-    @property
-    def is_done(self) -> bool:
-        return len(self.unseen) <= self.gap_size
-
-    def read(self, piece: memoryview) -> None:
-        for _, header in iter_headers(piece):
-            self.unseen.discard(header.producer_id)
-            self.next_offset = header.last_offset + 1
 
 
 class Copy:
@@ -68,8 +49,7 @@ class Copy:
         self._awaited_end = 0
         """The log end before the latest response. Until it is committed, nothing more is fetched."""
         self._is_bridging = False
-        self._doubted: set[int] = set()
-        """The producers whose open transactions the source may have ended, and then compacted away."""
+        self._sightings = Sightings(partition.log)
         self._search: Search | None = None
 
     @property
@@ -90,7 +70,7 @@ class Copy:
         """Prepare to fetch from a leader of the source. `last` is the last batch of the log."""
         self.source_epoch, self.source_start, self._last = source_epoch, source_start, last
         self.is_verified = last is None or is_filler(last) or last.last_offset < source_start
-        self._search = None
+        self._sightings, self._search = Sightings(self.partition.log), None
 
     def wanted(self, max_bytes: int) -> Wanted:
         end = self.partition.log.log_end_offset
@@ -112,7 +92,7 @@ class Copy:
         if received.log_start_offset > self.source_start:
             self.source_start, self._search = received.log_start_offset, None
         log = self.partition.log
-        before = log.log_end_offset
+        before, now_ms = log.log_end_offset, self._now_ms()
         try:
             for piece in pieces(received.records, self.leader_epoch):
                 if search is not None:
@@ -120,21 +100,14 @@ class Copy:
                     pause()
                     continue
                 new = self._after_overlap(piece)
-                gap_size = min(read_header(new).base_offset, self.source_start) - log.log_end_offset if new else 0
-                if gap_size > 0 and not self._abort_in_gap(gap_size):
-                    self._search = Search(self.source_start, gap_size, set(log.producers.open_producers()))
+                if self.divergence is not None or (new and not self._add(new, now_ms)):
                     break
-                if new and log.config.compacts:
-                    self._look_for_missed_markers(new)
-                if self.divergence is not None or (new and not self._bridge_to(read_header(new).base_offset)):
-                    break
-                if new:
-                    self._append(new)
                 pause()
         except CorruptionError as error:
             raise ApiError(ErrorCode.CORRUPT_MESSAGE, f"the source has damaged records: {error}") from error
         if log.log_end_offset > before:
             self._awaited_end = before
+            self._sightings.note(now_ms)
         self.problem, self._retry_s = None, RETRY_MIN_S
 
     def follow_start(self) -> bool:
@@ -144,7 +117,7 @@ class Copy:
         partition, start = self.partition, self.source_start
         # If the source has records, the first of them moves the end. Its batch may begin below the start.
         log = partition.log
-        is_free = log.log_end_offset < start == self.source_end and self._abort_in_gap(start - log.log_end_offset)
+        is_free = log.log_end_offset < start == self.source_end and self._abort_in_deleted(start - log.log_end_offset)
         if is_free and log.log_end_offset < start and self._bridge_to(start - 1):
             self._append(filler(start - 1, self.leader_epoch))
         return not self.is_over and partition.raise_log_start(Offset(min(start, partition.high_watermark)))
@@ -164,39 +137,72 @@ class Copy:
         self.is_verified = self.is_verified or bool(piece)
         return piece
 
-    def _look_for_missed_markers(self, piece: memoryview) -> None:
-        """Compaction keeps a marker for `delete.retention.ms`. If a gap follows a longer absence, and a producer with an
-        open transaction goes on without a marker, its next marker could commit records that the source has aborted.
-        """
+    def _add(self, new: memoryview, now_ms: int) -> bool:
+        """Append batches that the log lacks. False if the rest of the response has to be fetched again."""
         log = self.partition.log
-        has_gap = self.source_start <= log.log_end_offset < read_header(piece).base_offset
-        if has_gap and 0 <= log.last_append_ms < self._now_ms() - log.config.delete_retention_ms:
-            self._doubted.update(log.producers.open_producers())
-        for _, header in iter_headers(piece) if self._doubted else ():
-            if header.producer_id in self._doubted and not header.is_control:
-                self.divergence = (
-                    f"the link was behind for longer than delete.retention.ms, and the source has compacted partition "
-                    f"{self.place[1]} where a transaction may have ended"
-                )
-                return
-            self._doubted.discard(header.producer_id)
+        deleted = min(read_header(new).base_offset, self.source_start) - log.log_end_offset
+        if deleted > 0 and not self._abort_in_deleted(deleted):
+            self._search = Search(self.source_start, dict.fromkeys(log.producers.open_producers(), 0), spare=deleted)
+            return False
+        while new:
+            head, overdue = read_header(new), self._sightings.overdue(now_ms)
+            first = head.base_offset
+            if (
+                is_emptied_marker(head)
+                and first == log.log_end_offset
+                and self._abort_one(head.producer_id, head.producer_epoch)
+            ):
+                new = new[head.batch_size :]
+                continue
+            if overdue and self.source_start <= log.log_end_offset < first:
+                if not self._abort_in_compacted(first - log.log_end_offset, overdue, now_ms):
+                    return False
+                overdue.clear()
+            if not self._bridge_to(first):
+                return False
+            run = before_gap(new) if overdue else new
+            self._append(run)
+            new = new[len(run) :]
+            pause()
+        return True
 
-    def _abort_in_gap(self, gap_size: int) -> bool:
+    def _abort_in_deleted(self, gap_size: int) -> bool:
         """End the open transactions in the next offsets, which the source has deleted. False if they do not all fit.
 
-        Their markers may have been there, and the last stable offset would never move again. Their records are about to
-        fall below the log start. A transaction that goes on at the source begins here again with its next batch.
+        Their records are about to fall below the log start. A transaction that goes on at the source begins here again
+        with its next batch.
         """
-        partition = self.partition
-        producers = partition.log.producers.open_producers() if self._search is None else sorted(self._search.unseen)
-        if len(producers) > gap_size:
+        producers = self.partition.log.producers.open_producers() if self._search is None else self._search.unseen
+        return self._abort(sorted(producers), gap_size)
+
+    def _abort_in_compacted(self, gap_size: int, overdue: set[int], now_ms: int) -> bool:
+        """End the `overdue` transactions that the source has no batch of. False until a search has told which these are."""
+        if self._search is None:
+            log = self.partition.log
+            unseen = first_offsets(log)
+            self._search = Search(max(min(unseen.values()), self.source_start), unseen, end=log.log_end_offset)
+            return False
+        lost = overdue & self._search.unseen.keys()
+        if not self._abort(sorted(lost), gap_size):
+            self.divergence = (
+                f"the link was behind for longer than delete.retention.ms, and the source has compacted partition "
+                f"{self.place[1]} where {len(lost)} transactions may have ended"
+            )
+            return False
+        self._sightings.note(now_ms, overdue)
+        return True
+
+    def _abort(self, producer_ids: list[int], gap_size: int) -> bool:
+        if len(producer_ids) > gap_size:
             return False
         self._search = None
-        for producer_id in sliced(producers):
-            if self.is_over:
-                raise ApiError(ErrorCode.NOT_LEADER_OR_FOLLOWER)
-            partition.abort_copied(producer_id, self._now_ms())
+        for producer_id in sliced(producer_ids):
+            self._abort_one(producer_id)
         return True
+
+    def _abort_one(self, producer_id: int, epoch: int = 0) -> bool:
+        self._before_append()
+        return self.partition.abort_copied(producer_id, self._now_ms(), least_epoch=epoch)
 
     def _bridge_to(self, offset: int) -> bool:
         """Bring the log end near enough to `offset` for an append there. False if that takes more rounds."""
@@ -211,9 +217,13 @@ class Copy:
         return False
 
     def _append(self, records: memoryview | bytes) -> None:
+        self._before_append()
+        self.partition.append_copied(records, mirror=self.mirror, now_ms=self._now_ms())
+
+    def _before_append(self) -> None:
         if self.is_over:
             raise ApiError(ErrorCode.NOT_LEADER_OR_FOLLOWER)
-        self.partition.append_copied(records, mirror=self.mirror, now_ms=self._now_ms())
+        self._search = None  # its result holds for one log end
 
 
 def diverged(place: Place, offset: int) -> str:

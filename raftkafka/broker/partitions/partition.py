@@ -407,7 +407,7 @@ class Partition:
         self._check_append(NO_EPOCH, needs_isr=True, mirror=mirror)
         return self._append(lambda: self.log.append_as_follower(records, now_ms=now_ms))
 
-    def abort_copied(self, producer_id: int, now_ms: TimestampMs) -> bool:
+    def abort_copied(self, producer_id: int, now_ms: TimestampMs, *, least_epoch: int = 0) -> bool:
         """Abort the open transaction of one of the source's producers. False if it has none. Raises as `append`."""
         entry = self.log.producers.entries.get(producer_id)
         if self.mirror is None or entry is None or entry.open_from < 0:
@@ -418,7 +418,7 @@ class Partition:
             lambda: self.log.append_marker(
                 marker,
                 producer_id=producer_id,
-                producer_epoch=entry.epoch,
+                producer_epoch=max(entry.epoch, least_epoch),
                 leader_epoch=self.leader_epoch,
                 now_ms=now_ms,
             )

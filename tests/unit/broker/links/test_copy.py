@@ -7,12 +7,13 @@ from dataclasses import replace
 import pytest
 
 from raftkafka.broker.links.copy import Copy
+from raftkafka.broker.links.gaps import first_offsets
 from raftkafka.broker.links.log_ends import log_ends
 from raftkafka.metadata.links import Mirror
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.ports.source import Received
 from raftkafka.record.build import encode_records
-from raftkafka.record.header import TRANSACTIONAL, iter_headers, read_header, set_attributes
+from raftkafka.record.header import CONTROL, TRANSACTIONAL, iter_headers, read_header, set_attributes
 from raftkafka.record.rewrite import emptied
 
 
@@ -97,13 +98,63 @@ def in_transaction(offset, sequence, producer=7):
     return bytes(records)
 
 
-@pytest.mark.parametrize(("away_ms", "offset", "stops"), [(86_400_001, 5, True), (86_400_001, 1, False), (5, 5, False)])
-async def test_a_transaction_whose_marker_may_be_compacted_away_stops_the_copy(copying, away_ms, offset, stops):
+DAY_MS = 86_400_000
+
+
+async def away(copying, away_ms, *producers):
+    """A compacted copy that ends within a transaction of each producer."""
     copying.log.reconfigure(replace(copying.log.config, cleanup_policy="compact"))
-    await copying.take(in_transaction(0, 0))
+    await copying.take(*[in_transaction(offset, 0, each) for offset, each in enumerate(producers)])
     copying.now_ms += away_ms
-    await copying.take(in_transaction(offset, 1))
-    assert (copying.copy.divergence is not None, copying.log.log_end_offset) == (stops, 1 if stops else offset + 1)
+
+
+async def follow(copying, source, at_once=100):
+    """Fetch from a source that has these batches. Return the offsets that were asked for."""
+    asked, by_offset = [], {read_header(each).base_offset: each for each in source}
+    while copying.copy.divergence is None and (offset := copying.asks_for) <= max(by_offset):
+        asked.append(offset)
+        await copying.take(*[each for at, each in by_offset.items() if at >= offset][:at_once])
+    return asked
+
+
+@pytest.mark.parametrize("at_once", [1, 100])
+@pytest.mark.parametrize("restarts", [False, True])
+async def test_a_transaction_that_the_source_has_compacted_away_is_aborted_in_the_next_gap(copying, at_once, restarts):
+    await away(copying, DAY_MS + 1, 7, 8)
+    source = [in_transaction(1, 0, 8), batch(2, b"before the gap"), batch(4, b"after it"), in_transaction(5, 1, 7)]
+    if restarts:
+        await copying.take(source[1])
+        await copying.begin()
+    await follow(copying, source, at_once)
+    assert (copying.copy.divergence, copying.log.log_end_offset) == (None, 6)
+    assert first_offsets(copying.log) == {8: 1, 7: 5}
+
+
+@pytest.mark.parametrize(("away_ms", "asked"), [(DAY_MS, [1]), (DAY_MS + 1, [1, 0, 1])])
+async def test_a_transaction_that_the_source_still_has_goes_on_after_a_gap(copying, away_ms, asked):
+    await away(copying, away_ms, 7)
+    assert await follow(copying, [in_transaction(0, 0), in_transaction(5, 1), in_transaction(9, 2)]) == asked
+    assert (first_offsets(copying.log), copying.log.log_end_offset) == ({7: 0}, 10)
+
+
+async def test_a_marker_that_the_source_has_emptied_aborts_its_transaction(copying):
+    await away(copying, DAY_MS + 1, 7)
+    header = read_header(in_transaction(2, -1))._replace(attributes=TRANSACTIONAL | CONTROL, producer_epoch=1)
+    source = [batch(1, b"a"), bytes(emptied(header))]
+    await follow(copying, source)
+    assert (first_offsets(copying.log), copying.log.log_end_offset) == ({}, 3)
+    await copying.begin()
+    await follow(copying, [*source, batch(3, b"b")])
+    assert (copying.copy.divergence, copying.log.log_end_offset) == (None, 4)
+
+
+async def test_a_gap_with_too_few_offsets_for_the_lost_transactions_stops_the_copy_each_time(copying):
+    await away(copying, DAY_MS + 1, 7, 8)
+    for _ in range(2):
+        await follow(copying, [batch(2, b"before the gap"), in_transaction(4, 1, 7)])
+        assert "2 transactions may have ended" in copying.copy.divergence
+        assert copying.log.log_end_offset == 3
+        await copying.begin()
 
 
 @pytest.mark.parametrize("goes_on", [7, 8])

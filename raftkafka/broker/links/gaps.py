@@ -1,0 +1,89 @@
+"""Finds the open transactions of a copy whose markers may have been in offsets that the source no longer has.
+
+Layer 3. Without its marker, a transaction would stay open for good, or take the outcome of its producer's next one.
+
+Compaction removes a marker no sooner than `delete.retention.ms` after the last batch of its transaction. A copy therefore
+cannot miss the marker of a transaction that the source has lately shown a batch of. If the source has none of the copied
+batches left, they were aborted or superseded, and aborting them here hides nothing that the source would return.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from math import inf
+
+from raftkafka.record.header import BatchHeader, iter_headers
+from raftkafka.storage.log import Log
+
+
+@dataclass(slots=True)
+class Search:
+    """A read of the source for the batches of some producers. It ends at `end`, or when only `spare` are still unseen."""
+
+    next_offset: int
+    unseen: dict[int, int]
+    """The offset from which the batches of each producer count."""
+    spare: int = 0
+    end: float = inf
+
+    @property
+    def is_done(self) -> bool:
+        return len(self.unseen) <= self.spare or self.next_offset >= self.end
+
+    def read(self, piece: memoryview) -> None:
+        for _, header in iter_headers(piece):
+            if self.unseen.get(header.producer_id, inf) <= header.base_offset < self.end:
+                del self.unseen[header.producer_id]
+            self.next_offset = header.next_offset
+        self.next_offset = max(self.next_offset, min(self.unseen.values(), default=0))
+
+
+class Sightings:
+    """When the source was last known to have a batch of each open transaction. Compaction differs between its replicas,
+    so this holds for one leader of the source.
+    """
+
+    def __init__(self, log: Log) -> None:
+        """The log's last append may be younger than a transaction's, and a record's timestamp may lie in the future."""
+        self._log = log
+        appended_ms = log.last_append_ms if log.last_append_ms >= 0 else inf
+        entries = log.producers.entries
+        self._seen_ms: dict[tuple[int, int], float] = {
+            each: min(appended_ms, entries[each[0]].timestamp_ms) for each in first_offsets(log).items()
+        }
+
+    def overdue(self, now_ms: int) -> set[int]:
+        """The producers whose markers compaction may have removed by now."""
+        config = self._log.config
+        if not config.compacts or not self._seen_ms:
+            return set()
+        before_ms = now_ms - config.delete_retention_ms
+        return {each[0] for each in first_offsets(self._log).items() if self._seen_ms.get(each, inf) < before_ms}
+
+    def note(self, now_ms: int, found: set[int] | None = None) -> None:
+        """The source has shown the transactions that are new in the log, and those of the producers in `found`."""
+        self._seen_ms = {
+            each: now_ms if found and each[0] in found else self._seen_ms.get(each, now_ms)
+            for each in first_offsets(self._log).items()
+        }
+
+
+def first_offsets(log: Log) -> dict[int, int]:
+    """Where the open transaction of each producer begins."""
+    producers = log.producers
+    return {each: producers.entries[each].open_from for each in producers.open_producers()}
+
+
+def is_emptied_marker(header: BatchHeader) -> bool:
+    """Compaction keeps the header of some markers that it removes."""
+    return header.is_control and not header.records_count
+
+
+def before_gap(piece: memoryview) -> memoryview:
+    """The leading batches up to the next place where a marker may have been."""
+    size = expected = 0
+    for _, header in iter_headers(piece):
+        if size and (header.base_offset != expected or is_emptied_marker(header)):
+            break
+        size, expected = size + header.batch_size, header.next_offset
+    return piece[:size]
