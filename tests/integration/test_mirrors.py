@@ -9,7 +9,7 @@ from dataclasses import replace
 import pytest
 
 from raftkafka.broker.links import follower, stops
-from raftkafka.client import Admin, Consumer, NewPartitions, Producer, TopicPartition
+from raftkafka.client import Admin, Consumer, NewPartitions, OffsetAndMetadata, Producer, TopicPartition
 from raftkafka.client.admin.configs import ConfigResource
 from raftkafka.metadata.links import PRODUCER_ID_RANGE
 from raftkafka.model.api.configs import AlterableConfig, ResourceType
@@ -260,6 +260,18 @@ async def test_a_group_that_has_read_here_is_not_moved_back(sites):
 
     assert [await sites.here.committed(each) for each in ("idle", "moved")] == [{T0: 1}, {T0: 3}]
     assert [each for each in notes if "'moved'" in each]
+
+
+async def test_an_offset_follows_even_if_its_metadata_is_too_long_for_clients_here(sites):
+    here = await sites.stack.enter_async_context(Cluster(properties={**SMALL, "offset.metadata.max.bytes": "3"}))
+    strict = Sites(sites.stack, sites.there, here)
+    await strict.start()
+    await sites.write(sites.there, "a", "b")
+    await sites.source.alter_consumer_group_offsets("g", {T0: OffsetAndMetadata(1, "long")})
+    await strict.link()
+    await strict.promote()
+    found = (await strict.admin.list_consumer_group_offsets("g"))[T0]
+    assert (found.offset, found.metadata) == (1, "long")
 
 
 async def test_only_what_a_client_commits_on_the_mirror_is_kept_from_going_back(sites):

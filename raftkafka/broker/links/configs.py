@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping
 from typing import Final
 
@@ -35,7 +36,7 @@ def mirrored_configs(theirs: Mapping[str, SourceConfig], ours: LogSettings) -> t
     configs: dict[str, str] = {}
     refusals = []
     for name, (given, is_own) in sorted(theirs.items()):
-        value = ",".join(dict.fromkeys(given.replace(" ", "").split(","))) if name == "cleanup.policy" else given
+        value = _normalized(name, given)
         differs = name in _INHERITED and value != str(getattr(ours, _INHERITED[name]))
         if name == "min.insync.replicas":  # a move must not weaken acks=all
             differs = value.isdecimal() and len(value) < 10 and int(value) > ours.min_insync_replicas
@@ -45,3 +46,10 @@ def mirrored_configs(theirs: Mapping[str, SourceConfig], ours: LogSettings) -> t
             else:
                 refusals.append(wrong)
     return spelled(configs, LINKS), refusals
+
+
+def _normalized(name: str, value: str) -> str:
+    """Kafka takes spellings that we refuse: a repeated policy, and any negative size for "no limit"."""
+    if name == "cleanup.policy":
+        return ",".join(dict.fromkeys(value.replace(" ", "").split(",")))
+    return "-1" if name == "retention.bytes" and re.fullmatch("-0*[1-9][0-9]*", value) else value

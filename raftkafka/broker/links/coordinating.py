@@ -14,6 +14,7 @@ from raftkafka.broker.groups.shard import GroupShard
 from raftkafka.broker.membership.metadata_store import MetadataStore
 from raftkafka.broker.requests.dispatch import error_of
 from raftkafka.broker.turns import in_slices
+from raftkafka.group.commits import plan_commit
 from raftkafka.group.consumer.values import FIRST_EPOCH
 from raftkafka.group.group import Group
 from raftkafka.group.records import COPIED_EPOCH, CommittedOffset
@@ -24,6 +25,7 @@ from raftkafka.model.api.committed_offsets import OffsetCommit, OffsetCommitPart
 from raftkafka.model.api.mirrors import CopiedGroup, CopiedOffset, CopiedTopic, CopyOffsets, CopyOffsetsResponse
 from raftkafka.model.api.share_groups import AlterShareGroupOffsets, NewStartOffset, NewStartOffsetsTopic
 from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.kafka_types import STRING_MAX_BYTES
 from raftkafka.model.slices import sliced, sliced_rows
 from raftkafka.ports.clock import Clock
 from raftkafka.share import snapshot
@@ -84,7 +86,10 @@ class OffsetCopier:
         if not topics:
             return code, None
         commit = OffsetCommit(group_id=copied.group_id, topics=tuple(topics))
-        plan = self._groups.plan_commit(commit, lambda *_: ErrorCode.NONE)
+        # The source has accepted the metadata. Without its offset, the group would skip or repeat records.
+        plan = plan_commit(
+            commit, lambda *_: ErrorCode.NONE, metadata_max_bytes=STRING_MAX_BYTES, now_ms=self._clock.now_ms()
+        )
         encoded = shard.log.encoded(plan.records)
         for topic in copied.topics:
             self._marked(topic)  # once more, after the pauses

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from typing import Final
 
 from raftkafka.broker.links.copy import diverged
@@ -19,12 +20,15 @@ from raftkafka.model.api.offsets import EARLIEST, LATEST
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.slices import sliced
 from raftkafka.model.topics import OFFSETS_TOPIC
-from raftkafka.ports.source import Place, SourceCluster
+from raftkafka.ports.source import FirstBatch, Place, SourceCluster
 from raftkafka.record.copying import is_filler, is_same_batch
 from raftkafka.record.header import BatchHeader, read_header
 from raftkafka.storage.config import log_config
 
 REREAD_BYTES: Final = 2 << 20
+REREAD_S: Final = 1.0
+
+_Batches = dict[Place, BatchHeader]
 
 
 def not_yet(reason: str) -> ApiError:
@@ -102,12 +106,21 @@ async def check_checksums(
     """The source has the last batch of each log. Those before it were verified one by one as they were copied.
 
     `copying` are the leaders' reports from before the seal. If one has compared this very batch with the source's, the
-    batch is read again only within REREAD_BYTES, because the writers are waiting.
+    batch is read again only within REREAD_BYTES and REREAD_S, because the writers are waiting and the source may have a
+    quota.
     """
     topics = {each.name: each for each in sealed}
-    lasts = await in_slices(_last_batches, sealed, led, copying)
-    wanted = {place: (each.last_offset, each.batch_size) for place, each in lasts.items()}
-    found = await follower.remote.source.first_batches(cluster, wanted)
+    unknown, known = await in_slices(_last_batches, sealed, led, copying)
+    lasts = unknown | known
+
+    async def read(some: _Batches) -> dict[Place, FirstBatch | ApiError | None]:
+        wanted = {place: (each.last_offset, each.batch_size) for place, each in some.items()}
+        return await follower.remote.source.first_batches(cluster, wanted)
+
+    found = await read(unknown)
+    with suppress(TimeoutError):
+        async with asyncio.timeout(REREAD_S):
+            found |= await read(known)
 
     def difference() -> tuple[Topic, str] | None:
         for place, first in sliced(found.items()):
@@ -126,17 +139,20 @@ async def check_checksums(
         raise _stopped(*stop)
 
 
-def _last_batches(sealed: Sequence[Topic], led: Led, copying: Led) -> dict[Place, BatchHeader]:
-    lasts, left_bytes = {}, REREAD_BYTES
+def _last_batches(sealed: Sequence[Topic], led: Led, copying: Led) -> tuple[_Batches, _Batches]:
+    """Those that no leader has compared, and some of the others."""
+    unknown, known, left_bytes = {}, {}, REREAD_BYTES
     for place, key in sliced(places_of(sealed).items()):
         final = led[key].final
         if final is not None and final.last_batch and not is_filler(last := read_header(final.last_batch)):
             before = copying.get(key)
             is_known = before is not None and before.is_verified and before.high_watermark == led[key].high_watermark
-            if not is_known or last.batch_size <= left_bytes:
-                lasts[place] = last
+            if not is_known:
+                unknown[place] = last
+            elif last.batch_size <= left_bytes:
+                known[place] = last
                 left_bytes -= last.batch_size
-    return lasts
+    return unknown, known
 
 
 async def check_same_ends(follower: Follower, cluster: SourceCluster, sealed: Sequence[Topic], led: Led) -> None:

@@ -25,7 +25,7 @@ class Brokers:
         self._listed: dict[int, Address] = {}
         self._order = list(bootstrap)
         """Whom to ask when any broker will do. One that fails goes last."""
-        self._connections: dict[Address, BrokerConnection] = {}
+        self._connections: dict[tuple[Address, bool], BrokerConnection] = {}
         self._is_closed = False
 
     def close(self) -> None:
@@ -62,8 +62,8 @@ class Brokers:
             raise ApiError(ErrorCode.BROKER_NOT_AVAILABLE, f"broker {node_id} is not in the metadata")
         return self._listed[node_id]
 
-    def _of(self, node_id: int) -> BrokerConnection:
-        return self._connection(self._address_of(node_id))
+    def _of(self, node_id: int, *, for_records: bool = False) -> BrokerConnection:
+        return self._connection(self._address_of(node_id), for_records=for_records)
 
     async def _ask_any(self, api: wire.ClientApi, **fields: Any) -> wire.Message:
         failures: list[ApiError] = []
@@ -85,12 +85,14 @@ class Brokers:
     def _ask_last(self, address: Address) -> None:
         self._order = [*[each for each in self._order if each != address], address]
 
-    def _connection(self, address: Address) -> BrokerConnection:
-        if address not in self._connections:
-            self._connections[address] = BrokerConnection(address, self._options)
+    def _connection(self, address: Address, *, for_records: bool = False) -> BrokerConnection:
+        """Fetches have their own, because a broker mutes a connection that exceeds a quota."""
+        key = address, for_records
+        if key not in self._connections:
+            self._connections[key] = BrokerConnection(address, self._options)
             if self._is_closed:
-                self._connections[address].close()
-        return self._connections[address]
+                self._connections[key].close()
+        return self._connections[key]
 
 
 def _cluster(response: wire.Message, asked: Collection[str] | None) -> SourceCluster:

@@ -93,9 +93,12 @@ class OtherCluster(Logs):
     async def _start_offsets(
         self, broker: BrokerConnection, names: list[str], stable_in: Collection[str]
     ) -> _Committed:
-        wanted = [{"group_id": each, "topics": None} for each in names]
-        response = await broker.request(wire.DESCRIBE_SHARE_GROUP_OFFSETS, groups=wanted)
-        return await self._options.run(partial(_start_offsets, response["groups"], stable_in))
+        """Kafka often takes two seconds for a request that names several groups."""
+        groups = []
+        for name in names:
+            wanted = [{"group_id": name, "topics": None}]
+            groups += (await broker.request(wire.DESCRIBE_SHARE_GROUP_OFFSETS, groups=wanted))["groups"]
+        return await self._options.run(partial(_start_offsets, groups, stable_in))
 
     async def acls(self) -> list[AclBinding]:
         response = await self._ask_any(

@@ -13,6 +13,7 @@ from asyncio.tasks import sleep
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager
 from functools import partial
+from math import inf
 from typing import Any, Final, Protocol, TypeVar
 
 from raftkafka.client.connection import names
@@ -27,6 +28,7 @@ from raftkafka.wire.kafka import client as wire
 
 _CONNECT_TIMEOUT_S_MAX: Final = 5.0
 _THROTTLE_S_MAX: Final = 60.0
+_LIFETIME_USED: Final = 0.8
 
 _T = TypeVar("_T")
 
@@ -57,7 +59,7 @@ class UnusableServerError(ApiError):
 
 
 class BrokerConnection:
-    """Connects at the first request, and again after a failure, which includes an expired login. Callers take turns."""
+    """Connects at the first request, and again after a failure or before its login expires. Callers take turns."""
 
     def __init__(self, address: Address, options: Options, *, keeps_buffer: bool = False) -> None:
         self.address = address
@@ -68,7 +70,8 @@ class BrokerConnection:
         self._correlation_id = 0
         self._turn = asyncio.Lock()
         self._quiet_until = 0.0
-        self._is_closed = False
+        self._login_ends = inf
+        self._has_served = self._is_closed = False
 
     async def serves(self, api: wire.ClientApi) -> bool:
         """Whether the broker has a version of `api` that this client can use. Raises as `request`."""
@@ -91,6 +94,7 @@ class BrokerConnection:
                 raise _not_served(self.address, api)
             async with self._guarded(self._options.timeout_s):
                 response = await self._exchange(api, **fields)
+        self._has_served = True
         self._quiet_until = now() + min((response.get("throttle_time_ms") or 0) / 1000, _THROTTLE_S_MAX)
         return response
 
@@ -105,14 +109,16 @@ class BrokerConnection:
             self._open = None
 
     async def _ensure_open(self) -> None:
-        if self._open is not None and self._open[1].failure is None:
+        now = asyncio.get_running_loop().time()
+        if self._open is not None and self._open[1].failure is None and now < self._login_ends:
             return
         self._disconnect()
         async with self._guarded(min(self._options.timeout_s, _CONNECT_TIMEOUT_S_MAX)):
             await self._connect()
         if (login := self._options.security.login) is not None:
             async with self._guarded(self._options.timeout_s):
-                await self._log_in(login)
+                lifetime_ms = await self._log_in(login)
+            self._login_ends = now + _LIFETIME_USED * lifetime_ms / 1000 if lifetime_ms > 0 else inf
 
     @asynccontextmanager
     async def _guarded(self, timeout_s: float) -> AsyncIterator[None]:
@@ -138,7 +144,8 @@ class BrokerConnection:
             raise ProtocolError(self._security_hint) from None
         self._versions = {each["key"]: (each["low"], each["high"]) for each in offered["apis"]}
 
-    async def _log_in(self, login: Login) -> None:
+    async def _log_in(self, login: Login) -> int:
+        """Return how many milliseconds the login lasts, or 0 for no limit."""
         try:
             await login.prepare()
         except ConfigurationError as error:
@@ -149,9 +156,10 @@ class BrokerConnection:
         login.check_offered(SaslHandshakeResponse(**offered))
         exchange = login.exchange()
         message: bytes | None = next(exchange)
-        while message is not None:
-            response = await self._exchange(wire.SASL_AUTHENTICATE, auth_bytes=message)
-            message = next_message(exchange, SaslAuthenticateResponse(**response))
+        while True:
+            response = SaslAuthenticateResponse(**await self._exchange(wire.SASL_AUTHENTICATE, auth_bytes=message))
+            if (message := next_message(exchange, response)) is None:
+                return response.session_lifetime_ms or 0
 
     def _version_of(self, api: wire.ClientApi) -> int | None:
         low, high = self._versions.get(api.key, (0, -1))
@@ -177,7 +185,7 @@ class BrokerConnection:
     @property
     def _security_hint(self) -> str:
         if self._options.security.tls is not None:
-            return f"check that it expects TLS, and the client certificate of {self._options.security_option}"
+            return f"check that it expects TLS, and the login and client certificate of {self._options.security_option}"
         return f"if it expects TLS or a login, use {self._options.security_option}"
 
     def _explained(self, error: Exception) -> ApiError:
@@ -189,7 +197,7 @@ class BrokerConnection:
                 text = f"the certificate of {address} is refused: {error.verify_message}"
                 return kind(ErrorCode.SASL_AUTHENTICATION_FAILED, text)
             case EOFError() | ssl.SSLEOFError() | ConnectionResetError():
-                reason = f"{address} closed the connection; {self._security_hint}"
+                reason = f"{address} closed the connection" + ("" if self._has_served else f"; {self._security_hint}")
             case ssl.SSLError():
                 text = f"the TLS handshake with {address} failed: {error.reason or error}"
                 return kind(ErrorCode.SASL_AUTHENTICATION_FAILED, text)

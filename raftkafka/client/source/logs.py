@@ -51,7 +51,7 @@ class Logs(Brokers):
             rows = {place: Wanted(NO_TOPIC_ID, epochs[place], offset, max_bytes)}
             return await self._fetch(leader, rows, max_wait_ms=500, isolation_level=int(read_committed))
 
-        return (await self._of_leaders(cluster, [place], ask))[place]
+        return (await self._of_leaders(cluster, [place], ask, for_records=True))[place]
 
     async def first_batches(
         self, cluster: SourceCluster, offsets: Mapping[Place, tuple[int, int]]
@@ -69,7 +69,7 @@ class Logs(Brokers):
                 left = {place: each for place, each in left.items() if place not in found}
             return found
 
-        return await self._of_leaders(cluster, offsets, ask)
+        return await self._of_leaders(cluster, offsets, ask, for_records=True)
 
     async def _fetch(
         self, leader: BrokerConnection, rows: Mapping[Place, Wanted], **fields: int
@@ -86,6 +86,8 @@ class Logs(Brokers):
         cluster: SourceCluster,
         places: Iterable[Place],
         ask: Callable[[BrokerConnection, _Epochs], Awaitable[Mapping[Place, _T | ApiError]]],
+        *,
+        for_records: bool = False,
     ) -> dict[Place, _T | ApiError]:
         """Ask all leaders at once. The result has every place."""
         found: dict[Place, _T | ApiError] = {}
@@ -102,7 +104,7 @@ class Logs(Brokers):
 
         async def ask_one(node_id: int, epochs: _Epochs) -> None:
             try:
-                answers = await ask(self._of(node_id), epochs)
+                answers = await ask(self._of(node_id, for_records=for_records), epochs)
                 missing = ApiError(ErrorCode.THROTTLING_QUOTA_EXCEEDED, f"broker {node_id} has not answered in full")
             except ApiError as error:
                 answers, missing = {}, error

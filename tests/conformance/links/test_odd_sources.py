@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import os
+from functools import partial
 
 import pytest
 
+from raftkafka.record.header import iter_headers
 from tests.conformance.links.comparison import assert_same_records, caught_up
-from tests.conformance.links.kafka_clusters import MISSING
-from tests.conformance.links.observer import until
+from tests.conformance.links.kafka_clusters import MISSING, Kafka24, kafka_configs
+from tests.conformance.links.observer import PATIENCE_S, Observer, until
 
 pytestmark = [pytest.mark.skipif(MISSING is not None, reason=str(MISSING)), pytest.mark.timeout(600)]
 
@@ -146,3 +148,56 @@ async def test_logs_that_do_not_start_at_zero(kafka, source, cluster, here, rk):
     assert_same_records(source, here, topics)
     for (topic, _), end in source.ends(topics).items():
         assert here.write(topic, ["new"], enable_idempotence=True) == [end]
+
+
+def test_a_transaction_that_is_compacted_away_during_a_pause_stays_aborted(kafka, source, here, rk):
+    """In `hidden`, a record survives between the end of the copy and the marker. Kafka 2.4 keeps both markers."""
+    topics, quick = ["next", "hidden"], {"delete_retention_ms": 100, "segment_ms": 100, "min_cleanable_dirty_ratio": 0}
+    for topic in topics:
+        source.create(topic, cleanup_policy="compact", **quick)
+    producer = source.producer(transactional_id="forgotten")
+    producer.init_transactions(PATIENCE_S)
+
+    def begin(value):
+        producer.begin_transaction()
+        for topic in topics:
+            producer.produce(topic, value, value)
+        assert producer.flush(PATIENCE_S) == 0
+
+    begin("aborted")
+    link(rk, kafka, "compacted", *topics)
+    caught_up(source, here, topics)
+    rk("pause", "compacted")
+    source.write("hidden", ["survivor"])
+    producer.abort_transaction(PATIENCE_S)
+    begin("committed")
+    producer.commit_transaction(PATIENCE_S)
+
+    def is_gone(topic):
+        source.write(topic, ["roll"])
+        segments = sorted(kafka.partition_dir(1, topic).glob("*.log"))
+        try:
+            offsets = [each.base_offset for path in segments for _, each in iter_headers(path.read_bytes())]
+        except FileNotFoundError:
+            return False
+        return (0 if isinstance(kafka, Kafka24) else topics.index(topic) + 1) not in offsets
+
+    for topic in topics:
+        until(partial(is_gone, topic), f"the source has compacted {topic}")
+    rk("resume", "compacted")
+    rk("promote", "compacted")
+    for log in here.read(topics, "read_committed").values():
+        assert {each.value for each in log} - {b"roll", b"survivor"} == {b"committed"}
+
+
+def test_a_quota_that_lets_no_batch_be_read_again_does_not_prevent_a_promotion(kafka44, here, rk):
+    source, client = Observer(kafka44.bootstrap), "--entity-type clients --entity-name raftkafka-link --alter"
+    source.create("large")
+    source.write("large", ["x" * 500_000])
+    link(rk, kafka44, "slow", "large")
+    caught_up(source, here, ["large"])
+    kafka_configs(kafka44.bootstrap, f"{client} --add-config consumer_byte_rate=1000")
+    try:
+        assert [each["end_offset"] for each in rk.json("promote", "slow")["partitions"]] == [1]
+    finally:
+        kafka_configs(kafka44.bootstrap, f"{client} --delete-config consumer_byte_rate")

@@ -45,3 +45,11 @@ def test_inherited_configs_move_only_if_they_matter_and_differ():
     configs, [refusal] = mirrored_configs(theirs, LogSettings())
     assert configs == {"retention.ms": "-1", "segment.ms": "5"}
     assert "remote.storage.enable" in refusal
+
+
+@pytest.mark.parametrize("value", ["-1", "-5", "-1000"])
+def test_any_negative_size_means_no_limit(value):
+    assert mirrored_configs({"retention.bytes": SourceConfig(value, True)}, LogSettings()) == (
+        {"retention.bytes": "-1"},
+        [],
+    )
