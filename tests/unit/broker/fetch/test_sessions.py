@@ -387,3 +387,13 @@ def test_consumers_cannot_use_up_the_partitions_that_followers_need(monkeypatch)
     assert table.open(whole(1, session_id=second.session_id, epoch=1), 3.0) is second
     assert table.open(whole(9, replica=3), 4.0).session_id == 0
     assert (len(table), table.partitions, table.evictions) == (2, 5, 1)
+
+
+async def test_a_follower_that_has_truncated_gets_the_high_watermark_again(world, topics, follower):
+    """It ignores the one that comes with the order to truncate, and an idle partition has no other news."""
+    world.send(idle := topics[0], acks=1)
+    world.ask(idle, 1, follower=2)
+    await world.until(lambda: idle.high_watermark == 1)
+    [diverged] = follower.ask(follower.row(idle, 5, last_fetched_epoch=0)).partitions
+    assert (diverged.diverging_epoch.end_offset, diverged.high_watermark) == (1, 1)
+    assert [each.high_watermark for each in follower.ask(follower.row(idle, 1, last_fetched_epoch=0)).partitions] == [1]
