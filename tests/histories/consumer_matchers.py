@@ -7,7 +7,7 @@ from typing import Any
 
 from tests.histories.client import Answer
 from tests.histories.difference import Difference
-from tests.histories.steps.regexes import CLOSED, TRIED_REGEXES
+from tests.histories.steps.regexes import CLOSED, INVALID_REGEXES, TRIED_REGEXES
 
 
 def _is_beat(found: Difference) -> bool:
@@ -41,8 +41,9 @@ def other_targets(found: Difference) -> bool:
 def empty_subscription_empties_targets(found: Difference) -> bool:
     if found.key != "group targets" or not found.ours or not found.kafkas:
         return False
-    topics = [names for _, names in found.kafkas_answers[-1]["group topics"]]
-    return any(topics) and not all(topics) and not any(places for _, places in found.kafkas)
+    topics, targets = dict(found.kafkas_answers[-1]["group topics"]), dict(found.kafkas)
+    is_wrong = not any(targets.values()) or any(targets[name] for name in topics if not topics[name])
+    return any(topics.values()) and not all(topics.values()) and is_wrong
 
 
 def assignment_is_repeated(found: Difference) -> bool:
@@ -63,6 +64,19 @@ def revocation_waits_for_report(found: Difference) -> bool:
     return found.step.member in _group_before(found).get("unreported", ()) and bool(ours - kafkas)
 
 
+def revocation_is_not_extended(found: Difference) -> bool:
+    """The member has changed its subscription while it owed a release, and keeps its assignment for now."""
+    if not _is_beat(found) or _errors(found) != ("NONE", "NONE") or found.key != "assignment":
+        return False
+    answer, before = found.our_answers[-1], _group_before(found)
+    member = answer["member"]
+    if [member, answer["epoch"]] not in before.get("group epochs", ()) or answer["epoch"] == answer["group epoch"]:
+        return False
+    names = dict(answer["group topics"])[member]
+    owes = {*found.ours} < {*dict(before["group assignments"])[member]}
+    return owes and found.kafkas == [each for each in found.ours if each.partition("/")[0].rstrip("'") in names]
+
+
 def _is_behind(found: Difference) -> bool:
     return _is_beat(found) and found.step.move == "beat" and (found.step.is_behind or found.step.generation_shift < 0)
 
@@ -72,7 +86,8 @@ def previous_epoch_is_answered(found: Difference) -> bool:
         return False
     lacks_list = found.step.owns is None or found.step.lacks == "topic_partitions"
     is_repeated = (found.key, found.ours, found.kafkas) == ("is_told", True, False)
-    is_fenced = _errors(found) == ("NONE", "FENCED_MEMBER_EPOCH")
+    as_current = "INVALID_REGULAR_EXPRESSION" if found.step.regex in INVALID_REGEXES else "NONE"
+    is_fenced = _errors(found) == (as_current, "FENCED_MEMBER_EPOCH")
     return is_repeated or (is_fenced and (lacks_list or _may_list_other_topics(found)))
 
 
@@ -153,6 +168,18 @@ def repeated_static_join(found: Difference) -> bool:
     return holders == [found.our_answers[-1]["member"]]
 
 
+def member_becomes_static(found: Difference) -> bool:
+    """A member joins again under its id with a new instance id, and gets back partitions that Kafka withholds."""
+    if not _is_beat(found) or found.step.move != "join" or _errors(found) != ("NONE", "NONE"):
+        return False
+    ours, kafkas, before = found.our_answers[-1], found.kafkas_answers[-1], _group_before(found)
+    details = dict(before["group members"]).get(ours["member"]) if "group epoch" in before else None
+    if details is None or found.step.instance in (None, details[1]):
+        return False
+    more = {*ours["assignment"]} - {*kafkas["assignment"]}
+    return bool(more) and more <= {*dict(before["group assignments"])[ours["member"]]}
+
+
 def join_as_two_members(found: Difference) -> bool:
     """Kafka has merged the member with this id and the one with this instance id."""
     if not _is_beat(found) or _errors(found) != ("UNRELEASED_INSTANCE_ID", "NONE") or found.step.move != "join":
@@ -172,7 +199,8 @@ def assignments_after_downgrade(found: Difference) -> bool:
 def refused_join_keeps_empty_group(found: Difference) -> bool:
     before, ours, kafkas = _group_before(found), found.our_answers[-1], found.kafkas_answers[-1]
     was_empty = found.step.api == "JoinGroup" and "group epoch" in before and before["group state"] == "Empty"
-    is_kept = ours.get("group epoch") == before.get("group epoch") and kafkas.get("group state") == "Dead"
+    is_replaced = "group epoch" not in kafkas and kafkas.get("group state") in ("Dead", "Empty")
+    is_kept = ours.get("group epoch") == before.get("group epoch") and is_replaced
     return was_empty and is_kept and found.key.startswith("group ") and "UNKNOWN_MEMBER_ID" in ours.values()
 
 

@@ -63,7 +63,7 @@ KNOWN: Final = (
     ),
     Known(
         "consumer protocol: empty subscription",
-        "A member without topics does not affect the others. In Kafka, its join can leave all members without partitions.",
+        "A member without topics does not affect the others. In Kafka, its join can leave all members without partitions, or give it some.",
         "Every subscribed partition needs an owner.",
         consumer_matchers.empty_subscription_empties_targets,
         diverges=True,
@@ -81,6 +81,14 @@ KNOWN: Final = (
         "librdkafka reports nothing as owned until it has applied its first assignment. Kafka takes that for a release, and "
         "gives the partition a second owner.",
         consumer_matchers.revocation_waits_for_report,
+        diverges=True,
+    ),
+    Known(
+        "consumer protocol: new subscription during a revocation",
+        "A member that still has to release partitions loses those of a topic that it has left after that release. Kafka "
+        "takes them at once.",
+        "A member has one revocation at a time, with one deadline.",
+        consumer_matchers.revocation_is_not_extended,
         diverges=True,
     ),
     Known(
@@ -138,6 +146,14 @@ KNOWN: Final = (
         diverges=True,
     ),
     Known(
+        "consumer protocol: a member becomes static",
+        "A member that joins again under its id with a new instance id gets its partitions in that response. Kafka's "
+        "response lacks them.",
+        "No other member holds them.",
+        consumer_matchers.member_becomes_static,
+        diverges=True,
+    ),
+    Known(
         "consumer protocol: join with the ids of two members",
         "A join with one member's id and another's instance id fails with UNRELEASED_INSTANCE_ID. Kafka merges the two.",
         "Kafka forgets the partitions of the first member, which may still be reading them.",
@@ -158,7 +174,7 @@ KNOWN: Final = (
     ),
     Known(
         "consumer protocol: refused JoinGroup",
-        "A JoinGroup with an unknown member id leaves an empty group as it is. Kafka drops the group from memory.",
+        "A JoinGroup with an unknown member id leaves an empty group as it is. Kafka drops the group from memory, or makes it a classic one.",
         "A refused request changes nothing, and the group may have offsets.",
         consumer_matchers.refused_join_keeps_empty_group,
         diverges=True,
@@ -250,11 +266,19 @@ KNOWN: Final = (
     Known(
         "share groups: codes of refusals",
         "An acknowledgement of a record that the member does not hold may get another of INVALID_RECORD_STATE, "
-        "INVALID_REQUEST and UNKNOWN_TOPIC_OR_PARTITION. A fetch fails with UNKNOWN_TOPIC_ID for a deleted topic, and with "
+        "INVALID_REQUEST and UNKNOWN_TOPIC_OR_PARTITION, or NOT_LEADER_OR_FOLLOWER after the offsets were deleted. A fetch fails with UNKNOWN_TOPIC_ID for a deleted topic, and with "
         "UNKNOWN_TOPIC_OR_PARTITION for one that the group has not subscribed to. With `by_duration` and no such record, "
         "it starts at the end, where Kafka fails with OFFSET_NOT_AVAILABLE.",
         "Kafka's code depends on what it has in memory. For a refused fetch it may send UNKNOWN_SERVER_ERROR, or no error.",
         share_matchers.refusal_has_other_code,
+    ),
+    Known(
+        "share groups: UNKNOWN_SERVER_ERROR",
+        "An acknowledgement of offsets that nobody has fetched fails only for its partition. With `read_committed`, a group "
+        "can start inside an aborted batch. Kafka can respond to both with UNKNOWN_SERVER_ERROR.",
+        "The first is the client's fault, and the second is none.",
+        share_matchers.kafka_fails_inside,
+        diverges=True,
     ),
     Known(
         "share groups: hidden topics",

@@ -25,7 +25,7 @@ def _is_offset(found: Difference) -> bool:
 
 def _both(found: Difference, field: str) -> tuple[Any, Any]:
     """Another field of the same partition."""
-    key = f"{found.place} {field}"
+    key = f"{found.key.partition(' ')[0]} {field}"
     return found.our_answers[-1].get(key), found.kafkas_answers[-1].get(key)
 
 
@@ -119,10 +119,16 @@ def response_has_other_size(found: Difference) -> bool:
 
 def refusal_has_other_code(found: Difference) -> bool:
     if found.field == "ack_error":
-        return {found.ours, found.kafkas} <= _NOT_HELD and found.step.which not in (
-            "backwards",
-            "extra type",
-            "no type",
+        is_void = found.ours == "NOT_LEADER_OR_FOLLOWER" and _has_succeeded(found, "DeleteShareGroupOffsets")
+        return (
+            (is_void or found.ours in _NOT_HELD)
+            and found.kafkas in _NOT_HELD
+            and found.step.which
+            not in (
+                "backwards",
+                "extra type",
+                "no type",
+            )
         )
     if (found.field, found.ours) == ("fetch_error", "NONE") and found.kafkas in _NO_START:
         return not _both(found, "acquired")[0] and _config(found, "share.auto.offset.reset", "").startswith(
@@ -137,6 +143,19 @@ def refusal_has_other_code(found: Difference) -> bool:
     if found.ours == "UNKNOWN_TOPIC_ID":
         return _has_succeeded(found, "DeleteTopics")
     return found.ours == "UNKNOWN_TOPIC_OR_PARTITION" and _both(found, "start") == (None, None)
+
+
+def kafka_fails_inside(found: Difference) -> bool:
+    """We refuse an acknowledgement, or find no record in an aborted transaction."""
+    if found.step.api not in ("ShareFetch", "ShareAcknowledge"):
+        return False
+    if (found.ours, found.kafkas) != ("NONE", "UNKNOWN_SERVER_ERROR"):
+        return False
+    if found.key == "error":
+        return any(key.endswith(" ack_error") and code in _NOT_HELD for key, code in found.our_answers[-1].items())
+    is_committed = _config(found, "share.isolation.level", "") == "read_committed"
+    is_reset = _has_succeeded(found, "AlterShareGroupOffsets")
+    return found.field == "fetch_error" and is_committed and is_reset and _may_have_markers(found)
 
 
 def hidden_topic_has_no_id(found: Difference) -> bool:

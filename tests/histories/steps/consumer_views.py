@@ -19,7 +19,7 @@ def places_of(client: Client, rows: Iterable[Any]) -> list[str]:
 
 def described_consumers(client: Client, found: Any) -> Answer:
     """`unordered` counts the members that `range` sorts by a random id."""
-    members = sorted(found.members, key=lambda each: client.label(each.member_id))
+    members = sorted(found.members, key=lambda each: (client.label(each.member_id), each.instance_id or ""))
 
     def by_member(show: Any) -> list[Any]:
         return [[client.label(each.member_id), show(each)] for each in members]
