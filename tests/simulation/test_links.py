@@ -75,6 +75,11 @@ WRONG = {
     "a stuck last stable offset": ("L6", {"contents": {PLACE: CONTENT._replace(last_stable_offset=2)}}),
     "a healthy topic stops": ("L7", {"stopped": {"t": "no reason"}}),
     "an aborted record is read": ("L8", {"reads": [Read(2.0, PLACE, True, ((2, b"c"),))]}),
+    "a missed abort": (
+        "L8",
+        UNREAD | {"source": logs(A, B, C, ABORT, marker(4, 7, True)), "target": logs(A, B, C, marker(4, 7, True))}
+        | {"compacted": {"t"}, "without_markers": {"t"}, "written": []},
+    ),
     "a record is lost": ("L8", {"contents": {PLACE: CONTENT._replace(uncommitted=ALL[1:])}}),
     "a write counts as a duplicate": ("L9", {"written": [Written(PLACE, 1, (b"own",))]}),
     "a write is stored twice": ("L9", UNREAD | {"target": logs(A, B, C, ABORT, OWN, batch(5, b"own", state=S.PROMOTED))}),

@@ -55,8 +55,11 @@ def same_batches(history: LinkHistory) -> Iterator[str]:
 
 def _differences(history: LinkHistory, place: Place, ours: list[Batch], original: Line) -> Iterator[str]:
     theirs = {each.base_offset: each for each in original.batches}
+    lacks_markers = place[0] in history.without_markers
     for batch in ours:
         other = theirs.pop(batch.base_offset, None)
+        if lacks_markers and batch.commits is False:
+            continue  # L3 and L8 check what it aborts
         if other is None:
             yield f"the source has committed no batch at {batch.base_offset}, where the target has {batch.records}"
         elif batch.content != other.content:
@@ -65,7 +68,7 @@ def _differences(history: LinkHistory, place: Place, ours: list[Batch], original
                 yield f"the batch at {batch.base_offset} differs: {batch.records} and {other.records}"
     end, held = ours[-1].next_offset if ours else 0, records_of(ours)
     removable = _removable(history, place, original.batches)
-    markers = [offset for offset, each in theirs.items() if each.commits is not None]
+    markers = [offset for offset, each in theirs.items() if each.commits is not None and not lacks_markers]
     for offset in [*records_of(original.batches), *markers]:
         if offset < end and offset not in held and offset not in removable:
             yield f"the copy ends at {end} and lacks offset {offset}"
@@ -154,6 +157,17 @@ def reads_agree(history: LinkHistory) -> Iterator[str]:
                     yield f"L8: {place} ends up with {found.get(offset)!r} at {offset}, not {wanted.get(offset)!r}"
 
 
+def aborted_stay_hidden(history: LinkHistory) -> Iterator[str]:
+    """Compaction may remove aborted records, so the other checks accept either state of their offsets."""
+    for place, line in _copies(history):
+        here = records_of(decided(copied(line))[0])
+        for original in history.source[place][-1:]:
+            aborted = records_of(original.batches).items() - records_of(decided(original.batches)[0]).items()
+            for offset, value in sorted(here.items() & aborted):
+                if offset >= history.deleted_below.get(place, 0):
+                    yield f"L8: {value!r} at offset {offset} of {place} is committed here, but not at the source"
+
+
 def own_writes_once(history: LinkHistory) -> Iterator[str]:
     yield from (f"L9: {each}" for each in history.refused)
     stored = {place: records_of(line.batches) for place, line in _copies(history)}
@@ -188,6 +202,7 @@ CHECKS: Final[tuple[Callable[[LinkHistory], Iterator[str]], ...]] = (
     transactions_end,
     stops_if_diverged,
     reads_agree,
+    aborted_stay_hidden,
     own_writes_once,
     catches_up,
 )

@@ -98,6 +98,8 @@ class LinkHistory:
     source: dict[Place, list[Line]] = field(default_factory=lambda: defaultdict(list))
     target: dict[Place, list[Line]] = field(default_factory=lambda: defaultdict(list))
     compacted: set[str] = field(default_factory=set)
+    without_markers: set[str] = field(default_factory=set)
+    """The topics whose markers compaction may remove during the run."""
     deleted_below: dict[Place, int] = field(default_factory=dict)
     """The highest offset that DeleteRecords has named at the source, with or without a response."""
     rewritten: set[str] = field(default_factory=set)

@@ -13,6 +13,7 @@ from typing import Any, Final
 
 from raftkafka.broker.links import verification
 from raftkafka.broker.links.copy import Copy
+from raftkafka.broker.links.gaps import Sightings
 from raftkafka.broker.links.groups import Groups
 from raftkafka.broker.links.promotion import Promotion
 from raftkafka.broker.partitions.partition import Partition
@@ -112,6 +113,11 @@ def keep_the_log_start() -> Bug:
     return _replaced(Copy, "follow_start", lambda _: lambda self: False)
 
 
+def miss_compacted_markers() -> Bug:
+    """A copy trusts that the marker of each open transaction is still to come."""
+    return _replaced(Sightings, "overdue", lambda _: lambda self, now_ms: set())
+
+
 @contextlib.contextmanager
 def _all(*bugs: Bug) -> Iterator[None]:
     with contextlib.ExitStack() as stack:
@@ -132,6 +138,7 @@ MUTATIONS: Final[dict[str, Mutation]] = {
         leave_transactions_open,
         remember_the_producers_of_the_source,
         keep_the_log_start,
+        miss_compacted_markers,
     )
 }
 

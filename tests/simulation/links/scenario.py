@@ -26,6 +26,8 @@ from tests.simulation.world import World
 
 STEP_S: Final = run.HEAL_S
 """L10: without faults, each step of a run ends within this time."""
+COMPACTION_S: Final = 4.0
+"""Enough for the rounds of the cleaner that remove a transaction and then its marker."""
 
 
 class StuckError(Exception):
@@ -91,7 +93,7 @@ class Scenario:
         operating = [self._start(self._source.disturb(until)), self._start(self._meddle(creating, until))]
         if sites.plot.doomed is not None:
             operating.append(self._start(self._after(random.uniform(0, faults_s / 2), self._source.rewrite)))
-        if random.random() < 0.25:
+        if random.random() < 0.25 and not sites.plot.outlasts_compaction:  # two markers may not fit in a gap
             ghost = writers.transactional(sites, sites.source, self._random(), "ghost")
             operating.append(
                 self._start(self._after(random.uniform(0, faults_s), lambda: writers.abandon(sites, ghost)))
@@ -126,13 +128,16 @@ class Scenario:
     async def _meddle(self, creating: asyncio.Task[None], until: float) -> None:
         await asyncio.shield(creating)
         sites = self.sites
-        if not sites.plot.outlasts_retention:
+        if not sites.plot.outlasts_retention and not sites.plot.outlasts_compaction:
             await self._link.meddle(until)
             return
         await asyncio.sleep(self.random.uniform(0, max(0.0, until - sites.now)))
         while sites.now < until + 2 and not following.has_open_transaction(sites):
             await asyncio.sleep(0.01)
         await insist(lambda: self._link.admin.pause_link(LINK))
+        if sites.plot.outlasts_compaction:
+            await asyncio.sleep(COMPACTION_S)
+            return
         await self._close([LEDGER])
         await asyncio.sleep(0.1)
         for place in places_of(sites.source, LEDGER):

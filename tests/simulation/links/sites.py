@@ -53,6 +53,8 @@ class Plot(NamedTuple):
     promotes_a_topic_first: bool = False
     outlasts_retention: bool = False
     """The link is paused within a transaction, and the source deletes its marker meanwhile."""
+    outlasts_compaction: bool = False
+    """The same, but the source's writers go on, and compaction removes markers within a moment."""
 
 
 def some_plot(random: Random) -> Plot:
@@ -67,6 +69,7 @@ def some_plot(random: Random) -> Plot:
         compacts_transactions=compacts_transactions,
         promotes_a_topic_first=random.random() < 0.3,
         outlasts_retention=not compacts_transactions and random.random() < 0.15,
+        outlasts_compaction=compacts_transactions and random.random() < 0.4,
     )
 
 

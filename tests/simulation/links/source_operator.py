@@ -35,7 +35,11 @@ class SourceOperator:
     async def set_up(self) -> None:
         plot = self._sites.plot
         await self.admin.start()
-        await self._create(LEDGER, self._random.choice([1, 2]), _COMPACTED if plot.compacts_transactions else {})
+        configs = _COMPACTED if plot.compacts_transactions else {}
+        if plot.outlasts_compaction:
+            configs = configs | {"delete.retention.ms": "200", "segment.ms": "100"}
+            self._sites.history.without_markers.add(LEDGER)
+        await self._create(LEDGER, self._random.choice([1, 2]), configs)
         await self._create(EVENTS, 1, {})
         if plot.doomed == SCRATCH:
             await self._create(SCRATCH, 1, {})
@@ -44,7 +48,7 @@ class SourceOperator:
 
     async def _create(self, name: str, partitions: int, configs: dict[str, str], replicas: int = -1) -> None:
         sites = self._sites
-        if configs == _COMPACTED:
+        if "cleanup.policy" in configs:
             sites.history.compacted.add(name)
         await insist(
             lambda: self.admin.create_topic(
