@@ -18,6 +18,11 @@ def _errors(found: Difference) -> tuple[Any, Any]:
     return found.our_answers[-1].get("error"), found.kafkas_answers[-1].get("error")
 
 
+def _if_accepted(found: Difference) -> str:
+    """The error of a heartbeat whose member and epoch are accepted."""
+    return "INVALID_REGULAR_EXPRESSION" if found.step.regex in INVALID_REGEXES else "NONE"
+
+
 def _group_before(found: Difference) -> Answer:
     """The last earlier answer that describes the step's group."""
     group = getattr(found.step, "group", None)
@@ -39,9 +44,12 @@ def other_targets(found: Difference) -> bool:
 
 
 def empty_subscription_empties_targets(found: Difference) -> bool:
-    if found.key != "group targets" or not found.ours or not found.kafkas:
+    ours, kafkas = found.our_answers[-1], found.kafkas_answers[-1]
+    if len(set(_errors(found))) > 1 or not ours.get("group targets") or not kafkas.get("group targets"):
         return False
-    topics, targets = dict(found.kafkas_answers[-1]["group topics"]), dict(found.kafkas)
+    if ours["group targets"] == kafkas["group targets"]:
+        return False
+    topics, targets = dict(kafkas["group topics"]), dict(kafkas["group targets"])
     is_wrong = not any(targets.values()) or any(targets[name] for name in topics if not topics[name])
     return any(topics.values()) and not all(topics.values()) and is_wrong
 
@@ -86,8 +94,7 @@ def previous_epoch_is_answered(found: Difference) -> bool:
         return False
     lacks_list = found.step.owns is None or found.step.lacks == "topic_partitions"
     is_repeated = (found.key, found.ours, found.kafkas) == ("is_told", True, False)
-    as_current = "INVALID_REGULAR_EXPRESSION" if found.step.regex in INVALID_REGEXES else "NONE"
-    is_fenced = _errors(found) == (as_current, "FENCED_MEMBER_EPOCH")
+    is_fenced = _errors(found) == (_if_accepted(found), "FENCED_MEMBER_EPOCH")
     return is_repeated or (is_fenced and (lacks_list or _may_list_other_topics(found)))
 
 
@@ -162,10 +169,10 @@ def refused_upgrade_releases_nothing(found: Difference) -> bool:
 
 
 def repeated_static_join(found: Difference) -> bool:
-    if not _is_beat(found) or _errors(found) != ("NONE", "UNRELEASED_INSTANCE_ID"):
+    if not _is_beat(found) or _errors(found) != (_if_accepted(found), "UNRELEASED_INSTANCE_ID"):
         return False
     holders = [name for name, details in _group_before(found)["group members"] if details[1] == found.step.instance]
-    return holders == [found.our_answers[-1]["member"]]
+    return holders == [found.our_answers[-1].get("member", found.step.group + found.step.member)]
 
 
 def member_becomes_static(found: Difference) -> bool:
@@ -207,11 +214,15 @@ def refused_join_keeps_empty_group(found: Difference) -> bool:
 def downgrade_rebalances(found: Difference) -> bool:
     ours, kafkas = found.our_answers[-1], found.kafkas_answers[-1]
     is_downgrade = found.step.api == "JoinGroup" and "group epoch" in _group_before(found)
-    if is_downgrade and "group epoch" in kafkas and "group epoch" not in ours:
+    if not is_downgrade:
+        return False
+    if "group epoch" in kafkas and "group epoch" not in ours:
         return {member_type for _, (member_type, *_) in kafkas["group members"]} == {0}
     states = ours.get("group state"), kafkas.get("group state")
-    differs = states == ("PreparingRebalance", "Stable") or (found.field, found.kafkas) == ("generation", 0)
-    return is_downgrade and differs and "group epoch" not in kafkas
+    is_replaced = found.step.instance in [details[1] for _, details in _group_before(found)["group members"]]
+    is_older = found.field == "generation" and (found.kafkas == 0 or (is_replaced and found.ours == found.kafkas + 1))
+    differs = states == ("PreparingRebalance", "Stable") or is_older
+    return differs and "group epoch" not in kafkas
 
 
 def leader_after_downgrade(found: Difference) -> bool:

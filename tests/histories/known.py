@@ -187,7 +187,7 @@ KNOWN: Final = (
     Known(
         "consumer protocol: downgrade",
         "A group that becomes classic always rebalances. Kafka skips the rebalance if a classic static member replaces the "
-        "last member with the consumer protocol, or else gives that member generation 0. A group also becomes classic if that "
+        "last member with the consumer protocol, or else gives that member an older generation. A group also becomes classic if that "
         "last member joins again under its id with the classic protocol. In Kafka it stays a consumer group.",
         "Members may still be waiting for partitions, which only a rebalance gives them in a classic group.",
         consumer_matchers.downgrade_rebalances,
@@ -248,9 +248,16 @@ KNOWN: Final = (
         diverges=True,
     ),
     Known(
+        "share groups: `latest` with `read_committed`",
+        "A new group starts at the last stable offset. In Kafka it starts at the high watermark.",
+        "A transaction that commits after the group has begun is new to it.",
+        share_matchers.latest_is_stable,
+        diverges=True,
+    ),
+    Known(
         "share groups: size of a response",
         "The broker skips transaction markers and compacted batches, which Kafka delivers for the client to acknowledge as "
-        "gaps. `batch_size` is ignored. A fetch exceeds `max_records` only to finish a batch of the log, and by at most 2,000 "
+        "gaps. Aborted records do not count against `max_records`. `batch_size` is ignored. A fetch exceeds `max_records` only to finish a batch of the log, and by at most 2,000 "
         "records. Kafka finishes the range of an earlier delivery, and also halves repeated deliveries by those ranges. "
         "A response has at most 500 ranges of one partition.",
         "The records, their order and their delivery counts are the same.",

@@ -47,6 +47,10 @@ def _may_have_markers(found: Difference) -> bool:
     )
 
 
+def _reads_committed(found: Difference) -> bool:
+    return _config(found, "share.isolation.level", "") == "read_committed"
+
+
 def _log_start(found: Difference) -> int:
     steps = [answer for step, answer in found.before if step.api == "DeleteRecords" and step.place == found.place]
     return max((answer["start"] for answer in steps), default=0)
@@ -89,6 +93,15 @@ def start_is_kept(found: Difference) -> bool:
     return bool(ours) and _both(found, "start")[1] == -1 and (not kafkas or ours[0] < kafkas[0])
 
 
+def latest_is_stable(found: Difference) -> bool:
+    """We deliver a transaction that was open when the group began."""
+    if found.field != "acquired" or _config(found, "share.auto.offset.reset", "latest") != "latest":
+        return False
+    ours, kafkas = _records(found.ours), _records(found.kafkas)
+    has_more = bool(ours) and ours[0] not in kafkas and ours[len(ours) - len(kafkas) :] == kafkas
+    return has_more and _reads_committed(found) and _may_have_markers(found)
+
+
 def group_knows_whole_topics(found: Difference) -> bool:
     if not _shows_offsets(found) or "/" not in found.key or found.field not in ("error", "start"):
         return False
@@ -106,6 +119,8 @@ def response_has_other_size(found: Difference) -> bool:
     if found.field not in ("acquired", "first_response"):
         return False
     is_limited = found.step.max_records < PLENTY
+    if is_limited and not found.kafkas and _reads_committed(found) and _may_have_markers(found):
+        return True  # aborted records have filled Kafka's responses
     if found.field == "acquired" and not (is_limited and all(_both(found, "first_response"))):
         return False
     shorter, longer = sorted((_records(found.ours), _records(found.kafkas)), key=len)
@@ -153,9 +168,8 @@ def kafka_fails_inside(found: Difference) -> bool:
         return False
     if found.key == "error":
         return any(key.endswith(" ack_error") and code in _NOT_HELD for key, code in found.our_answers[-1].items())
-    is_committed = _config(found, "share.isolation.level", "") == "read_committed"
     is_reset = _has_succeeded(found, "AlterShareGroupOffsets")
-    return found.field == "fetch_error" and is_committed and is_reset and _may_have_markers(found)
+    return found.field == "fetch_error" and _reads_committed(found) and is_reset and _may_have_markers(found)
 
 
 def hidden_topic_has_no_id(found: Difference) -> bool:
