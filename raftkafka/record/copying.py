@@ -15,6 +15,7 @@ from raftkafka.record.assembling import blank_header
 from raftkafka.record.compiled import COMPILED, IS_COMPILED
 from raftkafka.record.fetched import converted
 from raftkafka.record.header import BATCH_LENGTH_MIN, DELETE_HORIZON, LENGTH_OVERHEAD, MAGIC, BatchHeader
+from raftkafka.record.markers import STAND_IN_SEQUENCE
 from raftkafka.record.rewrite import emptied
 
 PIECE_BYTES: Final = 1 << 20
@@ -100,8 +101,11 @@ def filler(offset: int, leader_epoch: int) -> bytes:
     return bytes(emptied(blank_header(offset, offset)._replace(partition_leader_epoch=leader_epoch)))
 
 
-def is_filler(header: BatchHeader) -> bool:
-    return not header.records_count and header.producer_id < 0
+def is_stand_in(header: BatchHeader) -> bool:
+    """Whether this is a filler or a link's own abort marker. Both take an offset that the source has removed. Another of its
+    replicas may still have a batch there, which is no sign of a difference.
+    """
+    return header.base_sequence == STAND_IN_SEQUENCE or (not header.records_count and header.producer_id < 0)
 
 
 def is_same_batch(ours: BatchHeader, theirs: BatchHeader, *, compacts: bool) -> bool:

@@ -16,6 +16,8 @@ from raftkafka.record.iterate import decode_pairs
 
 ABORT: Final = 0
 COMMIT: Final = 1
+STAND_IN_SEQUENCE: Final = -2
+"""The base sequence of an abort marker that a link writes itself. Other markers have -1. Clients ignore it."""
 _KEY: Final = Struct(">hh")
 _VALUE: Final = Struct(">hi")
 
@@ -26,11 +28,18 @@ class Marker(NamedTuple):
     coordinator_epoch: int
 
 
-def encode_marker(marker: Marker, *, producer_id: int, producer_epoch: int, timestamp_ms: int) -> bytearray:
+def encode_marker(
+    marker: Marker, *, producer_id: int, producer_epoch: int, timestamp_ms: int, is_stand_in: bool = False
+) -> bytearray:
     """The control batch."""
     key = _KEY.pack(0, COMMIT if marker.commits else ABORT)
     value = _VALUE.pack(0, marker.coordinator_epoch)
-    batch = encode_records([(key, value, timestamp_ms, ())], producer_id=producer_id, producer_epoch=producer_epoch)
+    batch = encode_records(
+        [(key, value, timestamp_ms, ())],
+        producer_id=producer_id,
+        producer_epoch=producer_epoch,
+        base_sequence=STAND_IN_SEQUENCE if is_stand_in else -1,
+    )
     set_attributes(batch, 0, TRANSACTIONAL | CONTROL)
     return batch
 

@@ -103,6 +103,7 @@ class LogAppends(LogTruncation):
         leader_epoch: LeaderEpoch,
         now_ms: TimestampMs,
         raises_epoch: bool = False,
+        is_stand_in: bool = False,
     ) -> Appended:
         """End the open transaction of a producer.
 
@@ -113,11 +114,10 @@ class LogAppends(LogTruncation):
         if self._failure is not None or self.corruption is not None:
             raise self._refusal()
         self.producers.check_marker(producer_id, producer_epoch, marker.coordinator_epoch, raises_epoch=raises_epoch)
-        return self._append_own(
-            encode_marker(marker, producer_id=producer_id, producer_epoch=producer_epoch, timestamp_ms=now_ms),
-            leader_epoch=leader_epoch,
-            now_ms=now_ms,
+        batch = encode_marker(
+            marker, producer_id=producer_id, producer_epoch=producer_epoch, timestamp_ms=now_ms, is_stand_in=is_stand_in
         )
+        return self._append_own(batch, leader_epoch=leader_epoch, now_ms=now_ms)
 
     def append_in_transaction(
         self,

@@ -19,7 +19,7 @@ from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode
 from raftkafka.model.ids import NO_OFFSET, Offset, TimestampMs
 from raftkafka.model.slices import pause, sliced
 from raftkafka.ports.source import Place, Received, Wanted
-from raftkafka.record.copying import SPAN_MAX, filler, is_filler, is_same_batch, pieces
+from raftkafka.record.copying import SPAN_MAX, filler, is_same_batch, is_stand_in, pieces
 from raftkafka.record.header import BatchHeader, read_header
 
 FILLERS_AT_ONCE: Final = 16
@@ -69,7 +69,7 @@ class Copy:
     def begin(self, last: BatchHeader | None, *, source_epoch: int, source_start: int) -> None:
         """Prepare to fetch from a leader of the source. `last` is the last batch of the log."""
         self.source_epoch, self.source_start, self._last = source_epoch, source_start, last
-        self.is_verified = last is None or is_filler(last) or last.last_offset < source_start
+        self.is_verified = last is None or is_stand_in(last) or last.last_offset < source_start
         self._sightings, self._search = Sightings(self.partition.log), None
 
     def wanted(self, max_bytes: int) -> Wanted:

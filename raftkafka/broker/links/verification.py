@@ -21,7 +21,7 @@ from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.slices import sliced
 from raftkafka.model.topics import OFFSETS_TOPIC
 from raftkafka.ports.source import FirstBatch, Place, SourceCluster
-from raftkafka.record.copying import is_filler, is_same_batch
+from raftkafka.record.copying import is_same_batch, is_stand_in
 from raftkafka.record.header import BatchHeader, read_header
 from raftkafka.storage.config import log_config
 
@@ -144,7 +144,7 @@ def _last_batches(sealed: Sequence[Topic], led: Led, copying: Led) -> tuple[_Bat
     unknown, known, left_bytes = {}, {}, REREAD_BYTES
     for place, key in sliced(places_of(sealed).items()):
         final = led[key].final
-        if final is not None and final.last_batch and not is_filler(last := read_header(final.last_batch)):
+        if final is not None and final.last_batch and not is_stand_in(last := read_header(final.last_batch)):
             before = copying.get(key)
             is_known = before is not None and before.is_verified and before.high_watermark == led[key].high_watermark
             if not is_known:

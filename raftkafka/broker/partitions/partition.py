@@ -421,6 +421,7 @@ class Partition:
                 producer_epoch=max(entry.epoch, least_epoch),
                 leader_epoch=self.leader_epoch,
                 now_ms=now_ms,
+                is_stand_in=True,
             )
         )
         return True

@@ -14,6 +14,7 @@ from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.ports.source import Received
 from raftkafka.record.build import encode_records
 from raftkafka.record.header import CONTROL, TRANSACTIONAL, iter_headers, read_header, set_attributes
+from raftkafka.record.markers import Marker, encode_marker
 from raftkafka.record.rewrite import emptied
 
 
@@ -146,6 +147,22 @@ async def test_a_marker_that_the_source_has_emptied_aborts_its_transaction(copyi
     await copying.begin()
     await follow(copying, [*source, batch(3, b"b")])
     assert (copying.copy.divergence, copying.log.log_end_offset) == (None, 4)
+
+
+@pytest.mark.parametrize("removal", ["deleted", "emptied"])
+async def test_its_own_marker_is_not_compared_with_that_of_a_replica_that_has_removed_less(copying, removal):
+    await away(copying, DAY_MS + 1, 7)
+    marker = encode_marker(Marker(False, 0), producer_id=7, producer_epoch=0, timestamp_ms=1_000)
+    marker[:8] = (1).to_bytes(8)
+    if removal == "deleted":
+        await copying.take(start=2, end=2)
+        copying.copy.follow_start()
+    else:
+        await copying.take(bytes(emptied(read_header(marker))))
+    assert (first_offsets(copying.log), copying.log.log_end_offset) == ({}, 2)
+    await copying.begin()
+    await follow(copying, [in_transaction(0, 0), bytes(marker), batch(2, b"a")])
+    assert (copying.copy.divergence, copying.log.log_end_offset) == (None, 3)
 
 
 async def test_a_gap_with_too_few_offsets_for_the_lost_transactions_stops_the_copy_each_time(copying):
