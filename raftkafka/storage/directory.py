@@ -50,7 +50,7 @@ STAGED_DIRECTORY: Final = ".staged"
 """Holds a directory of segments per partition, which becomes the log when the partition is created (docs/adr/0032)."""
 
 _PARTITION: Final = re.compile(r"(?P<topic>[A-Za-z0-9._-]{1,249})-(?P<partition>0|[1-9][0-9]{0,9})")
-_DELETED: Final = re.compile(r".+\.[0-9a-f]{32}-delete")
+_DELETED: Final = re.compile(r"(?P<name>.+)\.[0-9a-f]{32}-delete")
 
 
 @frozen
@@ -181,8 +181,8 @@ class LogDirectory:
         found = []
         for name in self._disk.list_dir(self.path):
             path = f"{self.path}/{name}"
-            if _DELETED.fullmatch(name):
-                self.remove(path)
+            if deleted := _DELETED.fullmatch(name):
+                self._finish_deletion(path, deleted["name"])
                 continue
             match = _PARTITION.fullmatch(name)
             if match is None or not self._disk.exists(self._disk.real_path(path)):
@@ -197,6 +197,14 @@ class LogDirectory:
             key = TopicIdPartition(topic_id, partition)
             found.append(FoundLog(topic_partition=key, topic=intern(match["topic"]), path=path))
         return found
+
+    def _finish_deletion(self, path: str, former_name: str) -> None:
+        if match := _PARTITION.fullmatch(former_name):
+            name = match["topic"], int(match["partition"])
+            listed = self.inventory.logs.get(name)
+            if listed is not None and listed.topic_id == self._topic_id(path):
+                self.inventory.remove(name)
+        self.remove(path)
 
     def take_inventory(self, found: Iterable[FoundLog], checkpointed: Iterable[LogName]) -> dict[LogName, ListedLog]:
         """Update the inventory with the logs that were `found`. Return the logs that are listed but missing.
@@ -283,6 +291,7 @@ class LogDirectory:
         self._disk.rename(path, target)
         await self._disk.sync_names(self.path)
         self._strike(path)
+        await self.inventory.sync()
         return target
 
     def remove(self, path: str) -> None:

@@ -2,8 +2,8 @@
 
 Layer 2. A directory listing cannot distinguish a new partition from a lost one, because neither has a directory.
 Invariants: a log is durably listed before its first record is acknowledged. It is listed only after its directory is
-durable, so a crash never makes a new log look lost. A removal need not be durable, because a missing log that is no
-longer assigned is ignored.
+durable, so a crash never makes a new log look lost. A deleted log must not look lost either, because the broker's new
+partitions without a log would then count as lost too. So the removal of its line is durable before its files go.
 
 The file has a version line, then one line per change. The latest line for a log applies:
 
@@ -90,6 +90,11 @@ class Inventory:
             # If the disk is full, the line stays until the next start drops it.
             with suppress(DiskFullError):
                 self._file.append([_removed(name)])
+
+    async def sync(self) -> None:
+        """Make the removals durable. Raises StorageError."""
+        if self._file is not None:
+            await self._disk.sync([self._file])
 
     def close(self) -> None:
         if self._file is not None:

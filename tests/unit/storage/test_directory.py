@@ -138,6 +138,22 @@ async def test_deletion_survives_a_crash_at_any_step(disk):
     assert not [name for name in disk.list_dir("/data") if name.endswith("-delete")]
 
 
+@pytest.mark.parametrize("last_step", ["renamed", "discarded", "removed"])
+async def test_a_deleted_log_does_not_count_as_lost_after_a_crash(disk, last_step):
+    directory = open_directory(disk)
+    path = await directory.create("t", TopicIdPartition(OLD, 0))
+    if last_step == "renamed":
+        disk.rename(path, f"{path}.{UNIQUE.hex()}-delete")
+    else:
+        path = await directory.discard(path, unique=UNIQUE)
+    if last_step == "removed":
+        directory.remove(path)
+    disk.sync_dir("/data")
+    disk.crash()
+    directory = open_directory(disk)
+    assert directory.take_inventory(directory.discover(), []) == {}
+
+
 @pytest.mark.parametrize("content", [None, b"", b"version: 0\ntopic_id: xyz\n"])
 async def test_a_topic_id_that_is_missing_comes_back_from_the_inventory(disk, content):
     directory = open_directory(disk)
