@@ -96,6 +96,9 @@ class Received(NamedTuple):
 class FetchStream(Protocol):
     """Repeated fetches from one broker, on a connection of their own. A response omits unchanged partitions."""
 
+    is_throttled: bool
+    """Whether the last response has asked for a pause, because of a quota."""
+
     def want(self, place: Place, wanted: Wanted) -> None: ...
 
     def forget(self, place: Place) -> None: ...

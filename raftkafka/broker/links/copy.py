@@ -12,10 +12,17 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Final
 
-from raftkafka.broker.links.gaps import Search, Sightings, before_gap, first_offsets, is_emptied_marker
+from raftkafka.broker.links.gaps import (
+    Search,
+    Sightings,
+    before_gap,
+    first_offsets,
+    is_emptied_marker,
+    producers_with_tombstones,
+)
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.metadata.links import Mirror
-from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode
+from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode, StorageError
 from raftkafka.model.ids import NO_OFFSET, Offset, TimestampMs
 from raftkafka.model.slices import pause, sliced
 from raftkafka.ports.source import Place, Received, Wanted
@@ -43,6 +50,8 @@ class Copy:
         self.divergence: str | None = None
         self.problem: str | None = None
         self.retry_at = 0.0
+        self.needs_tombstones = False
+        """Whether `find_tombstones` has to run before the next fetch."""
         self._retry_s = RETRY_MIN_S
         self._now_ms = now_ms
         self._last: BatchHeader | None = None
@@ -51,6 +60,7 @@ class Copy:
         self._is_bridging = False
         self._sightings = Sightings(partition.log)
         self._search: Search | None = None
+        self._with_tombstones: set[int] | None = None
 
     @property
     def is_ready(self) -> bool:
@@ -110,6 +120,17 @@ class Copy:
             self._sightings.note(now_ms)
         self.problem, self._retry_s = None, RETRY_MIN_S
 
+    async def find_tombstones(self) -> None:
+        """Raises ApiError."""
+        log = self.partition.log
+        self.needs_tombstones, end = False, log.log_end_offset
+        try:
+            found = await producers_with_tombstones(log)
+        except (CorruptionError, StorageError) as error:
+            raise ApiError(ErrorCode.KAFKA_STORAGE_ERROR, f"its log here cannot be read: {error}") from error
+        if log.log_end_offset == end:  # another fetcher may have taken over
+            self._with_tombstones = found
+
     def follow_start(self) -> bool:
         """Raise the log start towards the source's. True if it has moved. Raises as `take`."""
         if not self.is_behind_start:
@@ -147,11 +168,10 @@ class Copy:
         while new:
             head, overdue = read_header(new), self._sightings.overdue(now_ms)
             first = head.base_offset
-            if (
-                is_emptied_marker(head)
-                and first == log.log_end_offset
-                and self._abort_one(head.producer_id, head.producer_epoch)
-            ):
+            if is_emptied_marker(head) and first == log.log_end_offset and head.producer_id in first_offsets(log):
+                if not self._may_abort({head.producer_id}):
+                    return False
+                self._abort_one(head.producer_id, head.producer_epoch)
                 new = new[head.batch_size :]
                 continue
             if overdue and self.source_start <= log.log_end_offset < first:
@@ -183,14 +203,22 @@ class Copy:
             self._search = Search(max(min(unseen.values()), self.source_start), unseen, end=log.log_end_offset)
             return False
         lost = overdue & self._search.unseen.keys()
+        if lost and not self._may_abort(lost):
+            return False
         if not self._abort(sorted(lost), gap_size):
-            self.divergence = (
-                f"the link was behind for longer than delete.retention.ms, and the source has compacted partition "
-                f"{self.place[1]} where {len(lost)} transactions may have ended"
-            )
+            self.divergence = _compacted(self.place, f"{len(lost)} transactions may have ended")
             return False
         self._sightings.note(now_ms, overdue)
         return True
+
+    def _may_abort(self, lost: set[int]) -> bool:
+        """Whether the outcome of these transactions, which the source has compacted away, makes no difference."""
+        if self._with_tombstones is None:
+            self.needs_tombstones = True
+            return False
+        if lost & self._with_tombstones:
+            self.divergence = _compacted(self.place, "a transaction that deletes keys has ended")
+        return self.divergence is None
 
     def _abort(self, producer_ids: list[int], gap_size: int) -> bool:
         if len(producer_ids) > gap_size:
@@ -223,7 +251,12 @@ class Copy:
     def _before_append(self) -> None:
         if self.is_over:
             raise ApiError(ErrorCode.NOT_LEADER_OR_FOLLOWER)
-        self._search = None  # its result holds for one log end
+        self._search = self._with_tombstones = None  # they hold for one log end
+
+
+def _compacted(place: Place, event: str) -> str:
+    behind = "the link was behind for longer than delete.retention.ms"
+    return f"{behind}, and the source has compacted partition {place[1]} where {event}"
 
 
 def diverged(place: Place, offset: int) -> str:

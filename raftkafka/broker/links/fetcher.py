@@ -30,6 +30,9 @@ COMMIT_POLL_S: Final = 0.002
 SMALL_BYTES: Final = 64 << 10
 SMALL_ROUND_S: Final = 0.02
 """Small responses come at most this often. That adds little lag, and saves most syncs of a trickle."""
+STARVED_S: Final = 15.0
+"""Longer than the window of Kafka's quotas. Kafka never sends a batch that exceeds the quota of a whole window."""
+STARVED: Final = "the source's consumer_byte_rate for the link lets no records through; raise that quota"
 
 
 class SourceFetcher:
@@ -55,6 +58,9 @@ class SourceFetcher:
         self._added = asyncio.Event()
         self._now = asyncio.get_running_loop().time
         self._response_bytes = RESPONSE_BYTES_MIN
+        self._served_at = self._now()
+        self._is_starved = False
+        self._unsure: list[Copy] = []
 
     def add(self, copy: Copy) -> None:
         self.copies[copy.place] = copy
@@ -99,6 +105,13 @@ class SourceFetcher:
         received = await self._stream.fetch(max_wait_ms=int(wait_s * 1000), max_bytes=max_bytes)
         took_s = self._now() - began
         size, slow = await in_slices(self._take, received)
+        await self._note_quota(size)
+        while self._unsure:
+            copy = self._unsure.pop()
+            try:
+                await copy.find_tombstones()
+            except ApiError as error:
+                self._fail(copy, error.message)
         if throttle is not None:
             throttle.record(size, self._now())
         if took_s > GROW_WITHIN_S:
@@ -108,6 +121,18 @@ class SourceFetcher:
         if size < min(SMALL_BYTES, max_bytes) and took_s < SMALL_ROUND_S:
             await sleep(SMALL_ROUND_S - took_s)
         await self._await_replicas(slow)
+
+    async def _note_quota(self, size: int) -> None:
+        if size or not self._stream.is_throttled:
+            self._served_at = self._now()
+        was_starved, self._is_starved = self._is_starved, self._now() - self._served_at > STARVED_S
+
+        def tell() -> None:
+            for copy in sliced(list(self.copies.values())):
+                copy.problem = STARVED if self._is_starved else None
+
+        if was_starved or self._is_starved:
+            await in_slices(tell)
 
     async def _await_replicas(self, slow: list[Copy]) -> None:
         """A short wait is cheaper than leaving the session and joining it again."""
@@ -155,6 +180,8 @@ class SourceFetcher:
                 self._due[place] = None
                 if not copy.is_ready:
                     slow.append(copy)
+                if copy.needs_tombstones:
+                    self._unsure.append(copy)
         return size, slow
 
     def _fail(self, copy: Copy | None, problem: str) -> None:

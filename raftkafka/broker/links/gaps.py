@@ -4,7 +4,8 @@ Layer 3. Without its marker, a transaction would stay open for good, or take the
 
 Compaction removes a marker no sooner than `delete.retention.ms` after the last batch of its transaction. A copy therefore
 cannot miss the marker of a transaction that the source has lately shown a batch of. If the source has none of the copied
-batches left, they were aborted or superseded, and aborting them here hides nothing that the source would return.
+batches left, they were aborted or superseded, and aborting them here hides nothing that the source would return. The
+exception is a tombstone, which also disappears if it was committed. Aborting it could bring its key back.
 """
 
 from __future__ import annotations
@@ -12,7 +13,12 @@ from __future__ import annotations
 from dataclasses import dataclass
 from math import inf
 
+from raftkafka.broker.turns import in_slices
+from raftkafka.model.ids import Offset
+from raftkafka.model.slices import pause, sliced
+from raftkafka.record.copying import PIECE_BYTES
 from raftkafka.record.header import BatchHeader, iter_headers
+from raftkafka.record.iterate import decode_pairs
 from raftkafka.storage.log import Log
 
 
@@ -72,6 +78,25 @@ def first_offsets(log: Log) -> dict[int, int]:
     """Where the open transaction of each producer begins."""
     producers = log.producers
     return {each: producers.entries[each].open_from for each in producers.open_producers()}
+
+
+async def producers_with_tombstones(log: Log) -> set[int]:
+    """Those whose open transactions have one. Raises as `Log.read_cold`."""
+    firsts, end, found = first_offsets(log), log.log_end_offset, set[int]()
+
+    def look(records: bytes) -> int:
+        for position, header in sliced(iter_headers(records)):
+            if firsts.get(header.producer_id, inf) <= header.base_offset:
+                if any(value is None for _, _, value in decode_pairs(records, position, check_crc=False)):
+                    found.add(header.producer_id)
+                pause()
+        return header.next_offset if records else end
+
+    offset = max(min(firsts.values(), default=end), log.log_start_offset)
+    while offset < end:
+        read = await log.read_cold(Offset(offset), max_bytes=PIECE_BYTES, end=end)
+        offset = await in_slices(look, bytes(read.records))
+    return found
 
 
 def is_emptied_marker(header: BatchHeader) -> bool:

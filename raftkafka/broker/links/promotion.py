@@ -28,7 +28,7 @@ from raftkafka.metadata.image import Topic
 from raftkafka.model.api.links import LinkState, MirrorState, PromotedPartition, PromoteLink, PromoteLinkResponse
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.slices import sliced, sliced_rows
-from raftkafka.ports.source import SourceCluster
+from raftkafka.ports.source import AT_THE_END, SourceCluster
 
 _log = logging.getLogger("raftkafka.links")
 
@@ -43,7 +43,7 @@ SEALED_S: Final = 3.0
 LAST_OFFSETS_S: Final = 2.0
 """How long a promotion by force tries to get offsets from a source that has answered lately."""
 NOTES_MAX: Final = 100
-_TOO_SLOW: Final = "an attempt takes too long; if this repeats, promote fewer topics at a time"
+_TOO_SLOW: Final = "an attempt takes too long; if this repeats, promote fewer topics at a time, or select fewer groups"
 _FINAL: Final = frozenset(
     {
         ErrorCode.NOT_CONTROLLER,
@@ -171,6 +171,15 @@ class Promotion:
             f"group {name!r} still has members at the source; what they commit from now on is not copied"
             for name in outcomes
             if reading.groups[name].has_members
+        ]
+        names = {each.name for each in sealed}
+        self._notes += [
+            f"share group {name!r} had a lag, so it may get finished records again"
+            for name in outcomes
+            if reading.groups[name].kind == "share"
+            and any(
+                topic in names and offset != AT_THE_END for (topic, _), (offset, _) in reading.offsets[name].items()
+            )
         ]
 
     # Without one

@@ -178,7 +178,8 @@ class Survey:
                 self._note("group", "does not exist at the source, or the link's user may not describe it", group=name)
         for name, group in reading.groups.items():
             if group.kind == "share" and name in reading.offsets:
-                self._note("group", "only the start offsets of a share group move, not its delivery counts", group=name)
+                text = "only the start offsets of a share group move; unless its lag is 0, it may get finished records again"
+                self._note("group", text, group=name)
         with_configs = [name for name in reading.offsets if reading.groups[name].kind != "classic"]
         for name, configs in (await self._follower.remote.source.configs(ResourceType.GROUP, with_configs)).items():
             if isinstance(configs, ApiError) and configs.code is ErrorCode.GROUP_AUTHORIZATION_FAILED:

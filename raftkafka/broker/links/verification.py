@@ -13,6 +13,7 @@ from raftkafka.broker.links.groups import Reading
 from raftkafka.broker.links.progress import Key, Led, places_of
 from raftkafka.broker.links.stops import why_not_continued
 from raftkafka.broker.turns import in_slices
+from raftkafka.metadata.decide.links import is_copying
 from raftkafka.metadata.image import Topic
 from raftkafka.metadata.links import Link
 from raftkafka.model.api.links import LinkState, MirrorState
@@ -70,14 +71,18 @@ async def check_quiet(follower: Follower, cluster: SourceCluster, topics: Sequen
     )
 
     def compare() -> None:
+        copying = {each.topic_id for each in sliced(topics) if is_copying(each)}
         for place, key in sliced(places.items()):
             if _number(stable[place]) < ends[key]:
                 raise not_yet(f"the source has an open transaction in {_name(place)}")
             if (row := led.get(key)) is None:
                 raise not_yet(f"the leader of {_name(place)} here does not answer")
+            why = f": {row.divergence or row.problem}" if row.divergence or row.problem else ""
             if row.high_watermark != ends[key] or row.log_start_offset < _number(starts[place]):
-                why = f": {row.divergence or row.problem}" if row.divergence or row.problem else ""
                 raise not_yet(f"the copy of topic {place[0]!r} has not caught up{why}")
+            # Sealing would end the leader's comparison. Under a quota, it may take longer than an attempt.
+            if not row.is_verified and key[0] in copying:
+                raise not_yet(f"the last batch of {_name(place)} is still being compared with the source's{why}")
 
     await in_slices(compare)
     for topic in topics:

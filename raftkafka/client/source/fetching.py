@@ -25,6 +25,7 @@ class SessionStream:
     """
 
     def __init__(self, connection: BrokerConnection, run: Runs) -> None:
+        self.is_throttled = False
         self._connection = connection
         self._run = run
         self._rows: dict[Place, Wanted] = {}
@@ -59,6 +60,7 @@ class SessionStream:
         self._fetches += 1
         fields = await self._run(partial(self._request, epoch, max_wait_ms))
         response = await self._connection.request(api, min_bytes=1, max_bytes=max_bytes, **fields)
+        self.is_throttled = bool(response["throttle_time_ms"])
         if epoch and response["error_code"]:
             self._session_id = 0
             return {}

@@ -190,6 +190,20 @@ def test_a_transaction_that_is_compacted_away_during_a_pause_stays_aborted(kafka
         assert {each.value for each in log} - {b"roll", b"survivor"} == {b"committed"}
 
 
+def test_a_quota_that_lets_no_batch_through_is_named(kafka44, here, rk):
+    source, client = Observer(kafka44.bootstrap), "--entity-type clients --entity-name raftkafka-link --alter"
+    source.create("starved")
+    link(rk, kafka44, "starved", "starved")
+    kafka_configs(kafka44.bootstrap, f"{client} --add-config consumer_byte_rate=20000")
+    try:
+        source.write("starved", ["x" * 300_000])
+        until(lambda: "consumer_byte_rate" in rk("status", "starved"), "the status names the quota")
+    finally:
+        kafka_configs(kafka44.bootstrap, f"{client} --delete-config consumer_byte_rate")
+    caught_up(source, here, ["starved"])
+    assert "consumer_byte_rate" not in rk("status", "starved")
+
+
 def test_a_quota_that_lets_no_batch_be_read_again_does_not_prevent_a_promotion(kafka44, here, rk):
     source, client = Observer(kafka44.bootstrap), "--entity-type clients --entity-name raftkafka-link --alter"
     source.create("large")

@@ -36,6 +36,8 @@ class Copying:
 
     async def take(self, *batches, start=0, end=1 << 50):
         self.copy.take(Received(ErrorCode.NONE, end, start, memoryview(bytearray(b"".join(batches)))))
+        if self.copy.needs_tombstones:
+            await self.copy.find_tombstones()
         await self.world.until(lambda: self.partition.high_watermark == self.log.log_end_offset)
 
     @property
@@ -91,9 +93,9 @@ async def test_a_last_batch_that_the_source_has_compacted_is_no_difference(copyi
     assert (copying.copy.divergence, copying.asks_for) == (None, 6)
 
 
-def in_transaction(offset, sequence, producer=7):
+def in_transaction(offset, sequence, producer=7, value=b"v"):
     records = encode_records(
-        [(b"k", b"v", 1_000, ())], base_offset=offset, producer_id=producer, producer_epoch=0, base_sequence=sequence
+        [(b"k", value, 1_000, ())], base_offset=offset, producer_id=producer, producer_epoch=0, base_sequence=sequence
     )
     set_attributes(records, 0, TRANSACTIONAL)
     return bytes(records)
@@ -158,11 +160,26 @@ async def test_its_own_marker_is_not_compared_with_that_of_a_replica_that_has_re
         await copying.take(start=2, end=2)
         copying.copy.follow_start()
     else:
-        await copying.take(bytes(emptied(read_header(marker))))
+        await follow(copying, [bytes(emptied(read_header(marker)))])
     assert (first_offsets(copying.log), copying.log.log_end_offset) == ({}, 2)
     await copying.begin()
     await follow(copying, [in_transaction(0, 0), bytes(marker), batch(2, b"a")])
     assert (copying.copy.divergence, copying.log.log_end_offset) == (None, 3)
+
+
+@pytest.mark.parametrize("is_emptied", [False, True])
+@pytest.mark.parametrize("deleter", [7, 8])
+async def test_a_lost_transaction_with_a_tombstone_stops_the_copy(copying, is_emptied, deleter):
+    """The transaction of producer 8 is still at the source."""
+    await away(copying, 0, 7, 8)
+    await copying.take(tombstone := in_transaction(2, 1, deleter, None))
+    copying.now_ms += DAY_MS + 1
+    header = read_header(in_transaction(3, -1))._replace(attributes=TRANSACTIONAL | CONTROL)
+    source = [in_transaction(1, 0, 8), *[tombstone] * (deleter == 8), *[bytes(emptied(header))] * is_emptied]
+    await follow(copying, [*source, batch(4, b"a")])
+    if deleter == 7:
+        assert "a transaction that deletes keys" in copying.copy.divergence
+    assert first_offsets(copying.log) == ({7: 0, 8: 1} if deleter == 7 else {8: 1})
 
 
 async def test_a_gap_with_too_few_offsets_for_the_lost_transactions_stops_the_copy_each_time(copying):
