@@ -106,6 +106,7 @@ async def together(clients, frames):
     for client in clients:
         await client.send()
     for client in clients:
+        await client.settle()  # its frame may have been read during the turn of another client
         client.collect()
 
 

@@ -16,7 +16,7 @@ from hypothesis import strategies as st
 from raftkafka.broker.handlers.produce_checks import CheckingProduce
 from raftkafka.broker.requests.dispatch import Dispatch
 from raftkafka.broker.requests.plain_writes import PlainWrites
-from raftkafka.broker.turns import turns
+from raftkafka.broker.turns import OF_LOOPS, Turns, turns
 from raftkafka.listeners import plain_frames
 from raftkafka.listeners.connection import ServerConnection
 from raftkafka.listeners.server import BrokerServer
@@ -99,7 +99,8 @@ class Client(NullProbe):
             await self.settle()
 
     async def settle(self):
-        while turns().new or self.connection._job.function is not None:
+        connection = self.connection
+        while turns().new or connection._job.function is not None or connection._exchange._appending is not None:
             await asyncio.sleep(0)
 
     def rows(self, version=9):
@@ -173,11 +174,14 @@ def random_frame(rng, node):
 
 async def history(seed, policy, config, *, is_compiled, client_class=Client):
     rng, states = Random(seed), []
+    # Two runs are compared step by step, so the machine's speed must not decide where work pauses.
+    OF_LOOPS[asyncio.get_running_loop()] = Turns(now=lambda: 0.0)
     async with running(5, policy, is_compiled=is_compiled, **config) as node:
         client = None
         for _ in range(25):
             if client is None or client.is_closed:
-                client = await client_class.connect(node, in_flight_max=rng.choice([3, 1_000, 1_000]))
+                # From a limit of 3 on, the paths stall at different frames, because compiled responses can share a slot.
+                client = await client_class.connect(node, in_flight_max=rng.choice([2, 1_000, 1_000]))
             node.has_lease = rng.random() < 0.97
             for _ in range(rng.randrange(3)):
                 change(rng, node)
