@@ -257,7 +257,7 @@ class Cluster:
             self._check_up(node_id)
             self._tell(f"kills node {node_id}")
             self._up.discard(node_id)
-            self._network.disconnect(node_id)
+            await self._network.take_down(node_id)
             await self._of_nodes.kill(node_id)
 
     async def stop(self, node_id: int) -> None:
@@ -409,7 +409,7 @@ class Cluster:
     async def _stop(self, node_id: int) -> None:
         await self._of_nodes.stop(node_id)
         self._up.discard(node_id)
-        self._network.disconnect(node_id)
+        await self._network.take_down(node_id)
 
     async def _end(self) -> None:
         """Kill the nodes: a clean shutdown would only take longer."""
@@ -417,7 +417,7 @@ class Cluster:
             try:
                 await self._services.aclose()
                 for node_id in self.node_ids:
-                    self._network.disconnect(node_id)
+                    await self._network.take_down(node_id)
                 if self._nodes is not None:
                     await asyncio.gather(*[self._nodes.kill(node_id) for node_id in sorted(self._up)])
                     self._up.clear()

@@ -35,8 +35,15 @@ class Network:
         for proxy in self._proxies.get(node_id, ()):
             await proxy.open()
 
+    async def take_down(self, node_id: int) -> None:
+        """Refuse new connections to the node, and break those that it has."""
+        try:
+            for proxy in self._proxies.get(node_id, ()):
+                await proxy.refuse()
+        finally:
+            self.disconnect(node_id)
+
     def disconnect(self, node_id: int) -> None:
-        """The node is down."""
         for proxy in self._proxies.get(node_id, ()):
             proxy.close()
 

@@ -10,6 +10,7 @@ import asyncio
 from collections.abc import Callable
 from typing import Final, cast
 
+from raftkafka._accepting import stop_accepting
 from raftkafka.cli.up.layout import HOST
 from raftkafka.testing.connection_origin import Identify
 from raftkafka.testing.ports import Door
@@ -30,6 +31,12 @@ class Proxy:
         if self._server is None:
             loop = asyncio.get_running_loop()
             self._server = await loop.create_server(self._accept, HOST, self._port)
+
+    async def refuse(self) -> None:
+        """Take no more connections. Without this, `close` leaks one that has just been accepted."""
+        server, self._server = self._server, None
+        if server is not None:
+            await stop_accepting(server)
 
     def close(self) -> None:
         """Break all connections and refuse new ones, because the node is down."""

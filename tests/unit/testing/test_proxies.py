@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import socket
 from collections.abc import AsyncIterator
 from contextlib import suppress
 
@@ -221,3 +222,16 @@ async def test_a_caller_who_goes_before_it_said_a_word_leaves_nothing(gate: Prox
     writer.close()
     await eventually(lambda: gate.relays == 0)
     assert behind.connections == 0
+
+
+@pytest.mark.parametrize("iterations", range(4))
+async def test_a_caller_who_arrives_as_the_proxy_closes_is_not_left_waiting(gate, door, iterations):
+    with socket.create_connection((HOST, door.outside.number)) as caller:
+        caller.setblocking(False)
+        for _ in range(iterations):
+            await asyncio.sleep(0)
+        await gate.refuse()
+        gate.close()
+        async with asyncio.timeout(PATIENCE_S):
+            with suppress(ConnectionResetError):
+                assert await asyncio.get_running_loop().sock_recv(caller, 1) == b""
