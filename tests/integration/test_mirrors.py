@@ -318,10 +318,18 @@ async def test_a_share_group_keeps_its_start_offset_and_configs(sites):
 
     await until_equal(starts, [1])
     await sites.source.alter_share_group_offsets("workers", {T0: 2})
-    assert (await sites.promote()).notes == ()
+    assert (await sites.promote()).notes == ("share group 'workers' had a lag, so it may get finished records again",)
     assert await starts() == [2]
     [configs] = (await sites.admin.describe_configs([ConfigResource(ResourceType.GROUP, "workers")])).values()
     assert {each.name: each.value for each in configs}["share.isolation.level"] == "read_committed"
+
+
+async def test_a_share_group_without_a_lag_gets_no_note(sites):
+    await sites.write(sites.there, "a", "b", "c")
+    await sites.source.alter_share_group_offsets("workers", {T0: 3})
+    await sites.link()
+    assert (await sites.promote()).notes == ()
+    assert [each.start_offset for each in (await sites.admin.list_share_group_offsets("workers")).values()] == [3]
 
 
 async def test_only_a_topic_without_other_data_is_taken_over(sites):
