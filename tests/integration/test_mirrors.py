@@ -393,6 +393,28 @@ async def test_replicas_follow_a_log_that_starts_at_a_very_high_offset():
 
 
 @pytest.mark.long
+async def test_a_promoted_log_start_survives_a_crash_of_every_replica():
+    async with AsyncExitStack() as stack:
+        there = await stack.enter_async_context(Cluster(topics={"t": 1}))
+        here = await stack.enter_async_context(Cluster(nodes=3))
+        sites = Sites(stack, there, here)
+        await sites.start()
+        await sites.write(there, "deleted", "kept")
+        await sites.link()
+        await sites.caught_up()
+        await sites.source.delete_records({T0: 1})
+        await sites.promote()
+        leader = await here.leader("t")
+        followers = sorted({1, 2, 3} - {leader})
+        await asyncio.gather(*map(here.kill, [leader, *followers]))
+        for node_id in followers:
+            await here.restart(node_id)
+        nodes = here._of_nodes._running.values()
+        starts = [each.log.log_start_offset for one in nodes for each in one.node.parts.replicas if each.topic == "t"]
+        assert starts == [1, 1]
+
+
+@pytest.mark.long
 async def test_a_throttle_holds_the_copy_back_until_it_is_lifted(sites):
     await sites.write(sites.there, *["x" * 200_000] * 5)
     await sites.link(throttled_rate=100)

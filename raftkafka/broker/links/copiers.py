@@ -103,25 +103,30 @@ class Copiers:
         copier = self._copiers.get(request.link)
         if copier is not None and request.throttled_rate and copier.remote.link.settings.throttled_rate:
             copier.set_rate(request.throttled_rate)
-        led = await in_slices(self._led, request)
+        led, followed = await in_slices(self._held, request)
         if not request.is_final:
             rows = await in_slices(lambda: [self._row(each) for each in sliced(led) if each.leader is not None])
             return DescribeMirrorsResponse(partitions=tuple(rows))
         with suppress(StorageError):  # the replicas of a failed directory no longer lead
-            await self._save_starts(led)
+            await self._save_starts(led + followed)
         lasts = await log_ends(led)
         return DescribeMirrorsResponse(partitions=tuple(await in_slices(self._final_rows, lasts)))
 
-    def _led(self, request: DescribeMirrors) -> list[Partition]:
-        led, topics = [], self._store.image.topics
+    def _held(self, request: DescribeMirrors) -> tuple[list[Partition], list[Partition]]:
+        """The replicas here that lead, and the others."""
+        led, followed, topics = [], [], self._store.image.topics
         for topic_id in sliced(request.topic_ids):
             for state in sliced(topics[topic_id].partitions if topic_id in topics else ()):
                 partition = self._replicas.find((topic_id, state.index))
-                if partition is not None and partition.leader is not None:
-                    led.append(partition)
-                    if request.is_final:
-                        self._abort_if_forced(partition)
-        return led
+                if partition is None:
+                    continue
+                if partition.leader is None:
+                    followed.append(partition)
+                    continue
+                led.append(partition)
+                if request.is_final:
+                    self._abort_if_forced(partition)
+        return led, followed
 
     def _abort_if_forced(self, partition: Partition) -> None:
         if partition.mirror is None or partition.mirror.state is not MirrorState.FORCING:
@@ -149,14 +154,17 @@ class Copiers:
         key = partition.topic_partition
         copy = self._copies.get(key)
         problem = None if copy is None else copy.problem
-        if partition.leader is not None and not partition.leader.can_commit:
+        leader, start = partition.leader, partition.log.log_start_offset
+        if leader is not None and not leader.can_commit:
             problem = "it has too few in-sync replicas here"
+        if leader is not None and start and final is None:
+            start = Offset(max(0, min(start, partition.low_watermark(leader.isr.__contains__))))
         return LedMirror(
             topic_id=key.topic_id,
             partition=key.partition,
             leader_epoch=partition.leader_epoch,
             mirror_epoch=-1 if partition.mirror is None else partition.mirror.epoch,
-            log_start_offset=partition.log.log_start_offset,
+            log_start_offset=start,
             high_watermark=partition.high_watermark,
             source_end_offset=NO_OFFSET if copy is None else Offset(max(copy.source_end, NO_OFFSET)),
             is_verified=copy is not None and copy.is_verified and not copy.is_over,

@@ -90,7 +90,7 @@ class Progress:
 
     async def ask_leaders(self, topics: Sequence[Topic], *, is_final: bool = False) -> Led:
         """The reports of the current leaders. A partition whose leader does not answer is missing."""
-        by_node = await in_slices(_by_leader, topics)
+        by_node = await in_slices(_by_node, topics, is_final)
         rate = 0 if is_final else self._remote.link.settings.throttled_rate
         weights = {each: 1.0 if each in self._lagging else IDLE_WEIGHT for each in by_node}
         unit = rate / sum(weights.values()) if weights else 0
@@ -134,9 +134,11 @@ class Progress:
         return found
 
 
-def _by_leader(topics: Sequence[Topic]) -> dict[NodeId, list[TopicId]]:
+def _by_node(topics: Sequence[Topic], is_final: bool) -> dict[NodeId, list[TopicId]]:
+    """Whom to ask. A final request goes to all in-sync replicas, because each has to save its log start."""
     by_node: dict[NodeId, list[TopicId]] = {}
     for topic in sliced(topics):
-        for node_id in sorted({each.leader for each in topic.partitions} - {NO_NODE}):
+        led = [each for each in topic.partitions if each.leader != NO_NODE]
+        for node_id in sorted({one for each in led for one in (each.isr if is_final else (each.leader,))}):
             by_node.setdefault(node_id, []).append(topic.topic_id)
     return by_node

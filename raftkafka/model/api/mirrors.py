@@ -14,8 +14,8 @@ from raftkafka.model.ids import NO_OFFSET, GroupId, LeaderEpoch, Offset, Partiti
 @frozen
 class DescribeMirrors(Request):
     """Asks a node about the partitions that it leads in these topics. A nonzero `throttled_rate` is the node's share of
-    the link's rate. With `is_final`, the leader also reads its last batches, and aborts the open transactions of topics
-    that are being promoted by force.
+    the link's rate. With `is_final`, every replica saves its log start, and the leader also reads its last batches and
+    aborts the open transactions of topics that are being promoted by force.
     """
 
     api_key: ClassVar[int] = 10_017
@@ -44,6 +44,7 @@ class FinalState:
 class LedMirror:
     """`mirror_epoch` is the version of the topic's mark that the leader acts on. `is_verified` means that the source is
     known to continue this log, and `divergence` says why it does not. `problem` is the last passing failure.
+    Without `final`, `log_start_offset` is the lowest among the in-sync replicas.
     """
 
     topic_id: TopicId
