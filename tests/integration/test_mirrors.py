@@ -8,7 +8,7 @@ from dataclasses import replace
 
 import pytest
 
-from raftkafka.broker.links import follower, stops
+from raftkafka.broker.links import follower, promotion, stops
 from raftkafka.client import Admin, Consumer, NewPartitions, OffsetAndMetadata, Producer, TopicPartition
 from raftkafka.client.admin.configs import ConfigResource
 from raftkafka.metadata.links import PRODUCER_ID_RANGE
@@ -412,6 +412,34 @@ async def test_a_promoted_log_start_survives_a_crash_of_every_replica():
         nodes = here._of_nodes._running.values()
         starts = [each.log.log_start_offset for one in nodes for each in one.node.parts.replicas if each.topic == "t"]
         assert starts == [1, 1]
+
+
+@pytest.mark.long
+async def test_a_silent_follower_holds_up_only_a_promotion_without_force(monkeypatch):
+    monkeypatch.setattr(promotion, "SEALED_S", 0)
+    async with AsyncExitStack() as stack:
+        there = await stack.enter_async_context(Cluster(topics={"t": 1}))
+        here = await stack.enter_async_context(Cluster(nodes=3))
+        sites = Sites(stack, there, here)
+        await sites.start()
+        await sites.write(there, "a")
+        await sites.link()
+        await sites.caught_up()
+        silent, asked = min({1, 2, 3} - {await here.leader("t")}), []
+
+        async def fail(request):
+            asked.append(request)
+            raise ApiError(E.REQUEST_TIMED_OUT, "silent")
+
+        async def names_the_node():
+            return f"node {silent} here is in sync" in (await refusal(sites.promote(timeout_ms=0))).message
+
+        monkeypatch.setattr(here._of_nodes._running[silent].node.parts.copiers, "describe", fail)
+        await eventually(names_the_node, "the promotion waits for the follower")
+        await sites.promote(force=True)
+        asked.clear()
+        await sites.admin.create_link("again", LinkSettings(bootstrap_servers=there.bootstrap))
+        assert not asked
 
 
 @pytest.mark.long

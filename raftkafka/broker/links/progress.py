@@ -6,13 +6,13 @@ Layer 3. All of it is soft state, which a new controller gathers again.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Container, Mapping, Sequence
 from typing import Final, NamedTuple
 
 from raftkafka.broker.links.remote import Remote
 from raftkafka.broker.links.site import Site
 from raftkafka.broker.turns import in_slices
-from raftkafka.metadata.image import Topic
+from raftkafka.metadata.image import PartitionState, Topic
 from raftkafka.model.api.mirrors import DescribeMirrors, DescribeMirrorsResponse, LedMirror
 from raftkafka.model.api.offsets import LATEST
 from raftkafka.model.errors import ApiError
@@ -23,11 +23,14 @@ from raftkafka.ports.source import Place, SourceCluster
 
 POLL_TIMEOUT_S: Final = 3.0
 FINAL_TIMEOUT_S: Final = 10.0
+"""For a leader that has to read its last batches."""
 IDLE_WEIGHT: Final = 0.05
 """The share of the throttled rate that a node without lag gets, against 1 for a node with lag."""
 
 Key = tuple[TopicId, int]
 Led = dict[Key, LedMirror]
+_ByNode = dict[NodeId, list[TopicId]]
+_Answers = Mapping[NodeId, Sequence[LedMirror]]
 
 
 class SourceEnd(NamedTuple):
@@ -90,12 +93,23 @@ class Progress:
 
     async def ask_leaders(self, topics: Sequence[Topic], *, is_final: bool = False) -> Led:
         """The reports of the current leaders. A partition whose leader does not answer is missing."""
-        by_node = await in_slices(_by_node, topics, is_final)
+        by_node = await in_slices(_by_node, topics, _leader)
+        return await in_slices(self._note_reports, topics, await self._ask(by_node, by_node, is_final=is_final))
+
+    async def ask_replicas(self, topics: Sequence[Topic]) -> tuple[Led, set[NodeId]]:
+        """Have every in-sync replica save its log start. Returns the leaders' final reports and the silent nodes."""
+        leaders = await in_slices(_by_node, topics, _leader)
+        by_node = await in_slices(_by_node, topics, _in_sync)
+        answers = await self._ask(by_node, leaders, is_final=True)
+        return await in_slices(self._note_reports, topics, answers), by_node.keys() - answers.keys()
+
+    async def _ask(self, by_node: _ByNode, leaders: Container[NodeId], *, is_final: bool) -> _Answers:
+        """A node that does not answer is missing."""
         rate = 0 if is_final else self._remote.link.settings.throttled_rate
         weights = {each: 1.0 if each in self._lagging else IDLE_WEIGHT for each in by_node}
         unit = rate / sum(weights.values()) if weights else 0
 
-        async def ask(node_id: NodeId) -> tuple[LedMirror, ...]:
+        async def ask(node_id: NodeId) -> tuple[LedMirror, ...] | None:
             request = DescribeMirrors(
                 broker_id=self._site.live.file.node_id,
                 link=self._remote.link.name,
@@ -103,18 +117,19 @@ class Progress:
                 throttled_rate=rate and min(rate, max(1, int(unit * weights[node_id]))),
                 is_final=is_final,
             )
-            timeout_s = FINAL_TIMEOUT_S if is_final else POLL_TIMEOUT_S
+            timeout_s = FINAL_TIMEOUT_S if is_final and node_id in leaders else POLL_TIMEOUT_S
             try:
                 response = await self._site.peers.request(node_id, request, timeout_s=timeout_s, purpose=MIRRORS)
             except (PeerUnavailableError, ApiError):
-                return ()
+                self._lagging.discard(node_id)
+                return None
             assert isinstance(response, DescribeMirrorsResponse)
             return response.partitions
 
         answers = await asyncio.gather(*map(ask, by_node))
-        return await in_slices(self._note_reports, topics, dict(zip(by_node, answers, strict=True)))
+        return {node_id: rows for node_id, rows in zip(by_node, answers, strict=True) if rows is not None}
 
-    def _note_reports(self, topics: Sequence[Topic], answers: Mapping[NodeId, Sequence[LedMirror]]) -> Led:
+    def _note_reports(self, topics: Sequence[Topic], answers: _Answers) -> Led:
         found: Led = {}
         by_id = {each.topic_id: each for each in topics}
         for node_id, rows in answers.items():
@@ -134,11 +149,17 @@ class Progress:
         return found
 
 
-def _by_node(topics: Sequence[Topic], is_final: bool) -> dict[NodeId, list[TopicId]]:
-    """Whom to ask. A final request goes to all in-sync replicas, because each has to save its log start."""
-    by_node: dict[NodeId, list[TopicId]] = {}
+def _by_node(topics: Sequence[Topic], nodes_of: Callable[[PartitionState], Sequence[NodeId]]) -> _ByNode:
+    by_node: _ByNode = {}
     for topic in sliced(topics):
-        led = [each for each in topic.partitions if each.leader != NO_NODE]
-        for node_id in sorted({one for each in led for one in (each.isr if is_final else (each.leader,))}):
+        for node_id in sorted({one for each in topic.partitions if each.leader != NO_NODE for one in nodes_of(each)}):
             by_node.setdefault(node_id, []).append(topic.topic_id)
     return by_node
+
+
+def _leader(state: PartitionState) -> Sequence[NodeId]:
+    return (state.leader,)
+
+
+def _in_sync(state: PartitionState) -> Sequence[NodeId]:
+    return state.isr

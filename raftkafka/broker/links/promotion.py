@@ -241,8 +241,10 @@ class Promotion:
     async def _settle(self, sealed: Sequence[Topic]) -> None:
         image = self._follower.site.store.image
         current = [image.topics.get(each.topic_id, each) for each in sealed]
-        self._led = await self._follower.progress.ask_leaders(current, is_final=True)
+        self._led, silent = await self._follower.progress.ask_replicas(current)
         await in_slices(verification.check_settled, sealed, self._led)
+        if silent and not self._request.force:
+            raise not_yet(f"node {min(silent)} here is in sync but does not answer")
 
     async def _open(self, sealed: Sequence[Topic]) -> None:
         name, ends_link = self._request.name, not self._request.topics
