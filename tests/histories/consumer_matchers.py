@@ -219,8 +219,10 @@ def downgrade_rebalances(found: Difference) -> bool:
     if "group epoch" in kafkas and "group epoch" not in ours:
         return {member_type for _, (member_type, *_) in kafkas["group members"]} == {0}
     states = ours.get("group state"), kafkas.get("group state")
-    is_replaced = found.step.instance in [details[1] for _, details in _group_before(found)["group members"]]
-    is_older = found.field == "generation" and (found.kafkas == 0 or (is_replaced and found.ours == found.kafkas + 1))
+    before = _group_before(found)
+    replaced = [name for name, details in before["group members"] if details[1] and details[1] == found.step.instance]
+    keeps_epoch = any(name in replaced and epoch == found.kafkas for name, epoch in before["group epochs"])
+    is_older = found.field == "generation" and (found.kafkas == 0 or (keeps_epoch and found.ours > found.kafkas))
     differs = states == ("PreparingRebalance", "Stable") or is_older
     return differs and "group epoch" not in kafkas
 
