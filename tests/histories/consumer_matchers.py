@@ -19,8 +19,8 @@ def _errors(found: Difference) -> tuple[Any, Any]:
 
 
 def _if_accepted(found: Difference) -> str:
-    """The error of a heartbeat whose member and epoch are accepted."""
-    return "INVALID_REGULAR_EXPRESSION" if found.step.regex in INVALID_REGEXES else "NONE"
+    """The error of a heartbeat whose member and epoch are accepted. Version 0 carries no regex."""
+    return "INVALID_REGULAR_EXPRESSION" if found.step.version and found.step.regex in INVALID_REGEXES else "NONE"
 
 
 def _group_before(found: Difference) -> Answer:
