@@ -21,6 +21,7 @@ from raftkafka.broker.groups.offset_writer import OffsetWriter
 from raftkafka.broker.groups.parts import NodeParts, ShardParts
 from raftkafka.broker.groups.share_groups import ShareGroups
 from raftkafka.broker.groups.share_states import ShareStateKeeper
+from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.broker.turns import in_slices
 from raftkafka.group.classic import ClassicMembership
 from raftkafka.group.commits import CommitPlan
@@ -120,7 +121,7 @@ class GroupShard:
 
     def _begin_loading(self, code: ErrorCode) -> None:
         if code is _NONE and not self.parts.closed:
-            self._loading = background.start(self._load(), name=f"loading of {self.log.partition}")
+            self._loading = background.start(TaskKind.GROUP_LOAD, self._load, of=self.log.partition)
 
     async def _load(self) -> None:
         parts, began = self.parts, self.parts.loop_time()

@@ -10,6 +10,7 @@ from collections.abc import Callable
 
 from raftkafka.broker import background
 from raftkafka.broker.membership.controller_channel import ControllerChannel
+from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.metadata.links import PRODUCER_ID_RANGE
 from raftkafka.model.api.producers import AllocateProducerIds, AllocateProducerIdsResponse
 from raftkafka.model.errors import ApiError, ErrorCode
@@ -49,7 +50,7 @@ class ProducerIds:
             self._next = self._end  # a link has left this range to its source
         while self._next >= self._end:
             if self._asking is None:
-                self._asking = background.start(self._ask(), name="producer ids")
+                self._asking = background.start(TaskKind.PRODUCER_IDS, self._ask, on_failure=self._failed)
             await asyncio.shield(self._asking)
             if self._next >= self._end and self._failure is not None:
                 raise ApiError(
@@ -58,6 +59,9 @@ class ProducerIds:
         taken = ProducerId(self._next)
         self._next += 1
         return taken
+
+    def _failed(self, problem: str) -> None:
+        self._failure = ApiError(ErrorCode.UNKNOWN_SERVER_ERROR, problem)
 
     async def _ask(self) -> None:
         self._failure = None

@@ -10,11 +10,14 @@ from __future__ import annotations
 import asyncio
 import logging
 from asyncio.tasks import sleep
+from collections import deque
 from collections.abc import Awaitable, Callable, Iterator
+from functools import partial
 from typing import Final
 
 from raftkafka.broker import background
 from raftkafka.broker.coordinators.log import CoordinatorLog
+from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.broker.transactions.deadlines import Deadlines
 from raftkafka.broker.transactions.marking import MarkerSender
 from raftkafka.broker.turns import in_slices
@@ -64,11 +67,13 @@ class TransactionShard:
         """Ids with a record that is appended and not committed yet."""
         self._changed: dict[str, asyncio.Future[None]] = {}
         """Futures by transactional id; each completes when its transaction next changes."""
-        self._deadlines = Deadlines(lambda: self._tasks.start(self._abort_overdue()))
+        self._deadlines = Deadlines(lambda: self._tasks.start(TaskKind.TRANSACTION_TIMEOUTS, self._abort_overdue))
         self._is_aborting = False
         self._decisions = 0
         """Outcomes that this shard has sent."""
-        self._tasks = background.Tasks(f"transactions of {log.partition}")
+        self._tasks = background.Tasks()
+        self._unresumed: deque[Transaction] | None = None
+        """None until the log is read. A load that restarts must not finish a transaction twice."""
         self._closed = False
 
     def __iter__(self) -> Iterator[Transaction]:
@@ -81,7 +86,7 @@ class TransactionShard:
 
         def begin(code: ErrorCode) -> None:
             if code is _NONE and not self._closed:
-                self._tasks.start(self._load())
+                self._tasks.start(TaskKind.TRANSACTION_LOAD, self._load, of=self.log.partition)
 
         self.log.when_committed(begin)
 
@@ -93,29 +98,31 @@ class TransactionShard:
             self._tell_changed(name)
 
     async def _load(self) -> None:
-        while True:
+        while self._unresumed is None:
             loaded = LoadedTransactions()
             try:
                 await self.log.load(loaded)
-                break
             except (StorageError, CorruptionError) as error:
                 self.log.partition.take_offline(error)
                 return
             except ApiError as error:
                 _log.error("%s: the transactions cannot be read: %s", self.log.partition, error)
                 await sleep(LOAD_RETRY_S)
-        self._transactions = loaded.found
-        await in_slices(self._resume)
+            else:
+                self._transactions, self._unresumed = loaded.found, deque(loaded.found.values())
+                if loaded.unreadable:
+                    _log.error("%s: %d malformed records are left out", self.log.partition, loaded.unreadable)
+        await in_slices(self._resume, self._unresumed)
         self.is_loaded = True
-        if loaded.unreadable:
-            _log.error("%s: %d malformed records are left out", self.log.partition, loaded.unreadable)
         _log.debug("%s: coordinator of %d transactional ids", self.log.partition, len(self._transactions))
 
-    def _resume(self) -> None:
-        for each in sliced(self):
-            self._deadlines.note(each, self._clock.now_ms())
+    def _resume(self, left: deque[Transaction]) -> None:
+        for _ in sliced(range(len(left))):
+            each = left.popleft()
+            with background.contained(TaskKind.TRANSACTION_TIMEOUTS, of=each.transactional_id):
+                self._deadlines.note(each, self._clock.now_ms())
             if each.state.is_decided:
-                self._tasks.start(self._finish(each, is_recovered=True))
+                self._begin_finishing(each, is_recovered=True)
 
     def get(self, transactional_id: str) -> Transaction | None:
         return self._transactions.get(transactional_id)
@@ -244,7 +251,7 @@ class TransactionShard:
                 self._transactions[name] = transaction
                 self._deadlines.note(transaction, self._clock.now_ms())
                 if transaction.state.is_decided:
-                    self._tasks.start(self._finish(transaction))
+                    self._begin_finishing(transaction)
             if not stored.done():  # cancelling the waiting task also cancels this future
                 stored.set_result(code)
             self._tell_changed(name)
@@ -260,13 +267,22 @@ class TransactionShard:
         in_slices(write)
         return stored
 
-    async def _finish(self, transaction: Transaction, *, is_recovered: bool = False) -> None:
-        """Tell every partition the outcome, then note that the transaction is complete."""
+    def _begin_finishing(self, transaction: Transaction, *, is_recovered: bool = False) -> None:
         self._decisions += 1
+        finish = partial(self._finish, transaction, self._decisions, is_recovered=is_recovered)
+        self._tasks.start(TaskKind.TRANSACTION_END, finish, of=transaction.transactional_id)
+
+    async def _finish(self, transaction: Transaction, number: int, *, is_recovered: bool) -> None:
+        """Tell every partition the outcome, then note that the transaction is complete."""
+        # An attempt that failed may have completed it. Another marker could then end the next transaction (I10).
+        while transaction.transactional_id in self._underway:
+            await sleep(LOAD_RETRY_S)
+        if self._transactions.get(transaction.transactional_id) is not transaction:
+            return
         await self._sender.end(
             transaction,
             coordinator_epoch=self.log.epoch,
-            number=self._decisions,
+            number=number,
             # Version 0.2.0 stored some decisions as if they had raised the epoch. Partitions would refuse their markers.
             raises_epoch=transaction.raises_epoch and not is_recovered,
         )
