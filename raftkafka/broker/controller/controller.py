@@ -18,6 +18,7 @@ from functools import partial
 from random import Random
 from typing import Any, Final, Protocol
 
+from raftkafka.broker import background
 from raftkafka.broker.background import Tasks
 from raftkafka.broker.controller.leader_balance import LeaderBalance
 from raftkafka.broker.controller.liveness import BrokerLiveness
@@ -27,6 +28,7 @@ from raftkafka.broker.controller.upkeep import Mover
 from raftkafka.broker.controller.upkeep_requests import UpkeepRequests
 from raftkafka.broker.links.service import Links
 from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.broker.turns import in_slices
 from raftkafka.broker.zookeeper.upkeep import ZooKeeperUpkeep
 from raftkafka.metadata.decide import (
@@ -146,7 +148,7 @@ class Controller:
         self._liveness = BrokerLiveness(
             timeout_s=settings.controller.broker_session_timeout_ms / 1000, slack_s=consensus.slack_s
         )
-        self._tasks = Tasks("controller")
+        self._tasks = Tasks()
         self._suspected: dict[NodeId, int] = {}
         self._fencing: set[NodeId] = set()
         self._fence_attempts: Counter[NodeId] = Counter()
@@ -168,7 +170,7 @@ class Controller:
             delete_topic_enable=settings.delete_topic_enable,
         )
         self._upkeep = self._new_upkeep()
-        self._moving = Tasks("upkeep")
+        self._moving = Tasks()
         self.active = False
         consensus.on_leader_change(self._leader_changed)
         consensus.on_peer_change(self._peer_changed)
@@ -300,7 +302,7 @@ class Controller:
             self._resign()
         if elected:
             self._term = term
-            self._tasks.start(self._enter_office(term))
+            self._tasks.start(TaskKind.TAKING_OFFICE, partial(self._enter_office, term))
 
     async def _enter_office(self, term: Term) -> None:
         """Activate the controller once its image includes everything that earlier leaders committed."""
@@ -325,10 +327,10 @@ class Controller:
         self._zookeeper.begin()
         self._next_tick = now
         self._tick()
-        self._tasks.start(self._initialize(term))
+        self._tasks.start(TaskKind.INITIALIZATION, partial(self._initialize, term))
         self._balance.begin()
         self._upkeep = self._new_upkeep()
-        self._moving.start(self._upkeep.mover.run())
+        self._moving.start(TaskKind.UPKEEP, self._upkeep.mover.run)
         self._returning.begin()
         if self.links is not None:
             self.links.begin()
@@ -484,7 +486,7 @@ class Controller:
         running = node_id in self._suspected
         self._suspected[node_id] = PROBES
         if not running:
-            self._tasks.start(self._investigate(node_id))
+            self._tasks.start(TaskKind.FENCING, partial(self._investigate, node_id), of=node_id)
 
     async def _investigate(self, node_id: NodeId) -> None:
         try:
@@ -591,15 +593,16 @@ class Controller:
             self._liveness.begin(self._unfenced(), now)
             self._zookeeper.begin()
             return
-        if self._zookeeper.due():
-            self._tasks.start(self._zookeeper.work())
+        with background.contained(TaskKind.ZOOKEEPER_UPKEEP):
+            if self._zookeeper.due():
+                self._tasks.start(TaskKind.ZOOKEEPER_UPKEEP, self._zookeeper.work)
         for node_id in self._liveness.expired(now):
             broker = self._store.image.brokers.get(node_id)
             if broker is None or broker.fenced:
                 self._liveness.forget(node_id)
             elif node_id not in self._fencing:
                 self._fencing.add(node_id)
-                self._tasks.start(self._fence_silent(broker))
+                self._tasks.start(TaskKind.FENCING, partial(self._fence_silent, broker), of=node_id)
 
     async def _fence_silent(self, broker: Broker) -> None:
         try:
