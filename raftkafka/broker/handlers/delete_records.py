@@ -1,7 +1,8 @@
 """DeleteRecords: raise the log start of partitions that this broker leads (KIP-107).
 
 Layer 3. The new log start is on the leader's disk before any segment is deleted and before the response. Followers
-adopt it with their next fetch; the response waits until all live followers confirm it.
+adopt it with their next fetch. The response waits until it is on the disk of every follower that is live or could
+be elected (I13).
 """
 
 from __future__ import annotations
@@ -105,12 +106,15 @@ class DeleteRecordsHandler:
     def _answer(
         self, wanted: DeleteRecordsPartition, partition: Partition, offset: Offset, deadline: float
     ) -> DeleteRecordsPartitionResponse | None:
-        """None until every live replica begins at `offset` or later, or the deadline has passed."""
+        """None until every live or electable replica begins at `offset` or later, or the deadline has passed."""
         try:
             partition.check_leader(NO_EPOCH)
         except ApiError as error:
             return _refusal(wanted, error)
-        low_watermark = partition.low_watermark(self._store.image.is_active)
+        leader, is_active = partition.leader, self._store.image.is_active
+        assert leader is not None
+        electable = {*leader.isr, *leader.elr, *(leader.proposed_isr or ())}
+        low_watermark = partition.low_watermark(lambda each: each in electable or is_active(each))
         if low_watermark >= offset:
             return DeleteRecordsPartitionResponse(
                 topic_id=wanted.topic_id, partition=wanted.partition, low_watermark=low_watermark

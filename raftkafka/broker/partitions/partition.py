@@ -118,6 +118,8 @@ class Partition:
         self.space = space
         self._tail_memory = tail_memory
         self._refusal: DiskFullError | None = None
+        self.saved_log_start = log.log_start_offset
+        """A log start that survives a crash. `replication.log_starts` raises it while this replica follows."""
         self._follower_starts: dict[NodeId, Offset] = {}
         self._starts_moved: asyncio.Event | None = None
         """Created on first use: most partitions never get DeleteRecords."""
@@ -548,11 +550,15 @@ class Partition:
         self.waiting_fetches.watermark_moved()
         return True
 
-    def low_watermark(self, is_active: Callable[[NodeId], bool]) -> Offset:
-        """The lowest log start reported by the replicas on live brokers; -1 until all have reported."""
+    def low_watermark(self, counts: Callable[[NodeId], bool]) -> Offset:
+        """The lowest log start reported by the followers that count; -1 until all have reported."""
         assert self.leader is not None
-        others = (each for each in self.leader.replicas if each != self._node_id and is_active(each))
+        others = (each for each in self.leader.replicas if each != self._node_id and counts(each))
         return min((self._follower_starts.get(each, NO_OFFSET) for each in others), default=self.log.log_start_offset)
+
+    def has_deleted_records_on(self, node_id: NodeId) -> bool:
+        """Whether this follower's log begins before the leader's, so that as a leader it would serve deleted records."""
+        return 0 <= self._follower_starts.get(node_id, NO_OFFSET) < self.log.log_start_offset
 
     async def log_starts_moved(self, *, timeout_s: float) -> None:
         """Wait up to `timeout_s` for a follower to report a new log start."""

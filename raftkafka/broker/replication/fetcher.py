@@ -18,10 +18,12 @@ from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.replication.answers import Answers
 from raftkafka.broker.replication.followed import Followed
 from raftkafka.broker.replication.link import LeaderLink
+from raftkafka.broker.replication.log_starts import LogStarts, SaveStarts
 from raftkafka.broker.replication.throttle import ReplicaThrottle
+from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.broker.turns import in_reserved_slices
 from raftkafka.model.api.fetch import Fetch, FetchResponse
-from raftkafka.model.ids import BrokerEpoch, NodeId, TimestampMs, TopicIdPartition
+from raftkafka.model.ids import BrokerEpoch, NodeId, Offset, TimestampMs, TopicIdPartition
 from raftkafka.model.settings.values import FlushPolicy, ReplicaSettings
 from raftkafka.ports.peer import Peers
 
@@ -42,6 +44,7 @@ class LeaderFetcher:
         flush_policy: FlushPolicy,
         flusher_of: Callable[[Partition], Flusher],
         now_ms: Callable[[], TimestampMs],
+        durable_start: Callable[[Partition], Offset],
         throttle: ReplicaThrottle | None = None,
     ) -> None:
         self._node_id = node_id
@@ -49,7 +52,12 @@ class LeaderFetcher:
         self._broker_epoch = broker_epoch
         self._settings = settings
         self._flusher_of = flusher_of
-        self._followed = Followed(node_id=node_id, settings=settings, reports_syncs=flush_policy is FlushPolicy.GROUP)
+        self._followed = Followed(
+            node_id=node_id,
+            settings=settings,
+            reports_syncs=flush_policy is FlushPolicy.GROUP,
+            durable_start=durable_start,
+        )
         self._followed.throttle = throttle
         self._answers = Answers(self._followed, flusher_of=flusher_of, now_ms=now_ms)
         timeout_s = settings.fetch_wait_max_ms / 1000 + settings.lag_time_max_ms / 2000
@@ -71,6 +79,14 @@ class LeaderFetcher:
     def add(self, partition: Partition) -> None:
         """Follow `partition` from its log end, at once."""
         self._followed.add(partition)
+        self._hurry()
+
+    def report(self, key: TopicIdPartition) -> None:
+        """Tell the leader the position of this partition, at once."""
+        self._followed.touched[key] = None
+        self._hurry()
+
+    def _hurry(self) -> None:
         self._added.set()
         if self._task is None:
             self._start()
@@ -86,7 +102,12 @@ class LeaderFetcher:
         self._cancel()
 
     def _start(self) -> None:
-        self._task = background.start(self._run(), name=f"fetcher of node {self._leader_id}")
+        self._task = background.start(
+            TaskKind.FETCHER,
+            self._run,
+            of=f"node {self._leader_id}",
+            on_failure=lambda _: self._followed.session.lost(),
+        )
 
     def _cancel(self) -> None:
         self._link.end_interruption()
@@ -184,7 +205,8 @@ class LeaderFetcher:
 class Fetchers:
     """All leaders that this broker follows."""
 
-    def __init__(self, make: Callable[[NodeId], LeaderFetcher]) -> None:
+    def __init__(self, make: Callable[[NodeId], LeaderFetcher], save_starts: SaveStarts) -> None:
+        self.log_starts = LogStarts(save_starts, on_saved=self._report)
         self._make = make
         self._by_leader: dict[NodeId, LeaderFetcher] = {}
         self._leader_of: dict[TopicIdPartition, NodeId] = {}
@@ -220,7 +242,12 @@ class Fetchers:
             fetcher.stop()
             del self._by_leader[leader_id]
 
+    def _report(self, partition: Partition) -> None:
+        if (leader_id := self._leader_of.get(partition.topic_partition)) is not None:
+            self._by_leader[leader_id].report(partition.topic_partition)
+
     def stop(self) -> None:
+        self.log_starts.stop()
         for fetcher in self._by_leader.values():
             fetcher.stop()
         self._by_leader.clear()

@@ -11,13 +11,14 @@ from __future__ import annotations
 import asyncio
 import logging
 from collections import OrderedDict
+from collections.abc import Callable
 from typing import Final
 
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.replication.throttle import ReplicaThrottle
 from raftkafka.model.api.fetch import FetchPartition
 from raftkafka.model.errors import ErrorCode
-from raftkafka.model.ids import NodeId, TopicIdPartition
+from raftkafka.model.ids import NodeId, Offset, TopicIdPartition
 from raftkafka.model.settings.values import ReplicaSettings
 from raftkafka.model.slices import FEW_ROWS, pause, sliced
 from raftkafka.replica.fetch_session import AskingSession
@@ -41,9 +42,17 @@ RETRIES_PER_S: Final = 5_000
 class Followed:
     """`reports_syncs` is True if the leader counts only synced records (`log.flush.policy=group`)."""
 
-    def __init__(self, *, node_id: NodeId, settings: ReplicaSettings, reports_syncs: bool) -> None:
+    def __init__(
+        self,
+        *,
+        node_id: NodeId,
+        settings: ReplicaSettings,
+        reports_syncs: bool,
+        durable_start: Callable[[Partition], Offset],
+    ) -> None:
         self._node_id = node_id
         self._settings = settings
+        self._durable_start = durable_start
         self.reports_syncs = reports_syncs
         self.throttle: ReplicaThrottle | None = None
         self.partitions: dict[TopicIdPartition, Partition] = {}
@@ -122,8 +131,10 @@ class Followed:
             or row.last_fetched_epoch != log.epochs.latest
         ):
             changed = self._position(partition)
-            session.ask(key, changed)
-            self.rows.append(changed)
+            # A new log start counts only once it is saved.
+            if changed.log_start_offset == log.log_start_offset or changed != row:
+                session.ask(key, changed)
+                self.rows.append(changed)
         return self.reports_syncs and log.flushed_offset < log.log_end_offset
 
     def _position(self, partition: Partition) -> FetchPartition:
@@ -134,7 +145,7 @@ class Followed:
             current_leader_epoch=partition.leader_epoch,
             fetch_offset=log.log_end_offset,
             last_fetched_epoch=log.epochs.latest,
-            log_start_offset=log.log_start_offset,
+            log_start_offset=self._durable_start(partition),
             flushed_offset=log.flushed_offset,
             max_bytes=self._settings.fetch_max_bytes,
         )

@@ -10,11 +10,13 @@ import asyncio
 import logging
 from asyncio.tasks import sleep
 from collections.abc import Callable, Iterable
+from functools import partial
 from itertools import islice
 
 from raftkafka.broker import background
 from raftkafka.broker.membership.controller_channel import ControllerChannel
 from raftkafka.broker.partitions.partition import Partition
+from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.api.broker_lifecycle import AlterPartition, AlterPartitionItem, AlterPartitionResponse
 from raftkafka.model.errors import ApiError, ErrorCode
@@ -49,19 +51,23 @@ class IsrProposer:
         self._probe = probe
         self._timeout_s = timeout_s
         self._candidates: dict[Partition, None] = {}
-        self._task: asyncio.Task[None] | None = None
+        self._proposals: list[tuple[Partition, AlterPartitionItem]] = []
+        """Those that leaders count already. They outlast a failure of the task, because only the controller ends them."""
+        self._task = background.Single(TaskKind.ISR_PROPOSALS, self._run)
 
     def consider(self, partition: Partition) -> None:
         """Check whether this partition's ISR should change."""
         leader = partition.leader
         if leader is None or leader.proposed_isr is not None or partition in self._candidates:
             return
-        proposal = leader.isr_proposal(asyncio.get_running_loop().time(), self._is_eligible)
+        proposal = leader.isr_proposal(asyncio.get_running_loop().time(), partial(self._may_join, partition))
         if proposal is None:
             return
         self._candidates[partition] = None
-        if self._task is None:
-            self._task = background.start(self._run(), name="ISR proposals")
+        self._task.start()
+
+    def _may_join(self, partition: Partition, node_id: NodeId) -> bool:
+        return self._is_eligible(node_id) and not partition.has_deleted_records_on(node_id)
 
     def sweep(self, partitions: Iterable[Partition]) -> None:
         """Look for followers that have fallen behind; called every half `replica.lag.time.max.ms`. Has marks."""
@@ -69,28 +75,23 @@ class IsrProposer:
             self.consider(partition)
 
     async def stop(self) -> None:
-        if self._task is not None:
-            self._task.cancel()
-            await asyncio.wait([self._task])
+        await self._task.stop()
 
     async def _run(self) -> None:
-        try:
-            while self._candidates:
+        while self._proposals or self._candidates:
+            if not self._proposals:
                 chosen = list(islice(self._candidates, PARTITIONS_MAX))
                 for partition in chosen:
                     del self._candidates[partition]
-                proposals = await in_slices(self._propose, chosen)
-                if proposals:
-                    await self._ask(proposals)
-        finally:
-            self._task = None
+                await in_slices(self._propose, chosen)
+            await self._ask([each for each in self._proposals if _still_open(*each)])
+            self._proposals = []
 
-    def _propose(self, chosen: list[Partition]) -> list[tuple[Partition, AlterPartitionItem]]:
+    def _propose(self, chosen: list[Partition]) -> None:
         now = asyncio.get_running_loop().time
-        proposals: list[tuple[Partition, AlterPartitionItem]] = []
         for partition in sliced(chosen):
             leader = partition.leader
-            members = None if leader is None else leader.isr_proposal(now(), self._is_eligible)
+            members = None if leader is None else leader.isr_proposal(now(), partial(self._may_join, partition))
             if leader is None or members is None:
                 continue
             leader.on_isr_proposed(members)
@@ -103,8 +104,7 @@ class IsrProposer:
                 partition_epoch=leader.partition_epoch,
                 new_isr=members,
             )
-            proposals.append((partition, item))
-        return proposals
+            self._proposals.append((partition, item))
 
     async def _ask(self, proposals: list[tuple[Partition, AlterPartitionItem]]) -> None:
         """Repeat until the controller has decided each one; the compare-and-set key makes repetition harmless."""
@@ -146,7 +146,6 @@ class IsrProposer:
 
 def _still_open(partition: Partition, item: AlterPartitionItem) -> bool:
     leader = partition.leader
-    return leader is not None and (partition.leader_epoch, leader.partition_epoch) == (
-        item.leader_epoch,
-        item.partition_epoch,
-    )
+    if leader is None or leader.proposed_isr is None:
+        return False
+    return (partition.leader_epoch, leader.partition_epoch) == (item.leader_epoch, item.partition_epoch)

@@ -58,10 +58,11 @@ def build_replication(
             flush_policy=settings.log.flush_policy,
             flusher_of=log_dirs.flusher_of,
             now_ms=given.clock.now_ms,
+            durable_start=fetchers.log_starts.durable,
             throttle=throttles.follower,
         )
 
-    fetchers = Fetchers(new_fetcher)
+    fetchers: Fetchers = Fetchers(new_fetcher, log_dirs.save_log_starts)
 
     def on_settings_change() -> None:
         throttles.renew()

@@ -299,7 +299,7 @@ class World:
             consensus=self.consensus, controller=self.controller, peers=self.peers, envelopes=envelope
         )
         self.logs = self.open_log_dirs()
-        self.fetchers = Fetchers(self.make_fetcher)
+        self.fetchers = Fetchers(self.make_fetcher, lambda moved: self.logs.save_log_starts(moved))
         uuids = iter(range(1, 1 << 30))
         self.groups = GroupCoordinator(
             store=self.store,
@@ -388,6 +388,7 @@ class World:
             settings=self.settings.replica,
             flush_policy=self.settings.log.flush_policy,
             flusher_of=self.logs.flusher_of,
+            durable_start=self.fetchers.log_starts.durable,
             now_ms=self.clock.now_ms,
         )
 

@@ -1,0 +1,69 @@
+"""Makes the log starts of followers durable before their leaders hear of them.
+
+Layer 3. Invariant (I13): a follower reports only a log start that survives a crash. DeleteRecords succeeds on these
+reports, so no later leader serves the deleted records again.
+"""
+
+from __future__ import annotations
+
+import logging
+from asyncio.tasks import sleep
+from collections.abc import Awaitable, Callable, Iterable
+from typing import Final
+
+from raftkafka.broker import background
+from raftkafka.broker.partitions.partition import Partition
+from raftkafka.broker.task_kinds import TaskKind
+from raftkafka.broker.turns import in_slices
+from raftkafka.model.errors import StorageError
+from raftkafka.model.ids import Offset
+from raftkafka.model.slices import sliced
+
+_log = logging.getLogger("raftkafka.fetcher")
+
+RETRY_S: Final = 1.0
+
+SaveStarts = Callable[[Iterable[Partition]], Awaitable[None]]
+
+
+class LogStarts:
+    """The log starts of all followers on this node. One write saves all that have moved since the last one."""
+
+    def __init__(self, save: SaveStarts, *, on_saved: Callable[[Partition], None]) -> None:
+        self._save = save
+        self._on_saved = on_saved
+        self._unsaved: dict[Partition, Offset] = {}
+        self._task = background.Single(TaskKind.LOG_STARTS, self._run)
+
+    def durable(self, partition: Partition) -> Offset:
+        """The log start to report. If the log begins later, `on_saved` follows."""
+        start = partition.log.log_start_offset
+        if start > partition.saved_log_start:
+            self._unsaved[partition] = start
+            self._task.start()
+        else:
+            partition.saved_log_start = start
+        return partition.saved_log_start
+
+    def stop(self) -> None:
+        self._task.cancel()
+
+    async def _run(self) -> None:
+        said = ""
+        while starts := {each: start for each, start in self._unsaved.items() if each.offline is None}:
+            try:
+                await self._save(starts)
+            except StorageError as error:
+                if said != (said := str(error)):
+                    _log.warning("the log starts of %d followers cannot be saved yet: %s", len(starts), error)
+                await sleep(RETRY_S)
+            else:
+                await in_slices(self._note_saved, starts)
+        self._unsaved.clear()
+
+    def _note_saved(self, starts: dict[Partition, Offset]) -> None:
+        for partition, start in sliced(starts.items()):
+            partition.saved_log_start = start
+            if self._unsaved.get(partition) == start:
+                del self._unsaved[partition]
+            self._on_saved(partition)

@@ -1,0 +1,116 @@
+"""Every kind of background task, and the most that an unexpected exception in it may stop.
+
+Layer 3. A kind's value names it in the log, in the metrics and in the stalls benchmark. Only a node that cannot trust
+its own state ends: the input that breaks a task on one node usually reaches the other nodes too.
+"""
+
+from __future__ import annotations
+
+from enum import StrEnum
+from typing import Final, Self
+
+
+class Unit(StrEnum):
+    """What a failure stops. `TASK` means that only the task's own work is delayed."""
+
+    TASK = "task"
+    REQUEST = "request"
+    CONNECTION = "connection"
+    TRANSACTION = "transaction"
+    GROUP = "group"
+    LINK = "link"
+    PARTITION = "partition"
+    NODE = "node"
+
+
+_RESTARTS: Final = True
+
+
+class TaskKind(StrEnum):
+    """A kind of background task. If it `restarts`, its function must be safe to call again after a failure at any point.
+
+    The other kinds are repeated by whatever started them: a timer, a client or another task.
+    """
+
+    unit: Unit
+    restarts: bool
+
+    def __new__(cls, label: str, unit: Unit = Unit.TASK, restarts: bool = False) -> Self:
+        kind = str.__new__(cls, label)
+        kind._value_, kind.unit, kind.restarts = label, unit, restarts
+        return kind
+
+    # The node would hold a role that it does not fill, or would not know what is on its disk.
+    START = "the start of the node", Unit.NODE
+    TAKING_OFFICE = "taking office", Unit.NODE
+    RAFT_SYNC = "Raft journal sync", Unit.NODE
+    RAFT_SNAPSHOT = "Raft snapshot", Unit.NODE
+    RECONCILER = "reconciler", Unit.NODE
+    ROLE_CHANGES = "role changes", Unit.NODE
+
+    # The node
+    MEMBERSHIP = "membership", Unit.TASK, _RESTARTS
+    REJOINING = "rejoining", Unit.TASK, _RESTARTS
+    START_NOTICES = "notices of the start", Unit.TASK, _RESTARTS
+    CATCH_UP = "catching up with the controller", Unit.TASK, _RESTARTS
+    GARBAGE_COLLECTION = "garbage collection", Unit.TASK, _RESTARTS
+    PARTITION_EVENTS = "log of partition events", Unit.TASK
+    RAFT_DIRECTORY = "Raft's directory", Unit.TASK, _RESTARTS
+    VOTER_ADDRESSES = "addresses of voters", Unit.TASK, _RESTARTS
+    OTHER = "other", Unit.TASK
+
+    # The controller
+    CONTROLLER_QUEUE = "controller queue", Unit.REQUEST, _RESTARTS
+    INITIALIZATION = "cluster initialization", Unit.TASK, _RESTARTS
+    FENCING = "fencing", Unit.TASK
+    UPKEEP = "upkeep", Unit.TASK, _RESTARTS
+    LEADER_BALANCE = "leader balance", Unit.TASK, _RESTARTS
+    RETURNING_VOTERS = "returning voters", Unit.TASK, _RESTARTS
+
+    # Replicas
+    REPLICA_LOG = "opening or deleting a log", Unit.PARTITION
+    REPLICA_ROLE = "role of a replica", Unit.PARTITION
+    REPLICA_APPEND = "append of a follower", Unit.PARTITION
+    TRUNCATIONS = "preparation of truncations", Unit.PARTITION
+    FETCHER = "fetcher", Unit.TASK, _RESTARTS
+    LOG_STARTS = "log starts of followers", Unit.TASK, _RESTARTS
+    ISR_PROPOSALS = "ISR proposals", Unit.TASK, _RESTARTS
+    ISR_SWEEP = "ISR", Unit.TASK, _RESTARTS
+
+    # Logs
+    WATERMARK_CHECKPOINT = "high watermark checkpoint", Unit.TASK, _RESTARTS
+    RECOVERY_CHECKPOINT = "recovery point checkpoint", Unit.TASK, _RESTARTS
+    LOG_START_CHECKPOINT = "log start checkpoint", Unit.TASK, _RESTARTS
+    FLUSH = "flush", Unit.TASK, _RESTARTS
+    RETENTION = "retention", Unit.TASK, _RESTARTS
+    COMPACTION = "compaction", Unit.TASK, _RESTARTS
+    PRODUCER_EXPIRY = "producer id expiration", Unit.TASK, _RESTARTS
+
+    # Groups
+    INTERNAL_TOPIC = "creation of an internal topic", Unit.REQUEST
+    GROUP_LOAD = "loading of groups", Unit.PARTITION, _RESTARTS
+    GROUP_TIMER = "timeouts of a group", Unit.GROUP
+    OFFSET_EXPIRY = "expiry of committed offsets", Unit.TASK, _RESTARTS
+    SHARE_STATES = "the states of share groups", Unit.GROUP
+    SHARE_UPKEEP = "upkeep of share groups", Unit.TASK, _RESTARTS
+    DEAD_LETTERS = "dead letters", Unit.GROUP, _RESTARTS
+
+    # Transactions
+    PRODUCER_IDS = "producer ids", Unit.REQUEST
+    TRANSACTION_LOAD = "loading of transactions", Unit.PARTITION, _RESTARTS
+    TRANSACTION_END = "end of a transaction", Unit.TRANSACTION, _RESTARTS
+    TRANSACTION_TIMEOUTS = "timeouts of transactions", Unit.TRANSACTION
+    MARKERS = "transaction markers", Unit.TRANSACTION
+    UNANSWERED_BATCHES = "transactional batches without an answer", Unit.REQUEST
+    TRANSACTION_EXPIRY = "expiry of transactional ids", Unit.TASK, _RESTARTS
+
+    # Links
+    LINK_FOLLOWER = "link follower", Unit.LINK, _RESTARTS
+    LINK_COPIER = "link copier", Unit.LINK, _RESTARTS
+    LINK_FETCHER = "link fetcher", Unit.LINK
+    LINK_COPY = "copy of a partition", Unit.PARTITION
+
+    # The ZooKeeper port
+    ZOOKEEPER_CLIENT = "zookeeper clients", Unit.CONNECTION
+    ZOOKEEPER_SESSIONS = "zookeeper sessions", Unit.TASK, _RESTARTS
+    ZOOKEEPER_UPKEEP = "zookeeper upkeep", Unit.TASK
