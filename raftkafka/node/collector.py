@@ -16,6 +16,7 @@ from collections.abc import Callable
 from typing import Any, Final
 
 from raftkafka.broker import background
+from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.broker.turns import in_slices
 from raftkafka.node.frozen_cycles import collect_frozen, count_unfrozen
 
@@ -45,7 +46,7 @@ class Collector:
         gc.freeze()
         gc.set_threshold(*self._thresholds[:2], min(self._thresholds[2], MIDDLE_PER_FULL))
         gc.callbacks.append(self._on_collection)
-        self._task = background.start(self._run(), name="garbage collection")
+        self._task = background.start(TaskKind.GARBAGE_COLLECTION, self._run)
 
     def stop(self) -> None:
         if self._task is not None:

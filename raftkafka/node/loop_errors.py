@@ -5,24 +5,40 @@ from __future__ import annotations
 import asyncio
 import logging
 from collections.abc import Callable
-from typing import Any
+from typing import Any, Final
 
-from raftkafka.broker.background import DUTY
-from raftkafka.model.errors import InvariantViolationError
+from raftkafka.broker.background import KIND
+from raftkafka.broker.task_kinds import TaskKind, Unit
 
 _log = logging.getLogger("raftkafka.node")
 
 
-def handle_loop_error(
-    fail: Callable[[InvariantViolationError], object], loop: asyncio.AbstractEventLoop, context: dict[str, Any]
-) -> None:
-    if _is_late_handshake(context):
-        _log.debug("a TLS connection was closed during its handshake")
-        return
-    loop.default_exception_handler(context)
-    if DUTY in context:
-        # A broker without its fetcher or heartbeats is worse than a stopped one, so exit and get restarted.
-        fail(InvariantViolationError(f"{context[DUTY]} has stopped: {context['exception']!r}"))
+TRACEBACK_INTERVAL_S: Final = 10.0
+"""A task that fails in each of a thousand partitions must not fill the disk with its tracebacks."""
+
+
+class LoopErrors:
+    """The exception handler of a node's loop. It passes every error to `on_failure`, and logs a repeated one rarely."""
+
+    def __init__(self, on_failure: Callable[[TaskKind, BaseException | None], object]) -> None:
+        self._on_failure = on_failure
+        self._quiet_until: dict[tuple[TaskKind, type], float] = {}
+
+    def __call__(self, loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
+        if _is_late_handshake(context):
+            _log.debug("a TLS connection was closed during its handshake")
+            return
+        kind, error = context.get(KIND, TaskKind.OTHER), context.get("exception")
+        if KIND not in context:
+            loop.default_exception_handler(context)
+        elif loop.time() >= self._quiet_until.get((kind, type(error)), 0.0):
+            self._quiet_until[kind, type(error)] = loop.time() + TRACEBACK_INTERVAL_S
+            _log.error("background task: %s, which stops its %s", context["message"], _what_stops(kind), exc_info=error)
+        self._on_failure(kind, error)
+
+
+def _what_stops(kind: TaskKind) -> str:
+    return "own work" if kind.unit is Unit.TASK else kind.unit
 
 
 def _is_late_handshake(context: dict[str, Any]) -> bool:

@@ -15,7 +15,6 @@ import signal
 import sys
 from collections.abc import Callable, Coroutine, Mapping
 from dataclasses import replace
-from functools import partial
 from logging.handlers import WatchedFileHandler
 from pathlib import Path
 from types import MappingProxyType
@@ -35,7 +34,7 @@ from raftkafka.model.settings.values import Settings
 from raftkafka.node.collector import Collector
 from raftkafka.node.descriptors import files_within, raise_limit, within_limit
 from raftkafka.node.lifecycle import Node
-from raftkafka.node.loop_errors import handle_loop_error
+from raftkafka.node.loop_errors import LoopErrors
 from raftkafka.node.memory import within_memory
 from raftkafka.node.own_names import wait_for_own_names
 from raftkafka.node.refusals import blames_settings
@@ -162,7 +161,7 @@ async def _run(settings: Settings, disk: OsDisk, supervision: Supervision, along
     for number in (signal.SIGTERM, signal.SIGINT):
         loop.add_signal_handler(number, stop.set)
     node = Node(settings, disk=disk)
-    loop.set_exception_handler(partial(handle_loop_error, node.fail))
+    loop.set_exception_handler(LoopErrors(node.task_failed))
     with supervision:
         supervision.starting()
         await _until_named_or_stopped(settings, stop)

@@ -2,16 +2,13 @@
 
 from __future__ import annotations
 
-import ast
-from pathlib import Path
-
 import pytest
 
-import raftkafka
 from benchmarks.scenarios.stalls import figures_of
 from benchmarks.stalls.links import RowFailedError, breadth, checked
 from benchmarks.stalls.rows import ROWS
 from benchmarks.stalls.table import Result
+from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.model.api import requests
 from raftkafka.wire.kafka.apis import VERSIONS
 
@@ -23,26 +20,8 @@ def test_every_api_has_a_row():
     assert served - COVERED == set()
 
 
-def job_names():
-    """The names given to `background.start`, `Tasks` and `Duty`. A computed part of a name is `{}`."""
-    package = Path(raftkafka.__file__).parent
-    for path in [*package.glob("broker/**/*.py"), *package.glob("node/**/*.py")]:
-        source = path.read_text()
-        if "background" not in source and "Duty(" not in source:
-            continue
-        for call in ast.walk(ast.parse(source)):
-            if isinstance(call, ast.Call) and ast.unparse(call.func).endswith(("background.start", "Tasks", "Duty")):
-                name = next((each.value for each in call.keywords if each.arg == "name"), None) or call.args[0]
-                if isinstance(name, ast.Constant):
-                    yield name.value
-                elif isinstance(name, ast.JoinedStr):
-                    yield "".join(each.value if isinstance(each, ast.Constant) else "{}" for each in name.values)
-
-
 def test_every_background_job_has_a_row():
-    names = set(job_names())
-    assert {"retention", "reconciler", "transaction markers", "loading of {}"} <= names
-    assert names - COVERED == set()
+    assert set(TaskKind) - COVERED == {TaskKind.OTHER}
 
 
 def test_rows_have_distinct_names():

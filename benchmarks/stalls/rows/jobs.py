@@ -195,7 +195,18 @@ async def _restart(scene: Scene) -> None:
     demand(min(len(groups["groups"]), len(transactions["transactions"])) >= scene.size, "the node has not loaded all")
 
 
-_STARTING = ("the start of the node", "loading of {}", "membership", "role changes", "creation of {}")
+_STARTING = (
+    "the start of the node",
+    "notices of the start",
+    "loading of groups",
+    "loading of transactions",
+    "taking office",
+    "cluster initialization",
+    "addresses of voters",
+    "membership",
+    "role changes",
+    "creation of an internal topic",
+)
 _IDS = ("transactions",)
 
 ROWS = [
@@ -209,8 +220,8 @@ ROWS = [
     ordered("garbage collection", "collect"),
     ordered("garbage collection of frozen objects", "collect_frozen"),
     job("clients leave", _clients_leave),
-    job("members time out", _sessions_end),
-    job("transactions time out", _transactions_time_out, "transactions of {}"),
+    job("members time out", _sessions_end, "timeouts of a group"),
+    job("transactions time out", _transactions_time_out, "timeouts of transactions", "end of a transaction"),
     ordered("expiry of committed offsets", before=_age, check=_no_offsets, spends=("groups",)),
     ordered("expiry of transactional ids", before=_age, check=_no_ids, needs=_IDS, spends=_IDS),
     ordered("producer id expiration", before=_idle_producers, check=_no_idle_producer),

@@ -140,7 +140,15 @@ async def _scrape(scene: Scene) -> None:
 ROWS = [
     *ask(CheckLink, _check, items=nothing, check=_counts_all, **_NO_TOPICS),
     *ask(CreateLink, _create, items=nothing, check=_counts_all, done=_has_caught_up, **_NO_TOPICS),
-    job("copying by a link", _copy_records, "link {}", **_NO_TOPICS),
+    job(
+        "copying by a link",
+        _copy_records,
+        "link follower",
+        "link copier",
+        "link fetcher",
+        "copy of a partition",
+        **_NO_TOPICS,
+    ),
     *ask(DescribeLinks, _on_link(DESCRIBE), **_NO_TOPICS),
     Row("http GET /links/{link}", _show_link, **_NO_TOPICS),
     Row("http GET /metrics, with a link", _scrape, **_NO_TOPICS),

@@ -163,7 +163,7 @@ ROWS = [
         "replicated",
         items=written,
         only="kafka",
-        jobs=("fetcher of node {}",),
+        jobs=("fetcher", "append of a follower"),
         **_REPLICAS,
     ),
     ordered("ISR", check=_in_sync, **_REPLICAS),
@@ -172,7 +172,7 @@ ROWS = [
     *ask(ElectLeaders, _prefer_second, done=_second_leads, only="kafka", **_MOVED),
     ordered("leader balance", "balance", before=_prefer_second, check=_second_leads, **_MOVED),
     job("a follower returns", _follower_returns, "rejoining", **_REPLICAS),
-    job("a leader is killed", lambda s: _leader_ends(s, kill=True), "controller", **_GONE),
+    job("a leader is killed", lambda s: _leader_ends(s, kill=True), "fencing", "role of a replica", **_GONE),
     job("a leader shuts down", lambda s: _leader_ends(s, kill=False), **_GONE),
     *ask(
         AlterPartitionReassignments,

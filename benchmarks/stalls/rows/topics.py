@@ -105,7 +105,13 @@ def _delete(scene: Scene) -> DeleteTopics:
 _CREATING = {
     "without": "topics",
     "check": _all_open,
-    "jobs": ("reconciler", "controller queue", "log of partition events"),
+    "jobs": (
+        "reconciler",
+        "opening or deleting a log",
+        "Raft journal sync",
+        "controller queue",
+        "log of partition events",
+    ),
 }
 _DELETED = ask(DeleteTopics, _delete, spends=("topics",))
 _CREATED = ask(CreateTopics, _create, **_CREATING)

@@ -162,7 +162,7 @@ async def _end_sessions(scene: Scene, responses: object) -> Any:
 
 
 ROWS = [
-    Row("zookeeper sessions", _sessions, covers=("zookeeper clients",)),
+    Row("zookeeper sessions", _sessions, covers=("zookeeper clients", "zookeeper sessions", "zookeeper upkeep")),
     _operation("getChildren", lambda s: [GetChildren(path="/brokers/topics")]),
     _operation("getData", lambda s: [GetData(path=path, watch=True) for path in _states(s)]),
     _operation("getAllChildrenNumber", lambda s: [GetAllChildrenNumber(path="/")], nothing),

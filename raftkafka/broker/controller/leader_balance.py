@@ -14,6 +14,7 @@ from typing import Final
 
 from raftkafka.broker import background
 from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.broker.turns import in_slices
 from raftkafka.metadata.decide import Decision, elections
 from raftkafka.metadata.image import Image
@@ -49,7 +50,7 @@ class LeaderBalance:
 
     def begin(self) -> None:
         if self._task is None and self._settings.auto_leader_rebalance_enable:
-            self._task = background.start(self._repeat(), name="leader balance")
+            self._task = background.start(TaskKind.LEADER_BALANCE, self._repeat)
 
     def end(self) -> None:
         if self._task is not None:

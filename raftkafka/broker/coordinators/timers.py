@@ -7,12 +7,15 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable
+from functools import partial
 from heapq import heappop, heappush
 from math import inf
 from typing import Generic, TypeVar
 
+from raftkafka.broker import background
 from raftkafka.broker.backlog import Backlog
 from raftkafka.broker.coordinators.log import Settle
+from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.slices import pause
@@ -49,6 +52,9 @@ class Timers(Generic[_K]):
         if self._timer is not None:
             self._timer.cancel()
 
+    def _retry(self, key: _K, problem: str) -> None:
+        self.set(key, self._loop.time() + background.RESTART_MAX_S)
+
     def _arm(self) -> None:
         if self._heap and (at := self._heap[0][0]) < self._rings_at:
             if self._timer is not None:
@@ -62,7 +68,9 @@ class Timers(Generic[_K]):
                 at, key = heappop(self._heap)
                 if self._times.get(key) == at:
                     del self._times[key]
-                    self._on_due(key)
+                    retry = partial(self._retry, key)
+                    with background.contained(TaskKind.GROUP_TIMER, of=key, on_failure=retry):
+                        self._on_due(key)
                 pause()
         finally:
             if self._timer is not None:

@@ -10,6 +10,7 @@ from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from itertools import islice
 
+from raftkafka.broker import background
 from raftkafka.broker.coordinators.internal_topic import InternalTopic
 from raftkafka.broker.coordinators.log import CoordinatorLog
 from raftkafka.broker.groups.catalog import TopicCatalog
@@ -20,6 +21,7 @@ from raftkafka.broker.groups.parts import NodeParts
 from raftkafka.broker.groups.shard import GroupShard
 from raftkafka.broker.membership.metadata_store import MetadataStore
 from raftkafka.broker.partitions.partition import Partition
+from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.broker.turns import in_slices
 from raftkafka.group.commits import CommitPlan, WhyNot, plan_commit
 from raftkafka.group.effects import GroupState
@@ -155,7 +157,8 @@ class GroupCoordinator:
     async def expire_offsets(self) -> None:
         for shard in self:
             if shard.is_loaded:
-                await in_slices(shard.offsets.expire)
+                with background.contained(TaskKind.OFFSET_EXPIRY, of=shard.log.partition):
+                    await in_slices(shard.offsets.expire)
 
     def stop(self) -> None:
         for key, shard in list(self._shards.items()):

@@ -8,17 +8,20 @@ from __future__ import annotations
 import asyncio
 import logging
 from asyncio.tasks import sleep
-from collections.abc import Awaitable, Callable, Iterable
+from collections.abc import Iterable
 from contextlib import suppress
 from functools import partial
 from typing import Final
 
+from raftkafka.broker import background
 from raftkafka.broker.background import Tasks
 from raftkafka.broker.links.copy import Copy
 from raftkafka.broker.links.fetcher import SourceFetcher
 from raftkafka.broker.links.log_ends import LogEnd, log_ends
 from raftkafka.broker.links.remote import Remote
 from raftkafka.broker.partitions.partition import Partition
+from raftkafka.broker.replication.log_starts import SaveStarts
+from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.api.offsets import EARLIEST
 from raftkafka.model.errors import ApiError, StorageError
@@ -36,8 +39,6 @@ IDLE_S: Final = 1.0
 METADATA_MAX_AGE_S: Final = 15.0
 """A leader that is cut off from the source answers fetches without an error, so newer leaders must be looked for."""
 
-SaveStarts = Callable[[Iterable[Partition]], Awaitable[None]]
-
 
 class LinkCopier:
     """It runs from its creation until `stop`."""
@@ -52,9 +53,11 @@ class LinkCopier:
         self._moved_starts: dict[Partition, None] = {}
         self._work = asyncio.Event()
         self._now = asyncio.get_running_loop().time
-        self._tasks = Tasks(f"link {remote.link.name}")
-        self._tasks.start(self._route_forever())
-        self._tasks.start(self._save_forever())
+        self._tasks = Tasks()
+        self._tasks.start(
+            TaskKind.LINK_COPIER, self._route_forever, of=remote.link.name, on_failure=self._routing_failed
+        )
+        self._tasks.start(TaskKind.LINK_COPIER, self._save_forever, of=remote.link.name)
 
     def stop(self) -> None:
         for copy in self.copies.values():
@@ -92,6 +95,10 @@ class LinkCopier:
             self._waiting[copy] = None
             self._work.set()
 
+    def _routing_failed(self, problem: str) -> None:
+        for copy in self._waiting:
+            copy.problem = problem
+
     async def _route_forever(self) -> None:
         checked_at = self._now()
         while True:
@@ -124,6 +131,8 @@ class LinkCopier:
                         self._hand_out(copy, cluster, starts[copy.place], ends.get(copy.partition))
                 except ApiError as error:
                     self._give_back(copy, error.message)
+                except Exception as error:  # noqa: BLE001 - the other copies continue
+                    self._give_back(copy, background.report(TaskKind.LINK_COPY, error, of=copy.partition))
 
         await in_slices(hand_out_all)
         if any(each in self._waiting for each in due):
@@ -160,14 +169,17 @@ class LinkCopier:
             give_back=self._give_back,
             start_moved=lambda copy: self._moved_starts.setdefault(copy.partition),
         )
-        self._tasks.start(self._fetch(node_id, fetcher))
+        fetch, ended = partial(self._fetch, node_id, fetcher), partial(self._fetcher_ended, node_id)
+        self._tasks.start(TaskKind.LINK_FETCHER, fetch, of=self.remote.link.name, on_failure=ended)
         return fetcher
 
     async def _fetch(self, node_id: int, fetcher: SourceFetcher) -> None:
         await fetcher.run()
-        del self._fetchers[node_id]
         # A copy may have been added since the fetcher gave the others back.
-        self._give_all_back(fetcher.copies.values(), "the connection to the source was lost")
+        self._fetcher_ended(node_id, "the connection to the source was lost")
+
+    def _fetcher_ended(self, node_id: int, problem: str) -> None:
+        self._give_all_back(self._fetchers.pop(node_id).copies.values(), problem)
 
     async def _look_for_newer_leaders(self) -> None:
         with suppress(ApiError):  # the fetchers report a source that is away

@@ -9,13 +9,14 @@ import asyncio
 from collections import Counter
 from contextlib import suppress
 
-from raftkafka.broker.links.copier import LinkCopier, SaveStarts
+from raftkafka.broker.links.copier import LinkCopier
 from raftkafka.broker.links.copy import Copy
 from raftkafka.broker.links.log_ends import LogEnd, log_ends
 from raftkafka.broker.links.remote import Remote
 from raftkafka.broker.membership.metadata_store import MetadataStore
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.partitions.replicas import ReplicaTable
+from raftkafka.broker.replication.log_starts import SaveStarts
 from raftkafka.broker.turns import in_slices
 from raftkafka.metadata.changes import Changes
 from raftkafka.metadata.image import Image

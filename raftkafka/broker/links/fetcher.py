@@ -12,7 +12,9 @@ from collections.abc import Callable
 from contextlib import suppress
 from typing import Final
 
+from raftkafka.broker import background
 from raftkafka.broker.links.copy import Copy
+from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.errors import ApiError
 from raftkafka.model.slices import sliced
@@ -33,6 +35,12 @@ SMALL_ROUND_S: Final = 0.02
 STARVED_S: Final = 15.0
 """Longer than the window of Kafka's quotas. Kafka never sends a batch that exceeds the quota of a whole window."""
 STARVED: Final = "the source's consumer_byte_rate for the link lets no records through; raise that quota"
+
+
+def _problem(copy: Copy | None, error: Exception) -> str:
+    if isinstance(error, ApiError):
+        return error.message
+    return background.report(TaskKind.LINK_COPY, error, of=copy and copy.partition)
 
 
 class SourceFetcher:
@@ -110,8 +118,8 @@ class SourceFetcher:
             copy = self._unsure.pop()
             try:
                 await copy.find_tombstones()
-            except ApiError as error:
-                self._fail(copy, error.message)
+            except Exception as error:  # noqa: BLE001 - the other copies continue
+                self._fail(copy, _problem(copy, error))
         if throttle is not None:
             throttle.record(size, self._now())
         if took_s > GROW_WITHIN_S:
@@ -149,8 +157,8 @@ class SourceFetcher:
             try:
                 if copy is not None and copy.is_ready and copy.follow_start():
                     self._start_moved(copy)
-            except ApiError as error:
-                self._fail(copy, error.message)
+            except Exception as error:  # noqa: BLE001 - the other copies continue
+                self._fail(copy, _problem(copy, error))
             if copy is None or self.copies.get(place) is not copy or not copy.is_ready:
                 self._asked.pop(place, None)
                 self._stream.forget(place)
@@ -171,8 +179,8 @@ class SourceFetcher:
                 continue
             try:
                 copy.take(each)
-            except ApiError as error:
-                self._fail(copy, error.message)
+            except Exception as error:  # noqa: BLE001 - the other copies continue
+                self._fail(copy, _problem(copy, error))
                 continue
             if copy.divergence is not None:
                 self.remove(copy)

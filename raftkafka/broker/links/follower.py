@@ -10,6 +10,7 @@ import logging
 from asyncio.tasks import sleep
 from collections.abc import Awaitable, Callable, Iterator
 from contextlib import contextmanager, suppress
+from functools import partial
 from typing import Final
 
 from raftkafka.broker.background import Tasks
@@ -21,6 +22,7 @@ from raftkafka.broker.links.selection import Selection
 from raftkafka.broker.links.site import Site
 from raftkafka.broker.links.stops import Stops
 from raftkafka.broker.links.topics import Topics
+from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.broker.turns import in_slices
 from raftkafka.metadata.decide import links as decide
 from raftkafka.metadata.image import Topic
@@ -62,17 +64,17 @@ class Follower:
         self._changing_topics = asyncio.Lock()
         self._may_repeat = asyncio.Event()
         self._may_repeat.set()
-        self._tasks = Tasks(f"link {link.name}")
+        self._tasks = Tasks()
         self._now = asyncio.get_running_loop().time
 
     def start(self) -> None:
         if self.link.state is not LinkState.PROMOTED:
-            self._tasks.start(self._repeat("topics", self._watch_topics, INTERVAL_S))
+            self._keep("topics", self._watch_topics, INTERVAL_S)
         if self.link.state is LinkState.ACTIVE:
-            self._tasks.start(self._repeat("groups", self.follow_groups, INTERVAL_S))
-            self._tasks.start(self._repeat("configs", self._follow_configs, SLOW_INTERVAL_S))
-            self._tasks.start(self._repeat("ACLs", self.rights.follow_acls, SLOW_INTERVAL_S))
-            self._tasks.start(self._repeat("quotas", self.rights.follow_quotas, SLOW_INTERVAL_S))
+            self._keep("groups", self.follow_groups, INTERVAL_S)
+            self._keep("configs", self._follow_configs, SLOW_INTERVAL_S)
+            self._keep("ACLs", self.rights.follow_acls, SLOW_INTERVAL_S)
+            self._keep("quotas", self.rights.follow_quotas, SLOW_INTERVAL_S)
 
     def succeed(self, before: Follower) -> None:
         """Keep what the follower of the link's earlier settings has seen of the source."""
@@ -95,6 +97,14 @@ class Follower:
     async def mirrors(self, *states: MirrorState) -> list[Topic]:
         """The link's topics in these states, or in any."""
         return await in_slices(decide.topics_of, self.site.store.image, self.link.name, *states)
+
+    def _keep(self, part: str, work: Callable[[], Awaitable[list[str]]], interval_s: float) -> None:
+        self._tasks.start(
+            TaskKind.LINK_FOLLOWER,
+            partial(self._repeat, part, work, interval_s),
+            of=f"{part} of {self.link.name}",
+            on_failure=lambda problem: self.problems.update({part: [problem]}),
+        )
 
     async def _repeat(self, part: str, work: Callable[[], Awaitable[list[str]]], interval_s: float) -> None:
         rest_s = interval_s

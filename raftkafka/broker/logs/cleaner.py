@@ -13,7 +13,9 @@ from collections.abc import Awaitable, Callable, Iterable
 from contextvars import ContextVar
 from typing import Final, Protocol, TypeVar
 
+from raftkafka.broker import background
 from raftkafka.broker.partitions.partition import Partition
+from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.errors import CorruptionError, DiskFullError, StorageError
 from raftkafka.model.settings.values import LogSettings
@@ -105,6 +107,9 @@ class LogCleaner:
         except (CorruptionError, StorageError) as error:
             partition.take_offline(error)
             return None
+        except Exception as error:  # noqa: BLE001 - the other logs are still compacted
+            background.report(TaskKind.COMPACTION, error, of=partition)
+            return None
         if part is None or not (part.overdue or part.ratio >= log.config.min_cleanable_dirty_ratio):
             return None
         return part
@@ -126,6 +131,9 @@ class LogCleaner:
             return False
         except StorageError as error:
             self._logs.device_failed(partition, error)
+            return False
+        except Exception as error:  # noqa: BLE001 - the other logs are still compacted
+            background.report(TaskKind.COMPACTION, error, of=partition)
             return False
         if cleaned is None:
             return False

@@ -10,8 +10,10 @@ import asyncio
 import logging
 from asyncio.tasks import sleep
 from collections.abc import Awaitable, Callable
+from functools import partial
 
 from raftkafka.broker import background
+from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.model.errors import DiskFullError, StorageError
 from raftkafka.model.frozen import frozen
 
@@ -20,7 +22,7 @@ _log = logging.getLogger("raftkafka.housekeeping")
 
 @frozen
 class Duty:
-    name: str
+    name: TaskKind
     interval_s: float
     work: Callable[[], Awaitable[None]]
 
@@ -31,10 +33,11 @@ class Housekeeping:
     def __init__(self, duties: list[Duty]) -> None:
         # A duty never runs concurrently with itself.
         self._duties = [(duty, asyncio.Lock()) for duty in duties]
-        self._tasks: list[asyncio.Task[None]] = []
+        self._tasks = background.Tasks()
 
     def start(self) -> None:
-        self._tasks = [background.start(self._repeat(duty, turn), name=duty.name) for duty, turn in self._duties]
+        for duty, turn in self._duties:
+            self._tasks.start(duty.name, partial(self._repeat, duty, turn))
 
     async def run_now(self) -> None:
         """Run every duty once, in table order. For callers that have advanced the clock."""
@@ -42,11 +45,7 @@ class Housekeeping:
             await self._work(duty, turn)
 
     async def stop(self) -> None:
-        for task in self._tasks:
-            task.cancel()
-        if self._tasks:
-            await asyncio.wait(self._tasks)
-        self._tasks = []
+        await self._tasks.stop()
 
     async def _repeat(self, duty: Duty, turn: asyncio.Lock) -> None:
         while True:

@@ -12,6 +12,7 @@ from typing import Final
 from raftkafka.broker import background
 from raftkafka.broker.membership.controller_channel import ControllerChannel
 from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.model.api.cluster import DescribeQuorum, DescribeQuorumResponse
 from raftkafka.model.errors import ApiError
 from raftkafka.ports.consensus import Consensus
@@ -32,9 +33,8 @@ class CatchUp:
         self._store = store
         self._channel = channel
         self._now = asyncio.get_running_loop().time
-        self._tasks = background.Tasks("catching up with the controller")
+        self._task = background.Single(TaskKind.CATCH_UP, self._run)
         self._next: asyncio.Future[None] | None = None
-        self._running = False
         self._rests_until = float("-inf")
 
     @property
@@ -53,25 +53,24 @@ class CatchUp:
         if self._next is None:
             self._next = asyncio.get_running_loop().create_future()
         waited = self._next
-        if not self._running:
-            self._running = True
-            self._tasks.start(self._run())
+        self._task.start()
         await asyncio.wait([waited], timeout=timeout_s)
 
     async def stop(self) -> None:
-        await self._tasks.stop()
+        await self._task.stop()
 
     async def _run(self) -> None:
-        try:
-            while self._next is not None:
-                waited, self._next = self._next, None
-                try:
+        while self._next is not None:
+            waited, self._next = self._next, None
+            try:
+                with background.contained(TaskKind.CATCH_UP, on_failure=lambda _: self._rest()):
                     if self.may_help and not await self._catch_up():
-                        self._rests_until = self._now() + REST_S
-                finally:
-                    waited.set_result(None)
-        finally:
-            self._running = False
+                        self._rest()
+            finally:
+                waited.set_result(None)
+
+    def _rest(self) -> None:
+        self._rests_until = self._now() + REST_S
 
     async def _catch_up(self) -> bool:
         try:

@@ -14,6 +14,7 @@ from typing import Final
 
 from raftkafka.broker import background
 from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.broker.turns import in_slices
 from raftkafka.metadata.changes import Changes
 from raftkafka.metadata.image import Image, PartitionState
@@ -57,7 +58,7 @@ class PartitionEvents:
         if changes.partitions and self._is_current() and not self._stopping.is_set():
             self._steps.append((before, image, changes))
             if self._task is None:
-                self._task = background.start(self._run(), name="log of partition events")
+                self._task = background.start(TaskKind.PARTITION_EVENTS, self._run)
 
     async def _run(self) -> None:
         try:

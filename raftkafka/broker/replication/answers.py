@@ -10,10 +10,12 @@ import logging
 from collections.abc import Callable, Iterator
 from typing import Any, Final
 
+from raftkafka.broker import background
 from raftkafka.broker.logs.flusher import Flusher
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.replication.followed import Followed
 from raftkafka.broker.replication.truncations import Truncations
+from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.model.api.fetch import EpochEndOffset, FetchPartition, FetchPartitionResponse, FetchResponse
 from raftkafka.model.errors import ApiError, CorruptionError, DiskFullError, ErrorCode, StorageError
 from raftkafka.model.ids import Offset, TimestampMs, TopicIdPartition
@@ -69,6 +71,8 @@ class Answers:
                     appended += self._append(partition, response, now_ms)
             except (CorruptionError, StorageError) as error:
                 self._failed(partition, error)
+            except Exception as error:  # noqa: BLE001 - this log may be half changed, but the others are not
+                partition.take_offline(StorageError(background.report(TaskKind.REPLICA_APPEND, error, of=partition)))
         return appended
 
     def _append(self, partition: Partition, response: FetchPartitionResponse, now_ms: TimestampMs) -> int:

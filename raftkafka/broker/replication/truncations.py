@@ -6,10 +6,9 @@ the fetcher pauses the partition and asks again. The leader then repeats where t
 
 from __future__ import annotations
 
-import asyncio
-
 from raftkafka.broker import background
 from raftkafka.broker.partitions.partition import Partition
+from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.errors import CorruptionError, StorageError
 from raftkafka.model.ids import Offset
@@ -18,22 +17,19 @@ from raftkafka.model.ids import Offset
 class Truncations:
     def __init__(self) -> None:
         self._wanted: dict[Partition, Offset] = {}
-        self._task: asyncio.Task[None] | None = None
+        self._task = background.Single(TaskKind.TRUNCATIONS, self._prepare)
 
     def is_ready(self, partition: Partition, offset: Offset) -> bool:
         """Whether `Log.truncate_to(offset)` is quick now. If not, it will be later."""
         if partition.log.is_ready_to_truncate(offset):
             return True
         self._wanted[partition] = offset
-        if self._task is None or self._task.done():
-            self._task = background.start(self._prepare(), name="preparation of truncations")
+        self._task.start()
         return False
 
     def stop(self) -> None:
         self._wanted.clear()
-        if self._task is not None:
-            self._task.cancel()
-            self._task = None
+        self._task.cancel()
 
     async def _prepare(self) -> None:
         while self._wanted:
@@ -44,4 +40,6 @@ class Truncations:
                 partition.take_offline(error)
             except StorageError as error:
                 partition.device_failed(error)
+            except Exception as error:  # noqa: BLE001 - the log is unchanged, and the fetcher asks again
+                background.report(TaskKind.TRUNCATIONS, error, of=partition)
             del self._wanted[partition]

@@ -7,12 +7,14 @@ from __future__ import annotations
 
 import asyncio
 from asyncio.tasks import sleep
-from collections.abc import Callable
-from typing import Final, Protocol, cast
+from collections.abc import Callable, Iterable
+from functools import partial
+from typing import Final, Protocol, TypeVar, cast
 
 from raftkafka.broker import background
 from raftkafka.broker.groups.coordinator import GroupCoordinator
 from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.api.share_state import (
     ExchangeShareState,
@@ -47,7 +49,10 @@ class Sender(Protocol):
         """Returns whether the row has failed and must be sent again."""
         ...
 
+    def close(self, error: ErrorCode) -> None: ...
 
+
+_T = TypeVar("_T")
 _Sent = list[tuple[Sender, ShareStateRow]]
 
 
@@ -59,7 +64,7 @@ class StateLink:
         self._peers = peers
         self._loop = asyncio.get_running_loop()
         self._queued: list[Sender] = []
-        self._tasks = background.Tasks("the states of share groups")
+        self._tasks = background.Tasks()
         self._is_stopped = False
 
     def send(self, sender: Sender) -> None:
@@ -80,7 +85,7 @@ class StateLink:
         requests: dict[NodeId, _Sent] = {}
         sizes: dict[NodeId, int] = {}
         for sender in sliced(queued):
-            if (row := sender.next_row()) is None:
+            if (row := _alone(sender, sender.next_row)) is None:
                 continue
             key = self._groups.topic.partition_of(row.group_id)
             state = None if key is None else self._store.image.partition(key)
@@ -89,11 +94,24 @@ class StateLink:
             sizes[node_id] = sizes.get(node_id, 0) + len(row.snapshot) + len(row.group_id)
             if len(sent) >= ROWS_MAX or sizes[node_id] >= BYTES_MAX:
                 del sizes[node_id]
-                self._tasks.start(self._exchange(node_id, requests.pop(node_id)))
+                self._begin_exchange(node_id, requests.pop(node_id))
         for node_id, sent in requests.items():
-            self._tasks.start(self._exchange(node_id, sent))
+            self._begin_exchange(node_id, sent)
 
-    async def _exchange(self, node_id: NodeId, sent: _Sent) -> None:
+    def _begin_exchange(self, node_id: NodeId, sent: _Sent) -> None:
+        unsettled = dict(sent)
+        self._tasks.start(
+            TaskKind.SHARE_STATES,
+            partial(self._exchange, node_id, sent, unsettled),
+            on_failure=lambda _: self._loop.call_later(RETRY_S, self._send_all, unsettled),
+        )
+
+    def _send_all(self, senders: Iterable[Sender]) -> None:
+        for sender in senders:
+            self.send(sender)
+
+    async def _exchange(self, node_id: NodeId, sent: _Sent, unsettled: dict[Sender, ShareStateRow]) -> None:
+        """Senders leave `unsettled` once they have their result. The others are sent again, also after a failure."""
         request = ExchangeShareState(broker_id=self._node_id, rows=tuple([row for _, row in sent]))
         results: tuple[ShareStateResult, ...] = ()
         try:
@@ -108,9 +126,23 @@ class StateLink:
             pass
         if len(results) != len(sent):
             results = (_UNAVAILABLE,) * len(sent)
-        rows = list(zip(sent, results, strict=True))
-        failed = await in_slices(lambda: [one for (one, row), result in sliced(rows) if one.on_result(row, result)])
-        if failed:
+
+        def settle() -> None:
+            for (sender, row), result in sliced(zip(sent, results, strict=True)):
+                if not _alone(sender, partial(sender.on_result, row, result)):
+                    del unsettled[sender]
+
+        await in_slices(settle)
+        if unsettled:
             await sleep(RETRY_S)
-            for sender in failed:
-                self.send(sender)
+            self._send_all(unsettled)
+
+
+def _alone(sender: Sender, step: Callable[[], _T]) -> _T | None:
+    """A share-partition whose step fails is closed, and the next fetch loads its stored state."""
+    try:
+        return step()
+    except Exception as error:  # noqa: BLE001 - the other share-partitions continue
+        background.report(TaskKind.SHARE_STATES, error)
+        sender.close(ErrorCode.UNKNOWN_SERVER_ERROR)
+        return None

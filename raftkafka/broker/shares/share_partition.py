@@ -19,6 +19,7 @@ from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.shares.link import StateLink
 from raftkafka.broker.shares.outcomes import Outcomes
 from raftkafka.broker.shares.stored import StoredDeliveries
+from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.metadata.group_configs import reset_age_ms
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.frozen import mutable
@@ -179,8 +180,14 @@ class SharePartition:
         if deliveries.due_s < inf:
             self._around.timers.set(self.name, deliveries.due_s - self._around.skew_s)
         if deliveries.letters_due and (self._letters is None or self._letters.done()):
-            self._letters = background.start(self._around.write_letters(self), name="dead letters")
+            write = partial(self._around.write_letters, self)
+            self._letters = background.start(
+                TaskKind.DEAD_LETTERS, write, of=self.name, on_failure=self._letters_failed
+            )
         self.offer()
+
+    def _letters_failed(self, problem: str) -> None:
+        self.obstacle = problem
 
     def release_all(self, member_id: MemberId) -> None:
         if (deliveries := self.stored.deliveries) is not None:

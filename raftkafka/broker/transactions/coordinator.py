@@ -4,9 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Iterator
 
+from raftkafka.broker import background
 from raftkafka.broker.coordinators.internal_topic import InternalTopic
 from raftkafka.broker.coordinators.log import CoordinatorLog
 from raftkafka.broker.partitions.partition import Partition
+from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.broker.transactions.marking import MarkerSender, MarkerWriter
 from raftkafka.broker.transactions.shard import TransactionShard
 from raftkafka.broker.turns import in_slices
@@ -88,7 +90,8 @@ class TransactionCoordinator:
 
     async def sweep(self) -> None:
         for shard in self:
-            await in_slices(shard.sweep)
+            with background.contained(TaskKind.TRANSACTION_EXPIRY, of=shard.log.partition):
+                await in_slices(shard.sweep)
 
     def stop(self) -> None:
         for shard in self:

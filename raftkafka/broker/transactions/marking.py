@@ -9,12 +9,14 @@ import asyncio
 import logging
 from asyncio.tasks import sleep
 from collections import OrderedDict
+from functools import partial
 from typing import Final, Protocol, cast
 
 from raftkafka.broker import background
 from raftkafka.broker.membership.metadata_store import MetadataStore
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.partitions.replicas import ReplicaTable
+from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.api.transactions import (
     MarkedPartition,
@@ -146,7 +148,7 @@ class MarkerSender:
         self._timeout_s = timeout_s
         self._outbox: dict[NodeId, list[_Queued]] = {}
         """Markers queued in this loop iteration, by destination leader. One sync decides many transactions at once."""
-        self._tasks = background.Tasks("transaction markers")
+        self._tasks = background.Tasks()
         self._waking = asyncio.Lock()
         self._retrying = 0
 
@@ -214,7 +216,14 @@ class MarkerSender:
     def _flush(self, leader: NodeId) -> None:
         waiting = self._outbox.pop(leader)
         for at in range(0, len(waiting), MARKERS_MAX):
-            self._tasks.start(self._ask(leader, waiting[at : at + MARKERS_MAX]))
+            self._tasks.start(TaskKind.MARKERS, partial(self._deliver, leader, waiting[at : at + MARKERS_MAX]))
+
+    async def _deliver(self, leader: NodeId, waiting: list[_Queued]) -> None:
+        try:
+            await self._ask(leader, waiting)
+        except BaseException:
+            _resolve(waiting, [])
+            raise
 
     async def _ask(self, leader: NodeId, waiting: list[_Queued]) -> None:
         """Send a marker. An empty result means that the caller must retry."""
@@ -232,9 +241,6 @@ class MarkerSender:
             codes = [each.error_codes for each in answer.markers]
         except (TimeoutError, PeerUnavailableError, ApiError):
             pass
-        except BaseException:
-            _resolve(waiting, [])
-            raise
         async with self._waking:
             for at in range(0, len(waiting), WAKES_MAX):
                 _resolve(waiting[at : at + WAKES_MAX], codes[at : at + WAKES_MAX])

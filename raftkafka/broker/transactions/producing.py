@@ -17,6 +17,7 @@ from raftkafka.broker import background
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.partitions.replicas import ReplicaTable
 from raftkafka.broker.requests.pending import Outcome, Pending
+from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.broker.transactions.verifying import Verifier
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.api.produce import Produce, ProducePartitionResponse, ProduceResponse
@@ -47,7 +48,7 @@ class TransactionalProduce:
         self._verifier = verifier
         self._last: dict[str, asyncio.Future[None]] = {}
         """By transactional id: completes when the latest queued request has been appended."""
-        self._tasks = background.Tasks("transactional batches without an answer")
+        self._tasks = background.Tasks()
 
     def __call__(self, context: RequestContext, request: Produce) -> Outcome:
         name = request.transactional_id
@@ -62,7 +63,7 @@ class TransactionalProduce:
         before, self._last[name] = self._last.get(name), asyncio.get_running_loop().create_future()
         append = partial(self._in_turn, name, before, self._last[name], lambda: self._appended(context, request, name))
         if request.acks == 0:
-            self._tasks.start(append())
+            self._tasks.start(TaskKind.UNANSWERED_BATCHES, append, of=name)
             return None
         return Pending.of(self._verified(request, append))
 

@@ -7,10 +7,12 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable
+from functools import partial
 from typing import Final
 
 from raftkafka.broker.background import Tasks
 from raftkafka.broker.membership.controller_channel import ControllerChannel
+from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.broker.zookeeper.callers import Callers
 from raftkafka.broker.zookeeper.sessions import PURPOSE, Client, Sessions
 from raftkafka.metadata.znodes.draft import Outcome
@@ -48,7 +50,9 @@ class ChangeQueue:
         client.queue.append((operation, reply))
         if not client.working:
             client.working = True
-            self._tasks.start(self._work(client))
+            self._tasks.start(
+                TaskKind.ZOOKEEPER_CLIENT, partial(self._work, client), on_failure=partial(self._sessions.end, client)
+            )
 
     async def _work(self, client: Client) -> None:
         try:

@@ -16,12 +16,14 @@ from __future__ import annotations
 import asyncio
 import logging
 from collections.abc import Callable
+from functools import partial
 from typing import Final
 
 from raftkafka.broker.background import Tasks
 from raftkafka.broker.backlog import Backlog
 from raftkafka.broker.membership.controller_channel import ControllerChannel
 from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.broker.zookeeper import digest
 from raftkafka.broker.zookeeper.callers import Callers
 from raftkafka.broker.zookeeper.changes import ChangeQueue
@@ -105,7 +107,7 @@ class ZooKeeperService:
         self._has_lease = has_lease
         self._watches: WatchTable[ZooKeeperLink] = WatchTable()
         self._backlog = Backlog()
-        self._tasks = Tasks("zookeeper clients")
+        self._tasks = Tasks()
         self._clients = Sessions(
             node_id=node_id,
             store=store,
@@ -162,7 +164,9 @@ class ZooKeeperService:
                 path = request.path
                 self._changes.add(client, _NOTHING, lambda result: reply(_synced(path, result)))
             case CloseSession():
-                self._tasks.start(self._clients.close(client, reply))
+                self._tasks.start(
+                    TaskKind.ZOOKEEPER_CLIENT, partial(self._clients.close, client, reply), on_failure=link.end
+                )
             case _:
                 self._backlog.add(self._serve, client, request, self._store.image, self._zxid, answer)
 

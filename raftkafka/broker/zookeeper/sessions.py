@@ -10,11 +10,13 @@ import logging
 from asyncio.tasks import sleep
 from collections import deque
 from collections.abc import Callable
+from functools import partial
 from typing import Final
 
 from raftkafka.broker.background import Tasks
 from raftkafka.broker.membership.controller_channel import ControllerChannel
 from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.broker.zookeeper import digest
 from raftkafka.broker.zookeeper.callers import Callers
 from raftkafka.metadata.image import Image
@@ -111,7 +113,9 @@ class Sessions:
             answer(EXPIRED)
         else:
             self._connecting[link] = None
-            self._tasks.start(self._connect(link, request, answer))
+            self._tasks.start(
+                TaskKind.ZOOKEEPER_CLIENT, partial(self._connect, link, request, answer), on_failure=link.end
+            )
 
     def forget(self, link: ZooKeeperLink) -> None:
         """Forget a closed connection. Its session remains until it expires or the client reconnects."""
@@ -162,7 +166,7 @@ class Sessions:
         answer(accepted)
         if not self._touching:
             self._touching = True
-            self._tasks.start(self._touch())
+            self._tasks.start(TaskKind.ZOOKEEPER_SESSIONS, self._touch)
 
     async def _alter(
         self, session_id: int, password: bytes, timeout_ms: int, step: SessionStep
@@ -210,16 +214,14 @@ class Sessions:
 
     async def _touch(self) -> None:
         """While there are clients, report their activity to the controller and check that it is reachable."""
-        try:
-            while self.by_link:
-                await sleep(TOUCH_INTERVAL_S)
-                if not self._has_lease():
-                    for client in list(self.by_link.values()):
-                        self.end(client, "this node cannot reach the controller")
-                    return
-                await self._tell_heard()
-        finally:
-            self._touching = False
+        while self.by_link:
+            await sleep(TOUCH_INTERVAL_S)
+            if not self._has_lease():
+                for client in list(self.by_link.values()):
+                    self.end(client, "this node cannot reach the controller")
+                break
+            await self._tell_heard()
+        self._touching = False
 
     async def _tell_heard(self) -> None:
         now = _now()

@@ -13,6 +13,7 @@ from raftkafka.broker.logs.log_dirs import LogDirs
 from raftkafka.broker.partitions.replicas import ReplicaTable
 from raftkafka.broker.replication.isr import IsrProposer
 from raftkafka.broker.shares.shares import TIDY_INTERVAL_S, Shares
+from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.broker.transactions.coordinator import TransactionCoordinator
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.settings.values import FlushPolicy
@@ -43,46 +44,46 @@ def build_housekeeping(
 
     duties = [
         Duty(
-            name="high watermark checkpoint",
+            name=TaskKind.WATERMARK_CHECKPOINT,
             interval_s=settings.replica.high_watermark_checkpoint_interval_ms / 1000,
             work=log_dirs.checkpoint_watermarks,
         ),
         Duty(
-            name="recovery point checkpoint",
+            name=TaskKind.RECOVERY_CHECKPOINT,
             interval_s=RECOVERY_CHECKPOINT_INTERVAL_S,
             work=log_dirs.checkpoint_recovery_points,
         ),
         Duty(
-            name="log start checkpoint",
+            name=TaskKind.LOG_START_CHECKPOINT,
             interval_s=LOG_START_CHECKPOINT_INTERVAL_S,
             work=log_dirs.checkpoint_log_starts,
         ),
         Duty(
-            name="retention",
+            name=TaskKind.RETENTION,
             interval_s=settings.log.retention_check_interval_ms / 1000,
             work=log_dirs.delete_old_segments,
         ),
         Duty(
-            name="producer id expiration",
+            name=TaskKind.PRODUCER_EXPIRY,
             interval_s=settings.log.producer_id_expiration_check_interval_ms / 1000,
             work=log_dirs.expire_producers,
         ),
-        Duty(name="compaction", interval_s=settings.log.cleaner_backoff_ms / 1000, work=cleaner.clean_all),
-        Duty(name="ISR", interval_s=settings.replica.lag_time_max_ms / 2000, work=sweep_isr),
-        Duty(name="Raft's directory", interval_s=RAFT_DISK_CHECK_INTERVAL_S, work=consensus.check_disk),
+        Duty(name=TaskKind.COMPACTION, interval_s=settings.log.cleaner_backoff_ms / 1000, work=cleaner.clean_all),
+        Duty(name=TaskKind.ISR_SWEEP, interval_s=settings.replica.lag_time_max_ms / 2000, work=sweep_isr),
+        Duty(name=TaskKind.RAFT_DIRECTORY, interval_s=RAFT_DISK_CHECK_INTERVAL_S, work=consensus.check_disk),
         Duty(
-            name="expiry of committed offsets",
+            name=TaskKind.OFFSET_EXPIRY,
             interval_s=settings.groups.offsets_retention_check_interval_ms / 1000,
             work=groups.expire_offsets,
         ),
-        Duty(name="upkeep of share groups", interval_s=TIDY_INTERVAL_S, work=shares.tidy),
+        Duty(name=TaskKind.SHARE_UPKEEP, interval_s=TIDY_INTERVAL_S, work=shares.tidy),
         Duty(
-            name="expiry of transactional ids",
+            name=TaskKind.TRANSACTION_EXPIRY,
             interval_s=settings.transactions.abort_interval_ms / 1000,
             work=transactions.sweep,
         ),
     ]
     if settings.log.flush_policy is FlushPolicy.INTERVAL:
         interval_s = settings.log.flush_interval_ms / 1000
-        duties.append(Duty(name="flush", interval_s=interval_s, work=log_dirs.flush_all))
+        duties.append(Duty(name=TaskKind.FLUSH, interval_s=interval_s, work=log_dirs.flush_all))
     return Housekeeping(duties)

@@ -119,7 +119,7 @@ def leave_decisions_unfinished() -> Bug:
 
     def make(original: Any) -> Any:
         async def load(self: TransactionShard) -> None:
-            start, self._tasks.start = self._tasks.start, lambda work: work.close()  # type: ignore[method-assign]
+            start, self._tasks.start = self._tasks.start, lambda *_, **__: None  # type: ignore[method-assign]
             await original(self)
             self._tasks.start = start  # type: ignore[method-assign]
 

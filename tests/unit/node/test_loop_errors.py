@@ -8,19 +8,19 @@ import logging
 import socket
 import ssl
 import threading
-from functools import partial
 
 import pytest
 import uvloop
 
 from raftkafka.broker import background
-from raftkafka.node.loop_errors import handle_loop_error
+from raftkafka.broker.task_kinds import TaskKind
+from raftkafka.node.loop_errors import LoopErrors
 from tests.certificates import certify
 
 
 def run(work, failures):
     async def main():
-        asyncio.get_running_loop().set_exception_handler(partial(handle_loop_error, failures.append))
+        asyncio.get_running_loop().set_exception_handler(LoopErrors(lambda kind, _: failures.append(kind)))
         await work()
         for _ in range(3):
             await asyncio.sleep(0)
@@ -32,17 +32,19 @@ def errors(caplog):
     return [each.getMessage().splitlines()[0] for each in caplog.records if each.levelno >= logging.ERROR]
 
 
-def test_a_duty_that_stops_ends_the_node_and_another_error_is_logged(caplog):
+def test_every_error_reaches_the_node_and_a_repeated_one_is_logged_once(caplog):
     async def fetch():
         raise RuntimeError("a bug")
 
     async def work():
-        background.start(fetch(), name="fetcher")
+        for _ in range(2):
+            background.start(TaskKind.LINK_FETCHER, fetch, of="move")
         asyncio.get_running_loop().call_soon(int, "x")
 
     run(work, failures := [])
-    assert [str(each) for each in failures] == ["fetcher has stopped: RuntimeError('a bug')"]
-    assert len(errors(caplog)) == 2
+    assert failures == [TaskKind.LINK_FETCHER, TaskKind.LINK_FETCHER, TaskKind.OTHER]
+    first, _ = errors(caplog)
+    assert first == "background task: link fetcher (move) has failed, which stops its link"
 
 
 @pytest.fixture
