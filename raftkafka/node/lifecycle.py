@@ -11,16 +11,18 @@ import logging
 import secrets
 import socket
 from asyncio.tasks import sleep
-from collections.abc import Callable, Coroutine
+from collections.abc import Callable
+from functools import partial
 from random import Random
-from typing import Any, Final
+from typing import Final
 
 from raftkafka.adapters.clock import SystemClock
 from raftkafka.adapters.disk import OsDisk
 from raftkafka.broker import background
+from raftkafka.broker.task_kinds import TaskKind, Unit
 from raftkafka.metadata.image import Image
 from raftkafka.model.api.broker_lifecycle import ListenerEndpoint
-from raftkafka.model.errors import RaftKafkaError
+from raftkafka.model.errors import InvariantViolationError, RaftKafkaError
 from raftkafka.model.features import SUPPORTED, FeatureRange
 from raftkafka.model.ids import BrokerEpoch
 from raftkafka.model.settings.values import Listener, Settings
@@ -58,7 +60,7 @@ class Node:
         self._random = random if random is not None else Random(secrets.randbits(64))
         self._failure: asyncio.Future[None] | None = None
         self._parts: Parts | None = None
-        self._background: set[asyncio.Task[None]] = set()
+        self._background = background.Tasks()
 
     # State of a running node
 
@@ -95,6 +97,13 @@ class Node:
             self._failure.set_exception(error)
             # Always log it: the program that embeds the node may not await `failure`.
             _log.critical("the node stops: %s", error)
+
+    def task_failed(self, kind: TaskKind, error: BaseException | None) -> None:
+        """Count an unexpected exception in a background task, and fail if the task's unit is the node."""
+        if self._parts is not None:
+            self._parts.probe.task_failed(kind)
+        if kind.unit is Unit.NODE:
+            self.fail(InvariantViolationError(f"{kind} has stopped: {error!r}"))
 
     def ready(self) -> tuple[bool, str]:
         """Whether this node serves clients, and the reason if it does not."""
@@ -165,15 +174,14 @@ class Node:
             _log.info("%s on http port %d", said, parts.http.port)
         if parts.zookeeper is not None:
             _log.info("tools that know only ZooKeeper connect to port %d", parts.zookeeper[1].port)
-        self._spawn(self._say_what_is_missing())
+        self._background.start(TaskKind.START_NOTICES, self._say_what_is_missing)
 
     async def stop(self) -> None:
         """Stop cleanly: leaderships move first, everything is synced, and the logs are marked as cleanly closed."""
         if self._parts is None:
             return
         parts = self._parts
-        for task in list(self._background):
-            task.cancel()
+        self._background.cancel()
         parts.rejoining.stop()
         if len(parts.store.image.brokers) > 1:
             await parts.registration.leave(timeout_s=CONTROLLED_SHUTDOWN_S)
@@ -190,8 +198,7 @@ class Node:
         if self._parts is None:
             return
         parts = self._parts
-        for task in list(self._background):
-            task.cancel()
+        self._background.cancel()
         # Stop the controller first, so that it does not react to the connections that close next.
         await parts.controller.stop()
         await self._stop_parts(parts)
@@ -242,7 +249,7 @@ class Node:
         except RaftKafkaError as error:
             self.fail(error)
             return
-        self._spawn(self._tell_when_current(broker_epoch))
+        self._background.start(TaskKind.START, partial(self._tell_when_current, broker_epoch))
 
     async def _tell_when_current(self, broker_epoch: BrokerEpoch) -> None:
         """The image is current once it has this registration. Partitions that it lacks then have been deleted.
@@ -268,11 +275,6 @@ class Node:
             _log.info("waiting for this broker to be listed in its own metadata")
         parts.readiness.started()
         parts.rejoining.start()
-
-    def _spawn(self, work: Coroutine[Any, Any, None]) -> None:
-        task = background.start(work, name="the start of the node")
-        self._background.add(task)
-        task.add_done_callback(self._background.discard)
 
 
 async def _say_until(state: Callable[[], tuple[bool, str]], *, interval_s: float) -> bool:

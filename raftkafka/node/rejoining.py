@@ -23,6 +23,7 @@ from raftkafka.broker.membership.metadata_store import MetadataStore
 from raftkafka.broker.partitions.reconciler import Reconciler
 from raftkafka.broker.partitions.replicas import ReplicaTable
 from raftkafka.broker.replication.fetcher import Fetchers
+from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.broker.turns import in_slices
 from raftkafka.metadata.changes import Changes
 from raftkafka.metadata.image import Image
@@ -104,7 +105,7 @@ class Rejoining:
         self._session = session
         self._wait("it is fenced" if session is None else "checking its replicas")
         if session is not None:
-            self._task = background.start(self._run(), name="rejoining")
+            self._task = background.start(TaskKind.REJOINING, self._run)
 
     def _wait(self, reason: str) -> None:
         self.state = False, reason

@@ -10,6 +10,7 @@ from __future__ import annotations
 import asyncio
 import logging
 from collections.abc import Callable
+from functools import partial
 from random import Random
 from typing import Final
 
@@ -26,6 +27,8 @@ from raftkafka.adapters.raft.pysyncobj_fixes import Fixes
 from raftkafka.adapters.raft.transfer import CHUNK_BYTES
 from raftkafka.adapters.raft.voter_changes import VoterChanges
 from raftkafka.adapters.raft.voters import Quorum, VoterBook, VoterSet, decode, encode
+from raftkafka.broker import background
+from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.model.errors import (
     CorruptionError,
     InvariantViolationError,
@@ -175,8 +178,9 @@ class RaftConsensus:
         self._dial()
         self._network.start()
         self._parts.driver.start()
-        self._following_moves = self._loop.create_task(self._moves.follow(self._parts.kick))
-        self._following_moves.add_done_callback(self._moves_ended)
+        self._following_moves = background.start(
+            TaskKind.VOTER_ADDRESSES, partial(self._moves.follow, self._parts.kick)
+        )
 
     def _listener(self) -> Listener | None:
         """Return None if no peer will connect: for a single node, or an observer without a listener."""
@@ -275,12 +279,6 @@ class RaftConsensus:
             parts.driver.stop()
         if self._following_moves is not None:
             self._following_moves.cancel()
-
-    def _moves_ended(self, task: asyncio.Task[None]) -> None:
-        if not task.cancelled() and (error := task.exception()) is not None:
-            self._loop.call_exception_handler(
-                {"message": "tracking of voter addresses has stopped", "exception": error}
-            )
 
     async def check_disk(self) -> None:
         """Stop if the Raft directory has disappeared: after a restart, the node could vote twice in one term.

@@ -21,6 +21,8 @@ from typing import Final
 from raftkafka.adapters.raft import journal_records as records
 from raftkafka.adapters.raft.journal_load import load, segment_name
 from raftkafka.adapters.raft.library import Entry
+from raftkafka.broker import background
+from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.model.errors import DiskFullError, StartupError, StorageError
 from raftkafka.ports.disk import Disk, File
 from raftkafka.ports.probe import Probe
@@ -197,7 +199,7 @@ class Journal:
             return
         self._flush()
         if self._sync_task is None and not self._failed and self._filed > self._durable:
-            self._sync_task = asyncio.get_running_loop().create_task(self._sync())
+            self._sync_task = background.start(TaskKind.RAFT_SYNC, self._sync)
 
     async def _sync(self) -> None:
         loop = asyncio.get_running_loop()

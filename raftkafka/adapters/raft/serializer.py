@@ -9,6 +9,7 @@ from __future__ import annotations
 import asyncio
 import logging
 from collections.abc import Callable, Iterable
+from functools import partial
 from typing import Any, Final
 
 from raftkafka.adapters.raft.core import RaftNode
@@ -16,6 +17,8 @@ from raftkafka.adapters.raft.journal import Journal
 from raftkafka.adapters.raft.library import SERIALIZER_STATE, Entry
 from raftkafka.adapters.raft.snapshot import SNAPSHOT_MAX_BYTES, Snapshot, SnapshotStore, decode
 from raftkafka.adapters.raft.voters import VoterBook
+from raftkafka.broker import background
+from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.errors import (
     CorruptionError,
@@ -128,8 +131,9 @@ class SnapshotSerializer:
     def serialize(self, content: tuple[object, Entry, Entry, object], id_: int) -> None:
         _, last, previous, _ = content
         self._writing_id = id_
-        self._writing = asyncio.get_running_loop().create_task(
-            self._write(previous, last, self._book.at(last[1]), self._machine.snapshot())
+        self._writing = background.start(
+            TaskKind.RAFT_SNAPSHOT,
+            partial(self._write, previous, last, self._book.at(last[1]), self._machine.snapshot()),
         )
 
     async def _write(self, previous: Entry, last: Entry, voters: bytes | None, pieces: Iterable[bytes]) -> None:

@@ -18,6 +18,7 @@ from typing import Final
 
 from raftkafka.broker import background
 from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.metadata.changes import Changes
 from raftkafka.metadata.commands import SetUpkeep
 from raftkafka.metadata.decide import Decision
@@ -105,7 +106,7 @@ class ReturningVoters:
     def begin(self) -> None:
         if self._task is None:
             self._begun, self._linked = self._moment(), {}
-            self._task = background.start(self._run(), name="returning voters")
+            self._task = background.start(TaskKind.RETURNING_VOTERS, self._run)
 
     def end(self) -> None:
         if self._task is not None:

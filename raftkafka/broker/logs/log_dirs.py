@@ -14,12 +14,14 @@ from contextlib import suppress
 from dataclasses import replace
 from typing import Final
 
+from raftkafka.broker import background
 from raftkafka.broker.configs.live_settings import LiveSettings
 from raftkafka.broker.logs.disk_space import DiskSpace
 from raftkafka.broker.logs.flusher import Flusher
 from raftkafka.broker.logs.found_logs import FoundLogs, is_wanted
 from raftkafka.broker.logs.log_dir import OpenLogDir
 from raftkafka.broker.partitions.partition import Partition
+from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.broker.turns import in_slices
 from raftkafka.metadata.image import Image, Topic
 from raftkafka.model.errors import (
@@ -465,7 +467,9 @@ class LogDirs:
         except (CorruptionError, StorageError) as error:
             # Retention reads batches for their timestamps. Damage takes this log offline, not the broker.
             partition.take_offline(error)
-            return 0
+        except Exception as error:  # noqa: BLE001 - retention continues in the other logs
+            background.report(TaskKind.RETENTION, error, of=partition)
+        return 0
 
     async def expire_producers(self) -> None:
         """Forget idempotent producers that have been idle for `producer.id.expiration.ms`."""
@@ -473,7 +477,8 @@ class LogDirs:
 
         def expire_in(opened: OpenLogDir) -> None:
             for partition in opened.online():
-                partition.log.expire_producers(now_ms=self._clock.now_ms(), expiration_ms=expiration_ms)
+                with background.contained(TaskKind.PRODUCER_EXPIRY, of=partition):
+                    partition.log.expire_producers(now_ms=self._clock.now_ms(), expiration_ms=expiration_ms)
 
         for opened in self._online():
             await in_slices(expire_in, opened)

@@ -12,11 +12,13 @@ import contextlib
 import logging
 from asyncio.tasks import sleep
 from collections.abc import Callable
+from functools import partial
 from typing import Protocol
 
 from raftkafka.broker import background
 from raftkafka.broker.membership.controller_channel import ControllerChannel
 from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.metadata.changes import Changes
 from raftkafka.metadata.image import Image
 from raftkafka.model.api.broker_lifecycle import (
@@ -121,7 +123,7 @@ class Registration:
         store.subscribe(self._on_change)
 
     def start(self, listeners: tuple[ListenerEndpoint, ...]) -> None:
-        self._task = background.start(self._run(listeners), name="membership")
+        self._task = background.start(TaskKind.MEMBERSHIP, partial(self._run, listeners))
 
     def has_lease(self) -> bool:
         """True while the controller has said, within the session time-out, that this broker is not fenced."""
@@ -246,7 +248,8 @@ class Registration:
         self.broker_epoch = answer.broker_epoch
         self._cluster_id = answer.cluster_id
         self._last_contact = began
-        self._on_registered(answer.cluster_id, answer.broker_epoch)
+        with background.contained(TaskKind.START):
+            self._on_registered(answer.cluster_id, answer.broker_epoch)
         _log.info("registered with cluster %s, broker epoch %d", answer.cluster_id, answer.broker_epoch)
         return True
 

@@ -21,6 +21,7 @@ from raftkafka.broker.membership.metadata_store import MetadataStore
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.partitions.replicas import ReplicaTable
 from raftkafka.broker.replication.fetcher import Fetchers
+from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.broker.turns import in_reserved_slices
 from raftkafka.metadata.changes import Changes
 from raftkafka.metadata.image import Image, PartitionState, Topic
@@ -107,7 +108,7 @@ class Reconciler:
 
     def start(self) -> None:
         """Start reconciling all partitions assigned to this node."""
-        self._task = background.start(self._run(), name="reconciler")
+        self._task = background.start(TaskKind.RECONCILER, self._run)
         for key, state in self._store.image.partitions():
             if self._node_id in state.replicas:
                 self._dirty[key] = None
@@ -201,7 +202,7 @@ class Reconciler:
             return
         self._batches.append(keys)
         if self._roles is None:
-            self._roles = background.start(self._take_roles(), name="role changes")
+            self._roles = background.start(TaskKind.ROLE_CHANGES, self._take_roles)
 
     async def _take_roles(self) -> None:
         try:
@@ -236,6 +237,20 @@ class Reconciler:
 
     def _reconcile_open(self, image: Image, key: TopicIdPartition) -> bool:
         """True when nothing is left to do; False when the worker has to open or delete a log."""
+        try:
+            return self._match_image(image, key)
+        except Exception as error:  # noqa: BLE001 - a replica in an unknown role must not serve, but the others may
+            partition = self._replicas.get(key)
+            problem = background.report(TaskKind.REPLICA_ROLE, error, of=partition)
+        state = image.partition(key)
+        if partition is not None:
+            self._fetchers.forget(key)
+            partition.take_offline(StorageError(problem))
+            with background.contained(TaskKind.REPLICA_ROLE, of=partition):
+                self._role_changed(partition)
+        return state is not None and (self._node_id in state.replicas or not self._may_lead)
+
+    def _match_image(self, image: Image, key: TopicIdPartition) -> bool:
         state = image.partition(key)
         partition = self._replicas.get(key)
         if partition is not None and (state is None or self._node_id not in state.replicas):
@@ -320,7 +335,8 @@ class Reconciler:
                 self._progress.set()
             if self._strays_wanted:
                 self._strays_wanted = False
-                await self._logs.delete_strays(self._store.image)
+                with background.contained(TaskKind.REPLICA_LOG):
+                    await self._logs.delete_strays(self._store.image)
 
     def _next_to_do(self) -> list[TopicIdPartition]:
         """The next run of dirty partitions that all need their logs opened, or all need them deleted."""
@@ -361,6 +377,8 @@ class Reconciler:
             if str(self.failed.get(key)) != str(error) and not isinstance(error, DiskFullError):
                 _log.error("partition %s cannot be served: %s", key, error)
             self.failed[key] = error
+        except Exception as error:  # noqa: BLE001 - the other logs are not affected
+            self.failed[key] = StorageError(background.report(TaskKind.REPLICA_LOG, error, of=key))
         # The image may have changed during the disk work, so apply the latest role and configs. A log that must now be
         # deleted stays first in the queue, because the next topic of its name needs its directory.
         del self._dirty[key]
