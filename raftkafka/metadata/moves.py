@@ -6,10 +6,10 @@ Layer 1, pure; may pause. A partition that is being reassigned counts with its t
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from collections.abc import Set as AbstractSet
 from dataclasses import dataclass, field
-from typing import NamedTuple
+from typing import Final, NamedTuple
 
 from raftkafka.metadata import balancing, reassignment
 from raftkafka.metadata.image import Image, PartitionState
@@ -19,6 +19,16 @@ from raftkafka.model.slices import sliced
 
 Sizes = Mapping[TopicIdPartition, int]
 """The bytes of one replica of each partition. A missing partition counts as empty."""
+
+
+class Space(NamedTuple):
+    """The room of each broker, and the bytes by which each partition is expected to grow."""
+
+    rooms: Mapping[NodeId, balancing.Room]
+    growth: Sizes
+
+
+UNLIMITED: Final = Space({}, {})
 
 
 @frozen
@@ -54,10 +64,28 @@ class Move(NamedTuple):
         return [each for each in self.after if each not in self.before]
 
 
-def plan(image: Image, aim: Aim, sizes: Sizes) -> list[Move]:
-    """The moves that reach the aim, by topic and partition."""
+def plan(image: Image, aim: Aim, sizes: Sizes, space: Space = UNLIMITED) -> list[Move]:
+    """The moves that get as near to the aim as the space allows, by topic and partition."""
+    seats, keys, placed = _for_planner(image, aim, sizes, space)
+    changed = balancing.plan(seats, placed, leaving=aim.leaving, balance=aim.balance)
+    return [Move(keys[at], placed[at].replicas, after) for at, after in sliced(changed.items())]
+
+
+def short_of_space(image: Image, aim: Aim, sizes: Sizes, space: Space, planned: Iterable[Move]) -> set[NodeId]:
+    """The brokers that get less than their share from the planned balance because of their disks."""
+    seats, keys, placed = _for_planner(image, aim, sizes, space)
+    after = {each.key: each.after for each in sliced(planned)}
+    changed = {at: after[key] for at, key in sliced(enumerate(keys)) if key in after}
+    return balancing.short_of_space(seats, placed, changed)
+
+
+def _for_planner(
+    image: Image, aim: Aim, sizes: Sizes, space: Space
+) -> tuple[list[balancing.Seat], list[TopicIdPartition], list[balancing.Placed]]:
     seats = [
-        balancing.Seat(node_id, broker.rack, broker.machine, available=node_id in aim.takers)
+        balancing.Seat(
+            node_id, broker.rack, broker.machine, available=node_id in aim.takers, room=space.rooms.get(node_id)
+        )
         for node_id, broker in image.members().items()
         if not broker.is_controller_only
     ]
@@ -72,10 +100,10 @@ def plan(image: Image, aim: Aim, sizes: Sizes) -> list[Move]:
                 reassignment.target(partition),
                 sizes.get(key, 0),
                 pinned=reassignment.in_progress(partition) or not _can_finish(partition, active),
+                growth_bytes=space.growth.get(key, 0),
             )
         )
-    changed = balancing.plan(seats, placed, leaving=aim.leaving, balance=aim.balance)
-    return [Move(keys[at], placed[at].replicas, after) for at, after in sliced(changed.items())]
+    return seats, keys, placed
 
 
 def _can_finish(partition: PartitionState, active: AbstractSet[NodeId]) -> bool:

@@ -3,17 +3,24 @@
 Layer 1, pure. The algorithm is Kafka's (AdminUtils.assignReplicasToBrokers, KIP-36): brokers are arranged so that racks
 alternate, leaders go round this list from a random start, and the followers' distance to the leader grows with each
 round, so that the followers of one leader are spread as well. A partition gets two replicas on one machine only if no
-other machine is left.
+other machine is left. A broker with little free space is left out for some or all of the partitions.
 """
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from typing import NamedTuple, Protocol
+from collections.abc import Mapping, Sequence
+from types import MappingProxyType
+from typing import Final, NamedTuple, Protocol
 
 from raftkafka.metadata.image import Broker
 from raftkafka.model.ids import NodeId
 from raftkafka.model.slices import sliced
+
+Shares = Mapping[NodeId, float]
+"""The part of its usual share that each broker with little free space gets, from 0 to 1."""
+EQUAL_SHARES: Final[Shares] = MappingProxyType({})
+
+_DRAWS: Final = 1_000
 
 
 class RandomSource(Protocol):
@@ -29,8 +36,41 @@ class _Places(NamedTuple):
     racks: int
 
 
+class _Rings:
+    """Chooses the active brokers over which each partition is spread."""
+
+    def __init__(self, active: Sequence[Broker], shares: Shares, replication_factor: int, random: RandomSource) -> None:
+        self.active = active
+        self._random = random
+        self._short = sorted((shares[each.node_id], each.node_id) for each in active if each.node_id in shares)
+        self._rings = [(active, _places(active))]
+        """Ring n lacks the n brokers with the smallest shares, except those needed to keep the replicas apart."""
+
+        def spread(brokers: Sequence[Broker]) -> list[int]:
+            return [min(replication_factor, each) for each in (len(brokers), *_places(brokers))]
+
+        for _, node_id in self._short:
+            fewer = _racks_alternating([each for each in self._rings[-1][0] if each.node_id != node_id])
+            self._rings.append((fewer, _places(fewer)) if spread(fewer) == spread(active) else self._rings[-1])
+
+    def draw(self) -> tuple[Sequence[Broker], _Places]:
+        if not self._short:
+            return self._rings[0]
+        needed = (1 + self._random.randrange(_DRAWS)) / _DRAWS
+        return self._rings[sum(share < needed for share, _ in self._short)]
+
+
+def _places(brokers: Sequence[Broker]) -> _Places:
+    return _Places(len({each.machine for each in brokers}), len({each.rack for each in brokers}))
+
+
 def place(
-    brokers: Sequence[Broker], *, partitions: int, replication_factor: int, random: RandomSource
+    brokers: Sequence[Broker],
+    *,
+    partitions: int,
+    replication_factor: int,
+    random: RandomSource,
+    shares: Shares = EQUAL_SHARES,
 ) -> tuple[tuple[NodeId, ...], ...]:
     """Replicas of each partition, the preferred leader first.
 
@@ -41,7 +81,8 @@ def place(
     idle = sorted((broker for broker in brokers if not broker.active), key=lambda each: each.node_id)
     start = random.randrange(len(active))
     shift = random.randrange(len(active))
-    return _round(active, idle, range(partitions), start=start, shift=shift, replication_factor=replication_factor)
+    rings = _Rings(active, shares, replication_factor, random)
+    return _round(rings, idle, range(partitions), start=start, shift=shift, replication_factor=replication_factor)
 
 
 def place_after(
@@ -52,18 +93,19 @@ def place_after(
     partitions: int,
     replication_factor: int,
     random: RandomSource,
+    shares: Shares = EQUAL_SHARES,
 ) -> tuple[tuple[NodeId, ...], ...]:
     """Replicas for partitions added to a topic that has `there` partitions and whose partition 0 prefers `first`.
 
     As in AdminUtils.addPartitions, the round-robin continues where it stopped, so leaders stay balanced while the
-    brokers are unchanged. `random` is used only if `first` is no longer active.
+    brokers are unchanged. `random` is used only if `first` is no longer active, or there are `shares`.
     """
     active = _racks_alternating([broker for broker in brokers if broker.active])
     idle = sorted((broker for broker in brokers if not broker.active), key=lambda each: each.node_id)
     place_of = {broker.node_id: at for at, broker in enumerate(active)}
     start = place_of[first] if first in place_of else random.randrange(len(active))
     return _round(
-        active,
+        _Rings(active, shares, replication_factor, random),
         idle,
         range(there, there + partitions),
         start=start,
@@ -73,7 +115,7 @@ def place_after(
 
 
 def _round(
-    active: Sequence[Broker],
+    rings: _Rings,
     idle: Sequence[Broker],
     indexes: range,
     *,
@@ -82,10 +124,10 @@ def _round(
     replication_factor: int,
 ) -> tuple[tuple[NodeId, ...], ...]:
     placed: list[tuple[NodeId, ...]] = []
-    places = _Places(len({each.machine for each in active}), len({each.rack for each in active}))
     for index in sliced(indexes):
-        if index and index % len(active) == 0:
+        if index and index % len(rings.active) == 0:
             shift += 1
+        active, places = rings.draw()
         replicas = _spread(active, (start + index) % len(active), shift, min(replication_factor, len(active)), places)
         _fill_up(replicas, idle, start + index, replication_factor)
         placed.append(tuple([broker.node_id for broker in replicas]))

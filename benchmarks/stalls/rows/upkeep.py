@@ -52,7 +52,7 @@ def _a_third(scene: Scene) -> int:
 
 
 _TWO_BROKERS: dict[str, Any] = {"needs": ("wide", "second"), "without": "replicas"}
-_MOVING = _TWO_BROKERS | {"done": _is_reached, "check": _restore, "jobs": ("upkeep",)}
+_MOVING = _TWO_BROKERS | {"done": _is_reached, "check": _restore, "jobs": ("upkeep", "disk report", "guard of moves")}
 
 ROWS = [
     *ask(DescribeUpkeep, lambda s: DescribeUpkeep(), clients=1_000, items=nothing),

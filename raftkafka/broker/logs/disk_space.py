@@ -3,6 +3,7 @@
 Layer 3. A full disk is not a failure: its data can be read, and a write that was refused has changed nothing. While it
 is full, its replicas give up leadership and leave the ISR if other replicas are in sync (see `Partition.lacks_space`).
 The disk must regain a margin of free space, so that leadership does not flap when retention frees a little.
+A replica that moves here never uses that margin, so a move cannot fill the disk while the controller is away.
 """
 
 from __future__ import annotations
@@ -12,6 +13,7 @@ import logging
 from collections.abc import Callable
 from typing import Final
 
+from raftkafka.model.disk_room import margin_bytes
 from raftkafka.model.errors import DiskFullError, NoDescriptorError, StorageError
 from raftkafka.ports.disk import Disk
 
@@ -22,9 +24,6 @@ LOOK_MAX_S: Final = 60.0
 """The longest interval between checks of a full disk. The interval doubles whenever the disk fills up again quickly."""
 TRIAL_BYTES: Final = 1 << 20
 """Written and removed again before a disk counts as having space: a quota does not show in its free bytes."""
-MARGIN_MAX_BYTES: Final = 1 << 30
-MARGIN_SHARE: Final = 20
-"""A disk has space again when 1 / MARGIN_SHARE of it, or MARGIN_MAX_BYTES, is free."""
 TRIAL_FILE: Final = "space-trial"
 
 
@@ -38,6 +37,8 @@ class DiskSpace:
         self._pause_s = LOOK_S
         self._freed_at = float("-inf")
         self._timer: asyncio.TimerHandle | None = None
+        self._awaited_bytes = 0
+        self._warned_at = float("-inf")
         self.refusal: DiskFullError | None = None
         """The first write error since the disk filled up; None while it has space."""
 
@@ -52,6 +53,31 @@ class DiskSpace:
         self._timer = loop.call_later(self._pause_s, self._look)
         _log.error("the log directory %s is full, its partitions take no records: %s", self._directory, error)
         self._changed()
+
+    def takes_copy(self, size_bytes: int) -> bool:
+        """Whether a replica that moves here may append this much."""
+        if self._leaves_margin(size_bytes):
+            return True
+        self._awaited_bytes, now = size_bytes, asyncio.get_running_loop().time()
+        if now - self._warned_at >= LOOK_MAX_S:
+            self._warned_at = now
+            _log.warning(
+                "the log directory %s is nearly full: replicas that move here wait for disk space", self._directory
+            )
+        return False
+
+    def holds_up_copies(self) -> bool:
+        """Whether the records that `takes_copy` last refused would be refused again."""
+        if self._awaited_bytes and self._leaves_margin(self._awaited_bytes):
+            self._awaited_bytes = 0
+        return bool(self._awaited_bytes)
+
+    def _leaves_margin(self, size_bytes: int) -> bool:
+        disk, path = self._disk, self._directory
+        try:
+            return disk.free_bytes(path) - size_bytes >= margin_bytes(disk.total_bytes(path))
+        except StorageError:
+            return True  # the write reports it
 
     def close(self) -> None:
         if self._timer is not None:
@@ -69,7 +95,7 @@ class DiskSpace:
     def _has_space(self) -> bool:
         disk, trial = self._disk, f"{self._directory}/{TRIAL_FILE}"
         try:
-            margin = min(MARGIN_MAX_BYTES, disk.total_bytes(self._directory) // MARGIN_SHARE)
+            margin = margin_bytes(disk.total_bytes(self._directory))
             if disk.free_bytes(self._directory) < max(margin, TRIAL_BYTES):
                 return False
             file = disk.open(trial, create=True)

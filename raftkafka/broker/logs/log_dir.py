@@ -19,6 +19,7 @@ from raftkafka.broker.logs.disk_space import DiskSpace
 from raftkafka.broker.logs.flusher import Flusher
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.turns import in_slices
+from raftkafka.model.disk_room import DiskRoom
 from raftkafka.model.errors import DiskFullError, StorageError
 from raftkafka.model.ids import NO_BROKER_EPOCH, BrokerEpoch, Offset, TopicId, TopicIdPartition
 from raftkafka.model.slices import sliced
@@ -68,6 +69,8 @@ class OpenLogDir:
     """The checkpoint files that this process has written."""
     found_by_name: dict[LogName, TopicIdPartition] = field(init=False)
     """`found` indexed by name, which is unique within a directory."""
+    _summed: tuple[float, int] = (float("-inf"), 0)
+    """When the sizes of the logs were last summed, and the sum."""
 
     def __post_init__(self) -> None:
         self.found_by_name = {(topic, int(key.partition)): key for key, topic in self.found.items()}
@@ -218,6 +221,15 @@ class OpenLogDir:
             _log.error("%d more partitions in %s go offline", len(rest), self.directory.path)
             in_slices(_take_offline, rest, error)
         self.on_failure(error)
+
+    def room(self, now: float) -> DiskRoom:
+        """The logs are summed at most once a second, because thousands may be opened in a row."""
+        if now >= self._summed[0] + 1:
+            self._summed = now, sum(each.log.size_bytes for each in self.partitions.values())
+        try:
+            return DiskRoom(self.directory.total_bytes(), self.directory.free_bytes(), self._summed[1])
+        except StorageError:
+            return DiskRoom(0, 0, self._summed[1])
 
     def statistics(self) -> LogDirectoryStatistics:
         """Has marks."""

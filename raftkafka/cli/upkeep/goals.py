@@ -11,7 +11,7 @@ from collections.abc import Sequence
 from enum import Enum
 from typing import TYPE_CHECKING, ClassVar
 
-from raftkafka.cli.output import say
+from raftkafka.cli.output import printable, say
 from raftkafka.cli.upkeep.report import named
 from raftkafka.model.errors import ApiError, ErrorCode
 
@@ -70,6 +70,7 @@ class Goal(ABC):
 
 class Balance(Goal):
     action = "balance"
+    _warning: str | None = None
 
     async def start(self, admin: Admin, *, throttled_rate: int, validate_only: bool) -> AlterUpkeepResponse:
         return await admin.balance_cluster(throttled_rate=throttled_rate, validate_only=validate_only)
@@ -84,11 +85,13 @@ class Balance(Goal):
         if upkeep.balancing:
             return State.STARTED
         if upkeep.balanced:
+            self._warning = upkeep.warning
             return State.DONE
         # The balance was cancelled, or an earlier controller has completed it.
         try:
-            if (await admin.balance_cluster(validate_only=True)).move_count:
+            if (plan := await admin.balance_cluster(validate_only=True)).move_count:
                 return State.ABANDONED
+            self._warning = plan.warning
         except ApiError as error:
             is_refused = error.code is ErrorCode.BROKER_NOT_AVAILABLE
             if is_refused and any(each.fenced for each in (await admin.describe_cluster()).brokers):
@@ -98,6 +101,8 @@ class Balance(Goal):
         return State.STARTED if upkeep.moving and not upkeep.waiting_for else State.DONE
 
     def _ending(self, state: State) -> str:
+        if state is State.DONE and self._warning:
+            return f"The cluster is as balanced as its disks allow. {printable(self._warning)}"
         return {
             State.DONE: "The cluster is balanced.",
             State.CANCELLED: "Cancelled the balance. Moves that have begun still finish.",

@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
 from raftkafka.cli.output import line, printable, table
+from raftkafka.model.disk_room import size_text
 
 if TYPE_CHECKING:
     from raftkafka.model.api.upkeep import AlterUpkeepResponse, BrokerLoad, DescribeUpkeepResponse, LeavingBroker
@@ -28,7 +29,7 @@ def show_plan(plan: AlterUpkeepResponse, lost_voters: Sequence[int]) -> None:
         )
         line("")
     if not plan.move_count:
-        line("No partition needs to move.")
+        line("No partition can move." if plan.warning else "No partition needs to move.")
     elif not plan.copy_count:
         line(f"The plan changes {_count(plan.move_count, 'partition')} and copies nothing.")
     else:
@@ -36,6 +37,8 @@ def show_plan(plan: AlterUpkeepResponse, lost_voters: Sequence[int]) -> None:
             f"The plan changes {_count(plan.move_count, 'partition')} and copies {_count(plan.copy_count, 'replica')} "
             f"with {size_text(plan.copy_bytes)}{_rate(plan.throttled_rate)}."
         )
+    if plan.warning:
+        line(printable(plan.warning))
     if lost_voters:
         left = sum(each.is_voter for each in plan.brokers) - len(lost_voters)
         tolerated = max(0, (left - 1) // 2)
@@ -68,6 +71,8 @@ def goal_lines(upkeep: DescribeUpkeepResponse) -> list[str]:
         lines.append(progress_text(upkeep))
     if upkeep.waiting_for:
         lines.append(f"waiting for {printable(upkeep.waiting_for)}")
+    if upkeep.warning:
+        lines.append(printable(upkeep.warning))
     return lines
 
 
@@ -98,6 +103,7 @@ def plan_document(plan: AlterUpkeepResponse) -> dict[str, object]:
         "copy_count": plan.copy_count,
         "copy_bytes": plan.copy_bytes,
         "throttled_rate": plan.throttled_rate,
+        "warning": plan.warning,
     }
 
 
@@ -113,21 +119,13 @@ def upkeep_document(upkeep: DescribeUpkeepResponse) -> dict[str, object]:
         "bytes_left": upkeep.bytes_left,
         "throttled_rate": upkeep.throttled_rate,
         "waiting_for": upkeep.waiting_for,
+        "warning": upkeep.warning,
     }
 
 
 def named(node_ids: Sequence[int], noun: str = "broker") -> str:
     """Such as "broker 4" or "brokers 4, 5"."""
     return f"{noun}{'' if len(node_ids) == 1 else 's'} {', '.join(map(str, node_ids))}"
-
-
-def size_text(size_bytes: int) -> str:
-    size, unit = float(size_bytes), "B"
-    for larger in ("KiB", "MiB", "GiB", "TiB", "PiB", "EiB"):
-        if size < 1024:
-            break
-        size, unit = size / 1024, larger
-    return f"{size_bytes} B" if unit == "B" else f"{size:.1f} {unit}"
 
 
 def _rate(bytes_per_s: int) -> str:

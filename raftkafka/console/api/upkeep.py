@@ -51,6 +51,7 @@ class GoalPlan:
     copies: Annotated[int, Says("the number of new replicas")]
     bytes_to_move: int
     throttle_bytes_per_s: int | None
+    warning: Annotated[str | None, Says("what the plan cannot achieve, and why")]
 
 
 @frozen
@@ -71,6 +72,7 @@ class Goals:
     bytes_left: Annotated[int, Says("counts begun copies in full")]
     throttle_bytes_per_s: int | None
     waiting_for: Annotated[str | None, Says("what prevents progress")]
+    warning: Annotated[str | None, Says("why the last balance has not given every broker its share")]
 
 
 @frozen
@@ -91,6 +93,7 @@ async def get_upkeep(call: Call[NoQuery, None]) -> Goals:
         bytes_left=found.bytes_left,
         throttle_bytes_per_s=found.throttled_rate or None,
         waiting_for=found.waiting_for,
+        warning=found.warning,
     )
 
 
@@ -151,6 +154,7 @@ def _plan(plan: AlterUpkeepResponse, shown: Collection[str]) -> GoalPlan:
         copies=plan.copy_count,
         bytes_to_move=plan.copy_bytes,
         throttle_bytes_per_s=plan.throttled_rate or None,
+        warning=plan.warning,
     )
 
 

@@ -35,8 +35,11 @@ class _Offers:
             for node in layout.replicas[row[1]]:
                 self._held[node].append(row)
 
-    def nearest(self, source: NodeId, taker: NodeId, size_bytes: float) -> int | None:
-        """The partition whose size is nearest to `size_bytes`, among those that may move from `source` to `taker`."""
+    def nearest(self, source: NodeId, taker: NodeId, size_bytes: float, *, in_return: bool = False) -> int | None:
+        """The partition whose size is nearest to `size_bytes`, among those that may move from `source` to `taker`.
+
+        A replica that goes `in_return` for a larger one cannot overload the taker.
+        """
         rows = self._offered.get((source, taker))
         if rows is None:
             rows = self._offered[source, taker] = self._may_enter(source, self._layout.rack(taker)).copy()
@@ -45,8 +48,9 @@ class _Offers:
             place = bisect_left(rows, (size_bytes, -1))
             if place == len(rows) or (place and size_bytes - rows[place - 1][0] < rows[place][0] - size_bytes):
                 place -= 1
-            if self._layout.may_move(rows[place][1], source, taker):
-                return rows[place][1]
+            at = rows[place][1]
+            if (in_return or not self._layout.overloads(at, taker)) and self._layout.may_move(at, source, taker):
+                return at
             del rows[place]
         return None
 
@@ -133,7 +137,10 @@ def _exchange(layout: Layout, offers: _Offers, heavy: NodeId, light: NodeId) -> 
     """Bring the bytes of two brokers closer together. False if no exchange is worth its cost."""
     gap = layout.sizes[heavy] - layout.sizes[light]
     small = None
-    if layout.counts[heavy] <= layout.counts[light] and (small := offers.nearest(light, heavy, 0)) is None:
+    if (
+        layout.counts[heavy] <= layout.counts[light]
+        and (small := offers.nearest(light, heavy, 0, in_return=True)) is None
+    ):
         return False
     returned = 0 if small is None else layout.placed[small].size_bytes
     large = offers.nearest(heavy, light, returned + gap / 2)
@@ -147,6 +154,26 @@ def _exchange(layout: Layout, offers: _Offers, heavy: NodeId, light: NodeId) -> 
     if small is not None:
         layout.move(small, light, heavy)
     return True
+
+
+def relieve_disks(layout: Layout) -> None:
+    """Move replicas off the brokers that are above their ceilings, even if that makes the counts uneven."""
+
+    def excess(node: NodeId) -> int:
+        return layout.sizes[node] - layout.ceilings[node]
+
+    overloaded = [each for each in layout.ceilings if excess(each) > max(BYTES_IGNORED, TOLERANCE * layout.sizes[each])]
+    if not overloaded:
+        return
+    offers = _Offers(layout, [at for at in sliced(layout.movable) if layout.placed[at].size_bytes])
+    for source in overloaded:
+        while excess(source) > 0:
+            for taker in sorted(layout.ceilings, key=excess):
+                if (at := offers.nearest(source, taker, excess(source))) is not None:
+                    layout.move(at, source, taker)
+                    break
+            else:
+                break
 
 
 def _pairs(layout: Layout, loads: Mapping[NodeId, int], *, gap_min: float) -> Iterator[tuple[NodeId, NodeId]]:

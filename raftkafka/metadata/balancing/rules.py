@@ -17,7 +17,7 @@ def evacuate(layout: Layout, leaving: AbstractSet[NodeId]) -> None:
     ]
     for _, at in sliced(sliced_sort(held)):
         for source in [each for each in layout.replicas[at] if each in leaving]:
-            taker = _best_taker(layout, [each for each in layout.replicas[at] if each not in leaving])
+            taker = _best_taker(layout, at, [each for each in layout.replicas[at] if each not in leaving])
             if taker is not None:
                 layout.move(at, source, taker)
 
@@ -27,9 +27,11 @@ def separate(layout: Layout) -> None:
     # Thousands of partitions have the same replicas.
     separated: set[tuple[NodeId, ...]] = set()
     for at in sliced(layout.movable):
-        while layout.replicas[at] not in separated:
-            if not _separate_one(layout, at):
-                separated.add(layout.replicas[at])
+        while layout.replicas[at] not in separated and _separate_one(layout, at):
+            pass
+        # A smaller partition may fit where this one does not.
+        if layout.replicas[at] not in separated and all(layout.has_room(at, each) for each in layout.takers):
+            separated.add(layout.replicas[at])
 
 
 def _separate_one(layout: Layout, at: int) -> bool:
@@ -38,7 +40,7 @@ def _separate_one(layout: Layout, at: int) -> bool:
     choices = []
     for source in replicas:
         others = [each for each in replicas if each != source]
-        taker = _best_taker(layout, others)
+        taker = _best_taker(layout, at, others)
         if taker is not None and (new := layout.crowding(taker, others)) < (old := layout.crowding(source, others)):
             choices.append((new[0] - old[0], new[1] - old[1], -layout.counts[source], source, taker))
     if choices:
@@ -47,9 +49,14 @@ def _separate_one(layout: Layout, at: int) -> bool:
     return bool(choices)
 
 
-def _best_taker(layout: Layout, others: Sequence[NodeId]) -> NodeId | None:
+def _best_taker(layout: Layout, at: int, others: Sequence[NodeId]) -> NodeId | None:
     return min(
-        (each for each in layout.takers if each not in others),
-        key=lambda each: (layout.crowding(each, others), layout.counts[each], layout.sizes[each]),
+        (each for each in layout.takers if each not in others and layout.has_room(at, each)),
+        key=lambda each: (
+            layout.crowding(each, others),
+            layout.overloads(at, each),
+            layout.counts[each],
+            layout.sizes[each],
+        ),
         default=None,
     )

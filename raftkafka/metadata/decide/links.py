@@ -24,7 +24,7 @@ from raftkafka.metadata.decide.topics import decide_create_topics, why_not_new
 from raftkafka.metadata.group_configs import GROUP_CONFIGS, why_not_for_group, why_too_large
 from raftkafka.metadata.image import Image, Topic
 from raftkafka.metadata.links import LINKS_MAX, Link, Mirror, follows, range_above
-from raftkafka.metadata.placement import RandomSource
+from raftkafka.metadata.placement import EQUAL_SHARES, RandomSource, Shares
 from raftkafka.model.api.links import DeleteLink, LinkSettings, LinkState, MirrorState
 from raftkafka.model.api.mirrors import LedMirror
 from raftkafka.model.api.partitions import CreatePartitions, CreatePartitionsResponse, NewPartitions
@@ -139,6 +139,7 @@ def create_mirror(
     configs: Mapping[str, str],
     new_topic_id: Callable[[], TopicId],
     random: RandomSource,
+    shares: Shares = EQUAL_SHARES,
 ) -> CreateMirroredTopic:
     """`replication_factors` are the source's and our default. The mirror gets the larger one that our brokers allow."""
     theirs, default = replication_factors
@@ -150,6 +151,7 @@ def create_mirror(
         default_replication_factor=factor,
         new_topic_id=new_topic_id,
         random=random,
+        shares=shares,
     )
     for command in decision.commands:
         assert isinstance(command, CreateTopic)
@@ -167,7 +169,13 @@ def take_over(topic: Topic, link: str, source_topic_id: TopicId, configs: Mappin
 
 
 def grow(
-    image: Image, topic: Topic, source_topic_id: TopicId, count: int, *, random: RandomSource
+    image: Image,
+    topic: Topic,
+    source_topic_id: TopicId,
+    count: int,
+    *,
+    random: RandomSource,
+    shares: Shares = EQUAL_SHARES,
 ) -> Iterator[Command]:
     """Add the partitions that the source has, and note the id that it has got by an upgrade."""
     mirror = topic.mirror
@@ -179,7 +187,7 @@ def grow(
         )
     if count > len(topic.partitions):
         request = CreatePartitions(topics=(NewPartitions(name=topic.name, count=count),))
-        decision = decide_create_partitions(image, request, random=random, is_for_link=True)
+        decision = decide_create_partitions(image, request, random=random, is_for_link=True, shares=shares)
         if not decision.commands:
             response = decision.respond(image)
             assert isinstance(response, CreatePartitionsResponse)

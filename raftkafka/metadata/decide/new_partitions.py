@@ -17,7 +17,7 @@ from raftkafka.metadata.decide.replica_lists import check_replicas
 from raftkafka.metadata.decide.topics import PARTITIONS_MAX, PARTITIONS_PER_REQUEST_MAX, REPLICAS_PER_TOPIC_MAX
 from raftkafka.metadata.image import Image, Topic
 from raftkafka.metadata.links import read_only
-from raftkafka.metadata.placement import RandomSource, place_after
+from raftkafka.metadata.placement import EQUAL_SHARES, RandomSource, Shares, place_after
 from raftkafka.model.api.partitions import CreatePartitions, CreatePartitionsResponse, GrownTopic, NewPartitions
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import NodeId
@@ -25,7 +25,12 @@ from raftkafka.model.slices import sliced
 
 
 def decide_create_partitions(
-    image: Image, request: CreatePartitions, *, random: RandomSource, is_for_link: bool = False
+    image: Image,
+    request: CreatePartitions,
+    *,
+    random: RandomSource,
+    is_for_link: bool = False,
+    shares: Shares = EQUAL_SHARES,
 ) -> Decision:
     """Give topics more partitions, or with `validate_only` only check the request.
 
@@ -33,7 +38,7 @@ def decide_create_partitions(
     (too few brokers), POLICY_VIOLATION (a limit, or a mirrored topic), INVALID_REQUEST (a topic twice).
     """
     room = PARTITIONS_MAX - image.topic_index().partition_count
-    growth = _Growth(image=image, random=random, is_for_link=is_for_link, room=room)
+    growth = _Growth(image=image, random=random, shares=shares, is_for_link=is_for_link, room=room)
     names = Counter(topic.name for topic in sliced(request.topics))
     commands: list[AddPartitions] = []
     answers: list[tuple[GrownTopic, AddPartitions | None]] = []
@@ -66,6 +71,7 @@ class _Growth:
 
     image: Image
     random: RandomSource
+    shares: Shares
     is_for_link: bool
     room: int
     """Partitions that the cluster has room for."""
@@ -126,6 +132,7 @@ class _Growth:
             partitions=added,
             replication_factor=factor,
             random=self.random,
+            shares=self.shares,
         )
 
     def _assigned(

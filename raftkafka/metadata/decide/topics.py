@@ -16,7 +16,7 @@ from raftkafka.metadata.decide import Decision
 from raftkafka.metadata.decide.available_brokers import brokers_for
 from raftkafka.metadata.decide.replica_lists import check_replicas
 from raftkafka.metadata.image import Image, Topic
-from raftkafka.metadata.placement import RandomSource, place
+from raftkafka.metadata.placement import EQUAL_SHARES, RandomSource, Shares, place
 from raftkafka.metadata.topic_configs import spelled, why_invalid, why_not_together, why_not_yet
 from raftkafka.model.api.topics import (
     CreatedTopic,
@@ -51,6 +51,7 @@ def decide_create_topics(
     default_replication_factor: int,
     new_topic_id: Callable[[], TopicId],
     random: RandomSource,
+    shares: Shares = EQUAL_SHARES,
 ) -> Decision:
     """Create topics, or with `validate_only` only check the request.
 
@@ -62,6 +63,7 @@ def decide_create_topics(
         default_replication_factor=default_replication_factor,
         new_topic_id=new_topic_id,
         random=random,
+        shares=shares,
         taken={},
         room=PARTITIONS_MAX - image.topic_index().partition_count,
     )
@@ -130,6 +132,7 @@ class _Creation:
     default_replication_factor: int
     new_topic_id: Callable[[], TopicId]
     random: RandomSource
+    shares: Shares
     taken: dict[str, str]
     room: int
     """Partitions that the cluster has room for."""
@@ -176,7 +179,7 @@ class _Creation:
             raise ApiError(ErrorCode.INVALID_REPLICATION_FACTOR, "Replication factor must be larger than 0.")
         brokers = brokers_for(self.image, factor)
         self._check_room(partitions, factor)
-        return place(brokers, partitions=partitions, replication_factor=factor, random=self.random)
+        return place(brokers, partitions=partitions, replication_factor=factor, random=self.random, shares=self.shares)
 
 
 def why_not_new(image: Image, name: str, taken: Mapping[str, str] | None = None) -> ApiError | None:

@@ -6,7 +6,7 @@ sync. No step therefore removes the last complete copy of a partition (I1).
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from collections.abc import Set as AbstractSet
 from dataclasses import replace
 
@@ -28,7 +28,7 @@ from raftkafka.model.api.upkeep import (
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.features import UPKEEP, FeatureRange
 from raftkafka.model.fields import INT32_MAX
-from raftkafka.model.ids import NO_NODE, NodeId
+from raftkafka.model.ids import NO_NODE, NodeId, TopicIdPartition
 from raftkafka.model.slices import sliced
 
 
@@ -132,6 +132,22 @@ def decide_moves(image: Image, moves: Iterable[Move], *, throttled_rate: int) ->
     return Decision(
         commands=(*set_goals(image, throttled), *commands) if commands else (), respond=lambda _: AlterUpkeepResponse()
     )
+
+
+def decide_withdrawals(image: Image, targets: Mapping[TopicIdPartition, tuple[NodeId, ...]]) -> Decision:
+    """Cancel the moves that are still on their way to these replicas."""
+    commands = []
+    for key, target in sliced(targets.items()):
+        partition = image.partition(key)
+        # Without a leader, an unfinished copy may be all that is left of the partition.
+        if partition is None or partition.leader == NO_NODE:
+            continue
+        if reassignment.in_progress(partition) and reassignment.target(partition) == target:
+            epoch = partition.partition_epoch
+            commands.append(
+                ReassignPartition(topic_id=key.topic_id, partition=key.partition, partition_epoch=epoch, replicas=None)
+            )
+    return Decision(commands=tuple(commands), respond=lambda _: AlterUpkeepResponse())
 
 
 def decide_unregister(image: Image, node_id: NodeId, *, voters: AbstractSet[NodeId]) -> Decision:

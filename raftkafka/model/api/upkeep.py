@@ -95,7 +95,8 @@ class AlterUpkeepResponse(Response):
 
     BROKER_ID_NOT_REGISTERED: an unknown node. INVALID_REPLICATION_FACTOR: too few brokers would remain for a topic.
     BROKER_NOT_AVAILABLE: a broker is down, so the cluster cannot be balanced. UNSUPPORTED_VERSION: the feature level is
-    below 5, which allows only the removal of stopped, empty brokers.
+    below 5, which allows only the removal of stopped, empty brokers. Without an error, `error_message` holds the
+    `warning`.
     """
 
     error_code: ErrorCode = ErrorCode.NONE
@@ -106,6 +107,11 @@ class AlterUpkeepResponse(Response):
     copy_count: int = 0
     copy_bytes: Size = 0
     throttled_rate: Size = 0
+
+    @property
+    def warning(self) -> str | None:
+        """What the plan cannot achieve, and why: too little disk space, or a throttle below the write rate."""
+        return self.error_message if self.error_code is ErrorCode.NONE else None
 
 
 @frozen
@@ -138,7 +144,8 @@ class DescribeUpkeepResponse(Response):
     copy, counting begun copies in full. `waiting_for` says what prevents progress, if anything does.
 
     `machines` lets a client that places replicas itself keep them apart. `balanced` is true if this controller has
-    completed the latest balance, and false after a cancellation or a failover.
+    completed the latest balance, and false after a cancellation or a failover. Without an error, `error_message` holds
+    the `warning`.
     """
 
     error_code: ErrorCode = ErrorCode.NONE
@@ -155,6 +162,11 @@ class DescribeUpkeepResponse(Response):
     waiting_for: str | None = None
     machines: tuple[BrokerMachine, ...] = ()
     balanced: bool = False
+
+    @property
+    def warning(self) -> str | None:
+        """Why the last balance of this controller has not given every broker its share."""
+        return self.error_message if self.error_code is ErrorCode.NONE else None
 
 
 @frozen

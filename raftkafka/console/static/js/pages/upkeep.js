@@ -24,7 +24,7 @@ export async function open({ root, signal, title }) {
     const [found, cluster] = await Promise.all([get("/upkeep", {}, signal), get("/cluster", {}, signal)]);
     goals.setRows(goalRows(found));
     put(note, t(found.automatic ? "upkeep.automatic.on" : "upkeep.automatic.off"));
-    put(progress, found.moving + found.queued ? tiles(found) : null, found.waiting_for === null ? null : h("p.verdict.warn", {}, t("upkeep.waiting", { what: found.waiting_for })));
+    put(progress, found.moving + found.queued ? tiles(found) : null, found.waiting_for === null ? null : h("p.verdict.warn", {}, t("upkeep.waiting", { what: found.waiting_for })), warning(found));
     form.offer(cluster.brokers);
   }, { every_ms: WATCH_MS });
   async function cancel({ id }) {
@@ -36,6 +36,10 @@ export async function open({ root, signal, title }) {
     }
   }
   put(root, head(t("nav.upkeep")), line, progress, card(t("upkeep.goals"), goals.element, { inside: false, note }), form.element);
+}
+
+function warning(answer) {
+  return answer.warning ? h("p.verdict.warn", {}, answer.warning) : null;
 }
 
 function goalRows(found) {
@@ -110,7 +114,7 @@ function planner(onRun) {
 }
 
 function preview(goal, plan, onStarted) {
-  if (goal.action === "balance" && plan.partitions === 0) return h("p.verdict", {}, t("upkeep.balanced"));
+  if (goal.action === "balance" && plan.partitions === 0) return warning(plan) ?? h("p.verdict", {}, t("upkeep.balanced"));
   const loads = new Table({ label: t("upkeep.loads"), key: (row) => row.id, columns: loadColumns(), short: true });
   loads.setRows(plan.brokers);
   const moves = new Table({ label: t("reassign.preview"), key: (row) => `${row.topic}-${row.partition}`, columns: moveColumns(), short: true });
@@ -134,6 +138,7 @@ function preview(goal, plan, onStarted) {
   }, { kind: "primary" });
   return h("div.stack", { "data-part": "preview" },
     h("h3", {}, t("reassign.preview.note", { count: plan.partitions, bytes: bytes(plan.bytes_to_move) }), plan.copies && plan.throttle_bytes_per_s ? ` · ${t("reassign.limited", { rate: bytesRate(plan.throttle_bytes_per_s) })}` : null),
+    warning(plan),
     lost.length ? h("p.verdict.warn", {}, t("upkeep.voters", { before: voters.length, after: voters.length - lost.length })) : null,
     h("div.card", {}, loads.element), plan.assignments.length ? h("div.card", {}, moves.element) : null, line, h("div.bar", {}, run));
 }
