@@ -13,6 +13,7 @@ from collections.abc import Callable
 from raftkafka.broker import background
 from raftkafka.broker.membership.controller_channel import ControllerChannel
 from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.group.partition_of import partition_of
 from raftkafka.metadata.image import PartitionState
 from raftkafka.model.api.topics import CreateTopics, CreateTopicsResponse, NewTopic
@@ -61,7 +62,7 @@ class InternalTopic:
     async def create(self) -> None:
         """Try to create the topic with its own settings. A failure is logged, and the topic stays missing."""
         if self._creating is None:
-            self._creating = background.start(self._create(), name=f"creation of {self._name}")
+            self._creating = background.start(TaskKind.INTERNAL_TOPIC, self._create, of=self._name)
         await asyncio.shield(self._creating)
 
     async def require(self, key: str) -> PartitionState:
