@@ -97,6 +97,13 @@ LOG_SYNCED_FILES: Final = _row("log_synced_files_total", "counter", "partition l
 LOOP_DELAY_SECONDS: Final = _row(
     "event_loop_delay_seconds", "histogram", "how late a timer fired, which shows how long the event loop was blocked"
 )
+BACKGROUND_FAILURES: Final = _row(
+    "background_failures_total",
+    "counter",
+    "unexpected exceptions in background tasks, by the unit that they stop",
+    "task",
+    "unit",
+)
 
 RAFT_COMMIT_SECONDS: Final = _row(
     "raft_commit_seconds", "histogram", "time from a Raft proposal on this node to its result"
@@ -430,6 +437,7 @@ METRICS: Final = (
     LOG_SYNC_SECONDS,
     LOG_SYNCED_FILES,
     LOOP_DELAY_SECONDS,
+    BACKGROUND_FAILURES,
     RAFT_COMMIT_SECONDS,
     RAFT_SYNC_SECONDS,
     RAFT_HAS_QUORUM,

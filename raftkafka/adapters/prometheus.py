@@ -16,6 +16,7 @@ from raftkafka import __version__
 from raftkafka.adapters import metric_table as table
 from raftkafka.adapters.exposition import family, histograms, states, value
 from raftkafka.adapters.histogram import Histogram
+from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.slices import sliced
 from raftkafka.model.zookeeper.errors import ZkErrorCode
@@ -50,6 +51,7 @@ class PrometheusProbe:
         self._raft_commit = _latency()
         self._raft_sync = _latency()
         self._loop_delay = _latency()
+        self._task_failures: Counter[TaskKind] = Counter()
         self._elections = 0
         self._isr_shrinks = 0
         self._isr_expands = 0
@@ -65,6 +67,9 @@ class PrometheusProbe:
     def watch(self, read: ReadStatistics) -> None:
         """Call `read` at each scrape to get the gauges."""
         self._read = read
+
+    def task_failed(self, kind: TaskKind) -> None:
+        self._task_failures[kind] += 1
 
     def expose(self) -> bytes:
         """Prometheus' text format, version 0.0.4. Has marks. The gauges are read once."""
@@ -173,6 +178,9 @@ class PrometheusProbe:
         yield histograms(table.LOG_SYNC_SECONDS, [((), self._log_sync)])
         yield value(table.LOG_SYNCED_FILES, self._synced_files)
         yield histograms(table.LOOP_DELAY_SECONDS, [((), self._loop_delay)])
+        # Every kind starts at 0, because `increase` misses the first value of a new series.
+        failures = [((kind.value, kind.unit.value), self._task_failures[kind]) for kind in TaskKind]
+        yield family(table.BACKGROUND_FAILURES, failures)
         yield histograms(table.RAFT_COMMIT_SECONDS, [((), self._raft_commit)])
         yield histograms(table.RAFT_SYNC_SECONDS, [((), self._raft_sync)])
         yield value(table.LEADER_ELECTIONS, self._elections)
