@@ -1,15 +1,19 @@
-"""`rk cluster`: status, leader elections, Raft voters and the feature level. `upkeep` has the other commands. Layer 5."""
+"""`rk cluster`: status, leader elections, Raft voters and the feature level. Layer 5.
+
+`upkeep` and `risks` have the other commands.
+"""
 
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING
 
 import click
 
 from raftkafka.cli.admin import admin_of, client_of
 from raftkafka.cli.options import bootstrap_option, json_option, node_option, timeout_option
 from raftkafka.cli.output import as_json, line, say, sentence, table
+from raftkafka.cli.risks import may_stop, replicate, risk_document, show_risks
 from raftkafka.cli.upkeep.command import balance, drain, remove
 from raftkafka.cli.upkeep.report import goal_lines, upkeep_document
 from raftkafka.model.frozen import frozen
@@ -20,8 +24,7 @@ if TYPE_CHECKING:
     from raftkafka.model.api.cluster import DescribeClusterResponse, DescribeQuorumResponse, QuorumReplica
     from raftkafka.model.api.elections import ElectedPartition
     from raftkafka.model.api.upkeep import DescribeUpkeepResponse
-
-_GOALS_WAIT_S: Final = 5.0
+    from raftkafka.model.risks import Assessment
 
 
 @frozen
@@ -31,12 +34,13 @@ class _Status:
     cluster: DescribeClusterResponse
     quorum: DescribeQuorumResponse
     upkeep: DescribeUpkeepResponse | None
+    assessment: Assessment
     partitions: int
     leaderless: int
     under_replicated: int
 
 
-@click.group(no_args_is_help=True, commands=[balance, drain, remove])
+@click.group(no_args_is_help=True, commands=[balance, drain, remove, may_stop, replicate])
 def cluster() -> None:
     """Show the cluster's status, balance it, remove brokers, and change leaders and voters."""
 
@@ -52,9 +56,9 @@ def cluster() -> None:
 def status(
     watch: float | None, bootstrap_server: str, server_properties: str | None, timeout_ms: int, json: bool
 ) -> int:
-    """Show brokers, the controller, the Raft voters and term, counts of unhealthy partitions, and running moves.
+    """Show brokers, the controller, the Raft voters, running moves, and what stops if any one node stops now.
 
-    With --watch, the command reports an unreachable cluster and keeps trying.
+    Risks do not change the exit code. With --watch, the command reports an unreachable cluster and keeps trying.
     """
     import asyncio
 
@@ -85,33 +89,17 @@ def status(
 
 
 async def _ask(admin: Admin) -> _Status:
-    cluster, quorum = await admin.describe_cluster(), await admin.describe_quorum()
-    topics = await admin.known_topics(await admin.list_topics(include_internal=True))
-    partitions = [each for topic in topics for each in topic.partitions]
+    survey = await admin.survey()
+    partitions = [each for topic in survey.topics for each in topic.partitions]
     return _Status(
-        cluster=cluster,
-        quorum=quorum,
-        upkeep=await _goals(admin, cluster.feature_level),
+        cluster=survey.cluster,
+        quorum=survey.quorum,
+        upkeep=survey.upkeep,
+        assessment=survey.assessment(),
         partitions=len(partitions),
         leaderless=sum(each.leader_id < 0 for each in partitions),
         under_replicated=sum(len(each.isr_nodes) < len(each.replica_nodes) for each in partitions),
     )
-
-
-async def _goals(admin: Admin, feature_level: int) -> DescribeUpkeepResponse | None:
-    """None if the cluster cannot have goals, or the controller does not respond. The rest of the status is still useful."""
-    import asyncio
-
-    from raftkafka.model.errors import ApiError
-    from raftkafka.model.features import UPKEEP
-
-    if feature_level < UPKEEP:
-        return None
-    try:
-        async with asyncio.timeout(_GOALS_WAIT_S):
-            return await admin.describe_upkeep()
-    except (ApiError, TimeoutError):
-        return None
 
 
 def _show(status: _Status, *, json: bool, again: bool) -> None:
@@ -152,6 +140,10 @@ def _show(status: _Status, *, json: bool, again: bool) -> None:
     if quorum.observers:
         line("")
         table(("OBSERVER", "LOG END", "BEHIND", "STATE"), [_quorum_row(quorum, each) for each in quorum.observers])
+    line("")
+    if status.assessment.healthy:
+        line("healthy: Nothing stops if any one node stops now.")
+    show_risks(status.assessment.risks)
     sys.stdout.flush()
 
 
@@ -164,6 +156,7 @@ def add_voter(node_id: int, address: str, bootstrap_server: str, timeout_ms: int
     """Promote an observer to a Raft voter.
 
     NODE_ID must be running as an observer; HOST:PORT is its controller.listener. It is added once it has caught up.
+    Existing topics keep their replicas: after growing to three nodes, run `rk cluster replicate`.
     """
     from raftkafka.cli.session import run
 
@@ -199,24 +192,44 @@ def remove_voter(node_id: int, bootstrap_server: str, timeout_ms: int) -> None:
 
 
 @cluster.command()
-@click.argument("level", type=click.IntRange(min=1))
+@click.argument("level", type=click.IntRange(min=1), required=False)
 @click.option("--dry-run", is_flag=True, help="Only check that every broker supports the level.")
 @bootstrap_option
 @timeout_option
-def upgrade(level: int, dry_run: bool, bootstrap_server: str, timeout_ms: int) -> None:
-    """Raise the metadata feature level to LEVEL.
+def upgrade(level: int | None, dry_run: bool, bootstrap_server: str, timeout_ms: int) -> None:
+    """Raise the metadata feature level to LEVEL, or to the highest one.
 
     Run this once every broker has the new version. It cannot be undone: older versions no longer start.
     """
     from raftkafka.cli.session import run
     from raftkafka.model.features import METADATA_VERSION
 
-    async def ask() -> int:
+    async def ask() -> tuple[int, int]:
         async with admin_of(bootstrap_server, timeout_ms) as admin:
-            return await admin.update_features({METADATA_VERSION: level}, validate_only=dry_run)
+            wanted = level or await _highest_level(admin)
+            return wanted, await admin.update_features({METADATA_VERSION: wanted}, validate_only=dry_run)
 
-    in_force = run(ask())
-    line(f"feature level {in_force}" + (f", {level} is possible" if dry_run else ""))
+    wanted, in_force = run(ask())
+    line(f"feature level {in_force}" + (f", {wanted} is possible" if dry_run else ""))
+
+
+async def _highest_level(admin: Admin) -> int:
+    """The highest level of this release, or of the nodes if they are newer.
+
+    It is never lower, so that the controller's refusal names a node that was left out of the upgrade.
+    """
+    from raftkafka.model.errors import ApiError, ErrorCode
+    from raftkafka.model.features import METADATA_VERSION, SUPPORTED
+
+    level = max(SUPPORTED.highest, (await admin.describe_cluster()).feature_level)
+    while True:
+        try:
+            await admin.update_features({METADATA_VERSION: level + 1}, validate_only=True)
+        except ApiError as error:
+            if error.code is not ErrorCode.FEATURE_UPDATE_FAILED:
+                raise
+            return level
+        level += 1
 
 
 def _quorum_row(quorum: DescribeQuorumResponse, each: QuorumReplica) -> tuple[object, ...]:
@@ -318,6 +331,8 @@ def _document(status: _Status) -> dict[str, object]:
             "under_replicated": status.under_replicated,
         },
         "upkeep": status.upkeep and upkeep_document(status.upkeep),
+        "healthy": status.assessment.healthy,
+        "risks": [risk_document(each) for each in status.assessment.risks],
     }
 
 

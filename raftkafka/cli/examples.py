@@ -84,10 +84,12 @@ EXAMPLES: Final[Mapping[str, Sequence[str]]] = {
     "rk cluster balance": ("rk cluster balance --dry-run", "rk cluster balance --throttle 20000000"),
     "rk cluster drain": ("rk cluster drain 4", "rk cluster drain 4 --cancel"),
     "rk cluster elect-leaders": ("rk cluster elect-leaders", "rk cluster elect-leaders --topic orders --partition 0"),
+    "rk cluster may-stop": ("rk cluster may-stop 2", "rk cluster may-stop 2 --wait 600"),
     "rk cluster remove": ("rk cluster remove 4 5 --dry-run", "rk cluster remove 4 5"),
     "rk cluster remove-voter": ("rk cluster remove-voter 4",),
+    "rk cluster replicate": ("rk cluster replicate", "rk cluster replicate orders --dry-run"),
     "rk cluster status": ("rk cluster status", "rk cluster status --watch 1"),
-    "rk cluster upgrade": ("rk cluster upgrade 2 --dry-run",),
+    "rk cluster upgrade": ("rk cluster upgrade --dry-run", "rk cluster upgrade"),
     "rk link check": ("rk link check --from kafka1:9093 --from-config kafka.properties", "rk link check old"),
     "rk link create": (
         "rk link create old --from kafka1:9093 --from-config kafka.properties",

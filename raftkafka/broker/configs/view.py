@@ -39,6 +39,8 @@ class ConfigView:
 
     settings: Settings
     image: Image
+    voters: int | None = None
+    """The current size of the cluster (`voter_count`); None takes it from the settings."""
 
     def topic_config(self, name: str, own: str | None) -> DescribedConfig:
         """The config `name` of a topic that sets it to `own`, or does not set it."""
@@ -81,7 +83,7 @@ class ConfigView:
             behind = self._behind(tuple(same))
             value = behind[0].value
             if behind[0].source >= ConfigSource.STATIC_BROKER_CONFIG:
-                value = _text(_field(self.settings, first))
+                value = _text(_field(self.settings, first, self.voters))
             yield _broker_config(first.name, value, behind, _kind(first))
             for other in same[1:]:
                 if other in given:
@@ -115,7 +117,8 @@ class ConfigView:
             found += [ConfigSynonym(name=name, value=configs[name], source=source) for name in names if name in configs]
         given = dict(self.settings.given)
         static = [name for name in names if name in given]
-        value, default = _field(self.settings, BY_NAME[names[0]]), _default_of(self.settings, BY_NAME[names[0]])
+        key = BY_NAME[names[0]]
+        value, default = _field(self.settings, key, self.voters), _default_of(self.settings, key, self.voters)
         for name in static:
             found.append(ConfigSynonym(name=name, value=given[name], source=ConfigSource.STATIC_BROKER_CONFIG))
         if not static and value != default:
@@ -208,23 +211,23 @@ def _broker_config(name: str, value: str | None, behind: list[ConfigSynonym], ki
     )
 
 
-def _field(settings: Settings, key: Key) -> object:
+def _field(settings: Settings, key: Key, voters: int | None = None) -> object:
     """The value of a setting in the unit of `key`. Settings hold minutes and hours as milliseconds."""
     value: object = key.value_in(settings)
     if value is None:
-        return _derived(settings).get(key.name)
+        return _derived(settings, voters).get(key.name)
     if isinstance(value, int) and value > 0 and key.name.endswith((".minutes", ".hours")):
         return value // (HOUR_MS if key.name.endswith(".hours") else MINUTE_MS)
     return value
 
 
-def _default_of(settings: Settings, key: Key) -> object:
-    return _derived(settings).get(key.name, _field(_DEFAULTS, key))
+def _default_of(settings: Settings, key: Key, voters: int | None) -> object:
+    return _derived(settings, voters).get(key.name, _field(_DEFAULTS, key))
 
 
-def _derived(settings: Settings) -> dict[str, int]:
+def _derived(settings: Settings, voters: int | None) -> dict[str, int]:
     """The defaults that depend on other settings. Intervals that the coordinator chooses show Kafka's default."""
-    voters = len(settings.voters)
+    voters = voters or len(settings.voters)
     return {
         "group.consumer.heartbeat.interval.ms": _DEFAULTS.groups.consumer.nominal("heartbeat_interval_ms"),
         "group.consumer.assignment.interval.ms": _DEFAULTS.groups.consumer.nominal("assignment_interval_ms"),

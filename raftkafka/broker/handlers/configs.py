@@ -17,6 +17,7 @@ from typing import Final
 from raftkafka.broker.configs.loggers import alter_loggers, describe_loggers
 from raftkafka.broker.configs.store_reload import StoreReload, without_stores
 from raftkafka.broker.configs.view import ConfigView, GroupConfigsView, TopicConfigs, documentation
+from raftkafka.broker.configs.voter_count import voter_count
 from raftkafka.broker.handlers.forwarding import forward
 from raftkafka.broker.handlers.metadata import APPLY_WAIT_S
 from raftkafka.broker.membership.controller_channel import ControllerChannel
@@ -62,7 +63,9 @@ class ConfigsHandler:
         store: MetadataStore,
         channel: ControllerChannel,
         tls: Mapping[str, Tls] | None = None,
+        voters: Callable[[], int | None] = lambda: None,
     ) -> None:
+        self._voters = voters
         self._stores = StoreReload(settings, tls or {})
         self._settings = settings
         self._store = store
@@ -218,7 +221,7 @@ class ConfigsHandler:
         )
 
     def describe(self, context: RequestContext, request: DescribeConfigs) -> DescribeConfigsResponse:
-        view = ConfigView(settings=self._settings, image=self._store.image)
+        view = ConfigView(settings=self._settings, image=self._store.image, voters=self._voters())
         topics = TopicConfigs(view, partial(_shown, request, ResourceType.TOPIC))
         groups = GroupConfigsView(view, partial(_shown, request, ResourceType.GROUP))
 
@@ -314,7 +317,11 @@ def _shows(image: Image, resource: AlterConfigsResource) -> bool:
 
 def routes(services: Services) -> Routes:
     handler = ConfigsHandler(
-        settings=services.settings, store=services.store, channel=services.channel, tls=services.tls
+        settings=services.settings,
+        store=services.store,
+        channel=services.channel,
+        tls=services.tls,
+        voters=lambda: voter_count(services.settings, services.store.image, services.consensus),
     )
     return {
         DescribeConfigs: handler.describe,

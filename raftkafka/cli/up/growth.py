@@ -33,7 +33,25 @@ async def _grow(places: Sequence[NodePlace], options: Mapping[str, Any]) -> int:
         for place in places:
             if place.node_id not in voters:
                 await admin.add_voter(place.node_id, HOST, place.ports.raft)
-        return await _copy(admin, [place.node_id for place in places])
+        copied = await _copy(admin, [place.node_id for place in places])
+        await _guard_transactions(admin)
+        return copied
+
+
+async def _guard_transactions(admin: Admin) -> None:
+    """A transaction log that was created on one node accepts writes with one replica in sync."""
+    import asyncio
+
+    from raftkafka.cli.output import say
+    from raftkafka.client.admin.added_replicas import raise_transaction_min_isr, until_copied
+    from raftkafka.model.topics import TRANSACTIONS_TOPIC
+
+    try:
+        await asyncio.wait_for(until_copied(admin, [TRANSACTIONS_TOPIC]), _TIMEOUT_MS / 1000)
+    except TimeoutError:
+        say(f"{TRANSACTIONS_TOPIC} is still being copied; run `rk cluster replicate` to raise its min.insync.replicas")
+    else:
+        await raise_transaction_min_isr(admin)
 
 
 async def _copy(admin: Admin, nodes: Sequence[int]) -> int:
@@ -41,7 +59,7 @@ async def _copy(admin: Admin, nodes: Sequence[int]) -> int:
 
     factor = min(REPLICAS, len(nodes))
     topics = await admin.known_topics(await admin.list_topics(include_internal=True))
-    few = [topic for topic in topics if len(topic.partitions[0].replica_nodes) < factor]
+    few = [topic for topic in topics if any(len(each.replica_nodes) < factor for each in topic.partitions)]
     if few:
         brokers = (await admin.describe_cluster()).brokers
         await admin.alter_partition_reassignments(

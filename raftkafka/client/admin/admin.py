@@ -46,6 +46,7 @@ from raftkafka.model.ids import NodeId, Offset, PartitionIndex, TimestampMs
 
 if TYPE_CHECKING:
     from raftkafka.client.admin.configs import ConfigResource
+    from raftkafka.client.admin.risks import Survey
     from raftkafka.model.api.configs import (
         AlterableConfig,
         DescribedConfig,
@@ -70,6 +71,7 @@ if TYPE_CHECKING:
         DeleteTopicsResponse,
         NewTopic,
     )
+    from raftkafka.model.risks import Assessment
 
 _Response = TypeVar("_Response")
 _RETRY_S: Final = 0.05
@@ -399,6 +401,20 @@ class Admin(
     async def describe_quorum(self) -> DescribeQuorumResponse:
         """Return the Raft leader's view of the voters. Waits while there is no leader."""
         return await self._read(DescribeQuorum(), DescribeQuorumResponse, lambda answer: answer.error_code)
+
+    async def survey(self) -> Survey:
+        """Return the brokers, voters, disks, topics and moves at once. Needs DESCRIBE on the cluster. Raises ApiError."""
+        from raftkafka.client.admin.risks import survey
+        from raftkafka.model.api.configs import DescribeConfigsResponse
+
+        return await survey(self, lambda request: self._read(request, DescribeConfigsResponse))
+
+    async def describe_risks(self) -> Assessment:
+        """Return what has stopped, and what stops if any one node stops now. Raises ApiError, as `survey` does.
+
+        A topic is checked only if the caller has DESCRIBE and DESCRIBE_CONFIGS on it. An unchecked topic is a risk.
+        """
+        return (await self.survey()).assessment()
 
     async def add_voter(
         self, node_id: int, host: str, port: int, *, directory_id: bytes = NO_DIRECTORY, cluster_id: str | None = None

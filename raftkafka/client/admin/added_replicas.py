@@ -1,0 +1,139 @@
+"""Gives partitions the replicas that they need to survive the stop of a node. Layer 3.
+
+Invariant: a plan only adds replicas, and only on disks that have room for them.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections import Counter
+from collections.abc import Collection, Iterable
+from typing import TYPE_CHECKING, Final
+
+from raftkafka.client.admin.configs import ConfigResource
+from raftkafka.client.admin.risks import MIN_INSYNC, Survey
+from raftkafka.client.types import TopicPartition
+from raftkafka.model.api.cluster import PartitionMetadata, TopicMetadata
+from raftkafka.model.api.configs import AlterableConfig, ResourceType
+from raftkafka.model.disk_room import DiskRoom, size_text
+from raftkafka.model.ids import NO_NODE, NodeId
+from raftkafka.model.topics import TRANSACTIONS_TOPIC
+
+if TYPE_CHECKING:
+    from raftkafka.client.admin.admin import Admin
+
+REPLICAS: Final = 3
+PAUSING_BYTES_MAX: Final = 256 << 20
+"""`min.insync.replicas` is capped by the number of replicas, so more replicas can pause writes until they are in sync.
+Producers outlast a copy of this size with their retries.
+"""
+_POLL_S: Final = 0.25
+
+
+class _RefusedError(Exception):
+    """A topic cannot get its replicas; the message says why."""
+
+
+class AddedReplicas:
+    """A plan for those of `topics` that need every replica: new replica lists in `targets`, or a reason in `refused`."""
+
+    def __init__(self, survey: Survey, topics: Iterable[TopicMetadata]) -> None:
+        self._survey = survey
+        self._racks = {each.node_id: each.rack for each in survey.cluster.brokers}
+        self._machines = {each.node_id: each.machine for each in survey.upkeep.machines} if survey.upkeep else {}
+        self._sizes: Counter[TopicPartition] = Counter()
+        self._room: dict[NodeId, int] = {}
+        for node, directories in survey.log_dirs.items():
+            for log in (log for each in directories for log in each.partitions):
+                key = TopicPartition(log.topic, log.partition)
+                self._sizes[key] = max(self._sizes[key], log.size_bytes)
+            rooms = [room.room_bytes for room in map(DiskRoom.of, directories) if room is not None]
+            if rooms and node not in survey.leaving:
+                self._room[node] = max(rooms)
+        self._moves = survey.moves or {}
+        for key, move in self._moves.items():
+            for node in self._room.keys() & move.adding_replicas:
+                self._room[node] -= self._sizes[key]
+        self._counts = Counter(n for topic in survey.topics for each in topic.partitions for n in each.replica_nodes)
+        self.copy_bytes = 0
+        self.targets: dict[TopicPartition, list[NodeId]] = {}
+        self.refused: dict[str, str] = {}
+        # Every group and transaction depends on the internal topics, so they get the room first.
+        for topic in sorted(topics, key=lambda each: not each.is_internal):
+            before = dict(self._room), self._counts.copy(), self.copy_bytes
+            try:
+                self.targets |= self._of_topic(topic)
+            except _RefusedError as error:
+                self._room, self._counts, self.copy_bytes = before
+                self.refused[topic.name] = str(error)
+
+    def _of_topic(self, topic: TopicMetadata) -> dict[TopicPartition, list[NodeId]]:
+        least = self._survey.min_insync_replicas.get(topic.name)
+        if least is None:
+            raise _RefusedError("its configs cannot be read; that needs DESCRIBE_CONFIGS")
+        few = {
+            key: each
+            for each in topic.partitions
+            if len(each.replica_nodes) <= least
+            and (key := TopicPartition(topic.name, each.partition)) not in self._moves
+        }
+        targets = {key: self._extended(each, self._sizes[key], least) for key, each in few.items()}
+        paused = {key: len(each.replica_nodes) for key, each in few.items() if len(each.replica_nodes) < least}
+        if (size := sum(self._sizes[key] for key in paused)) > PAUSING_BYTES_MAX:
+            raise _RefusedError(
+                f"writes with acks=all would pause while {size_text(size)} are copied. First run `rk config set "
+                f"{MIN_INSYNC}={min(paused.values())} --topic={topic.name}`, and set it to {least} after the copy"
+            )
+        return targets
+
+    def _extended(self, partition: PartitionMetadata, size: int, least: int) -> list[NodeId]:
+        if partition.leader_id == NO_NODE:
+            raise _RefusedError(f"partition {partition.partition} has no leader to copy from")
+        replicas = list(partition.replica_nodes)
+
+        def crowding(node: NodeId) -> tuple[int, ...]:
+            shared = [sum(of.get(each) == of.get(node) for each in replicas) for of in (self._machines, self._racks)]
+            return (*shared, self._counts[node], node)
+
+        while len(replicas) < max(REPLICAS, least + 1):
+            free = [node for node, room in self._room.items() if room >= size and node not in replicas]
+            if not free:
+                break
+            chosen = min(free, key=crowding)
+            replicas.append(chosen)
+            self._room[chosen] -= size
+            self._counts[chosen] += 1
+            self.copy_bytes += size
+        if len(replicas) <= least:
+            cause = f"have room for {size_text(size)}" if self._room.keys() - replicas else "run and take replicas"
+            raise _RefusedError(f"with {MIN_INSYNC}={least} it needs {least + 1} replicas, but too few brokers {cause}")
+        return replicas
+
+
+async def until_copied(admin: Admin, topics: Collection[str]) -> None:
+    """Wait until no partition of these topics is moving. Raises ApiError."""
+    while True:
+        if not any(each.topic in topics for each in await admin.list_partition_reassignments()):
+            return
+        await asyncio.sleep(_POLL_S)
+
+
+async def raise_transaction_min_isr(admin: Admin) -> int | None:
+    """Give a grown transaction log the `min.insync.replicas` of a new one, if a node may still stop afterwards.
+
+    Call this once its replicas are copied. Returns the new value, or None if nothing has changed. Raises ApiError.
+    """
+    partitions = [each for topic in await admin.known_topics([TRANSACTIONS_TOPIC]) for each in topic.partitions]
+    if not partitions or any(each.leader_id == NO_NODE or each.offline_replicas for each in partitions):
+        return None
+    log = ConfigResource(ResourceType.TOPIC, TRANSACTIONS_TOPIC)
+    broker = ConfigResource(ResourceType.BROKER, str(partitions[0].leader_id))
+    configs = await admin.describe_configs([log, broker])
+    current, wanted = (
+        next(int(each.value or 1) for each in configs[resource] if each.name == name)
+        for resource, name in ((log, MIN_INSYNC), (broker, "transaction.state.log.min.isr"))
+    )
+    if not current < wanted < min(len(each.replica_nodes) for each in partitions):
+        return None
+    await admin.alter_configs({log: [AlterableConfig(name=MIN_INSYNC, value=str(wanted))]})
+    return wanted

@@ -1,0 +1,112 @@
+"""Collects the facts for `metadata.risks`, with requests that nodes of earlier releases answer too. Layer 3."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable, Callable, Mapping, Sequence
+from typing import TYPE_CHECKING, Final, TypeVar
+
+from raftkafka.client.types import TopicPartition
+from raftkafka.metadata.risks import ClusterFacts, PartitionFacts, TopicFacts, assess
+from raftkafka.model.api.cluster import DescribeClusterResponse, DescribeQuorumResponse, TopicMetadata
+from raftkafka.model.api.configs import DescribeConfigs, DescribeConfigsResource, DescribeConfigsResponse, ResourceType
+from raftkafka.model.api.log_dirs import DescribedLogDir
+from raftkafka.model.api.reassignments import OngoingReassignment
+from raftkafka.model.api.upkeep import DescribeUpkeepResponse
+from raftkafka.model.disk_room import DiskRoom
+from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.features import UPKEEP
+from raftkafka.model.frozen import frozen
+from raftkafka.model.ids import NO_NODE, NodeId
+from raftkafka.model.risks import Assessment
+
+if TYPE_CHECKING:
+    from raftkafka.client.admin.admin import Admin
+
+MIN_INSYNC: Final = "min.insync.replicas"
+_WAIT_S: Final = 5.0
+_T = TypeVar("_T")
+
+
+@frozen
+class Survey:
+    """The cluster as one client sees it. `upkeep` and `moves` are None if the controller did not tell them."""
+
+    cluster: DescribeClusterResponse
+    quorum: DescribeQuorumResponse
+    upkeep: DescribeUpkeepResponse | None
+    moves: Mapping[TopicPartition, OngoingReassignment] | None
+    log_dirs: Mapping[NodeId, Sequence[DescribedLogDir]]
+    topics: Sequence[TopicMetadata]
+    min_insync_replicas: Mapping[str, int]
+    has_all_topics: bool
+
+    @property
+    def leaving(self) -> set[NodeId]:
+        return {each.node_id for each in (*self.upkeep.draining, *self.upkeep.removing)} if self.upkeep else set()
+
+    def assessment(self) -> Assessment:
+        return assess(
+            ClusterFacts(
+                brokers={each.node_id for each in self.cluster.brokers},
+                fenced={each.node_id for each in self.cluster.brokers if each.fenced},
+                leaving=self.leaving,
+                quorum=self.quorum,
+                disks={node: [DiskRoom.of(each) for each in dirs] for node, dirs in self.log_dirs.items()},
+                topics=map(self._facts, self.topics),
+                has_all_topics=self.has_all_topics,
+            )
+        )
+
+    def _facts(self, topic: TopicMetadata) -> TopicFacts:
+        partitions = []
+        for each in topic.partitions:
+            facts = PartitionFacts(each.replica_nodes, () if each.leader_id == NO_NODE else each.isr_nodes)
+            move = self.moves.get(TopicPartition(topic.name, each.partition)) if self.moves else None
+            if move is not None and move.replicas == each.replica_nodes:
+                facts = facts._replace(adding=move.adding_replicas, removing=move.removing_replicas)
+            partitions.append(facts)
+        return TopicFacts(topic.name, self.min_insync_replicas.get(topic.name, 1), partitions)
+
+
+async def survey(admin: Admin, describe: Callable[[DescribeConfigs], Awaitable[DescribeConfigsResponse]]) -> Survey:
+    cluster, quorum = await admin.describe_cluster(), await admin.describe_quorum()
+    has_controller = quorum.leader_id != NO_NODE
+    upkeep, moves, answers = await asyncio.gather(
+        _if_told(admin.describe_upkeep() if has_controller and cluster.feature_level >= UPKEEP else None),
+        _if_told(admin.list_partition_reassignments() if has_controller else None),
+        asyncio.gather(
+            *(_if_told(admin.describe_log_dirs([each.node_id])) for each in cluster.brokers if not each.fenced)
+        ),
+    )
+    log_dirs = {node: dirs for answer in answers if answer for node, dirs in answer.items()}
+    # The ISRs are read after the slow requests, because they change fastest.
+    topics = await admin.known_topics(await admin.list_topics(include_internal=True))
+    listed = {each.name for each in topics}
+    # The logs reveal the topics that ACLs hide from this client.
+    stored = {log.topic for dirs in log_dirs.values() for each in dirs for log in each.partitions}
+    resources = [
+        DescribeConfigsResource(resource_type=ResourceType.TOPIC, resource_name=name, configuration_keys=(MIN_INSYNC,))
+        for name in sorted(listed | stored)
+    ]
+    described = (await describe(DescribeConfigs(resources=tuple(resources)))).resources if resources else ()
+    least = {each.resource_name: int(config.value or 1) for each in described for config in each.configs}
+    deleted = {each.resource_name for each in described if each.error_code is ErrorCode.UNKNOWN_TOPIC_OR_PARTITION}
+    return Survey(
+        cluster=cluster,
+        quorum=quorum,
+        upkeep=upkeep,
+        moves=moves,
+        log_dirs=log_dirs,
+        topics=topics,
+        min_insync_replicas=least,
+        has_all_topics=(listed | stored) - deleted <= listed & least.keys(),
+    )
+
+
+async def _if_told(asked: Awaitable[_T] | None) -> _T | None:
+    """One silent node must not hide the state of the others."""
+    try:
+        return None if asked is None else await asyncio.wait_for(asked, _WAIT_S)
+    except (ApiError, TimeoutError):
+        return None

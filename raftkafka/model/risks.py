@@ -1,0 +1,207 @@
+"""The answer to "what stops if any one node stops now?", and its wording. Layer 0.
+
+`metadata.risks` computes the answer. The console has its own wording of each kind and remedy, in two languages.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from enum import StrEnum
+from typing import Final, Literal, NamedTuple
+
+from raftkafka.model.frozen import frozen
+
+Severity = Literal["stopped", "at_risk", "warning"]
+"""Something has stopped already, would stop with one more node, or only needs attention."""
+
+Subject = Literal["cluster", "topics", "groups", "transactions"]
+"""`groups` and `transactions` stand for their internal topics."""
+
+
+class RiskKind(StrEnum):
+    """The most urgent kind comes first."""
+
+    NO_CONTROLLER = "no_controller"
+    NO_LEADER = "no_leader"
+    BELOW_MIN_ISR = "below_min_isr"
+    MISSING_VOTE = "missing_vote"
+    LAST_IN_SYNC = "last_in_sync"
+    AT_MIN_ISR = "at_min_isr"
+    TOO_FEW_VOTERS = "too_few_voters"
+    SINGLE_REPLICA = "single_replica"
+    TOO_FEW_REPLICAS = "too_few_replicas"
+    NODE_DOWN = "node_down"
+    VOTER_WITHOUT_VOTE = "voter_without_vote"
+    UNDER_REPLICATED = "under_replicated"
+    DISK_OFFLINE = "disk_offline"
+    DISK_WITHOUT_ROOM = "disk_without_room"
+    DISKS_UNCHECKED = "disks_unchecked"
+    TOPICS_UNCHECKED = "topics_unchecked"
+
+    @property
+    def severity(self) -> Severity:
+        return _KINDS[self].severity
+
+
+class Action(StrEnum):
+    """What mends a risk."""
+
+    START_NODES = "start_nodes"
+    CHECK_NETWORK = "check_network"
+    CATCH_UP = "catch_up"
+    ELECT = "elect"
+    REPLICATE = "replicate"
+    ADD_BROKERS = "add_brokers"
+    ADD_VOTERS = "add_voters"
+    RESTORE_VOTE = "restore_vote"
+    FREE_DISK = "free_disk"
+    REPAIR_DISK = "repair_disk"
+    GRANT = "grant"
+
+
+class StopVerdict(StrEnum):
+    """Whether a node may stop now."""
+
+    SAFE = "safe"
+    """Nothing more stops."""
+    WAIT = "wait"
+    """Something stops that would not if the other nodes were running and in sync, or the answer is unknown."""
+    LASTING = "lasting"
+    """Something stops, and waiting does not change that."""
+
+
+class _Kind(NamedTuple):
+    severity: Severity
+    summary: str
+    lasting: bool = False
+
+
+_KINDS: Final = {
+    RiskKind.NO_CONTROLLER: _Kind("stopped", "The cluster has no controller. Changes and writes with acks=all stop."),
+    RiskKind.NO_LEADER: _Kind("stopped", "Reads and writes have stopped on {what}: no leader."),
+    RiskKind.BELOW_MIN_ISR: _Kind(
+        "stopped", "Writes with acks=all have stopped on {what}: fewer working replicas than min.insync.replicas."
+    ),
+    RiskKind.MISSING_VOTE: _Kind("at_risk", "If {any} stops, the cluster has no controller: votes are missing."),
+    RiskKind.LAST_IN_SYNC: _Kind("at_risk", "If {any} stops, reads and writes stop on {what}: one replica is in sync."),
+    RiskKind.AT_MIN_ISR: _Kind(
+        "at_risk", "If {any} stops, writes with acks=all stop on {what}: only min.insync.replicas replicas work."
+    ),
+    RiskKind.TOO_FEW_VOTERS: _Kind(
+        "at_risk", "If {any} stops, the cluster has no controller: it has fewer than three voters.", lasting=True
+    ),
+    RiskKind.SINGLE_REPLICA: _Kind(
+        "at_risk", "If {any} stops, reads and writes stop on {what}: there is only one replica.", lasting=True
+    ),
+    RiskKind.TOO_FEW_REPLICAS: _Kind(
+        "at_risk",
+        "If {any} stops, writes with acks=all stop on {what}: min.insync.replicas requires every replica.",
+        lasting=True,
+    ),
+    RiskKind.NODE_DOWN: _Kind("warning", "The cluster runs without {all}."),
+    RiskKind.VOTER_WITHOUT_VOTE: _Kind("warning", "The quorum lacks the vote of {all}."),
+    RiskKind.UNDER_REPLICATED: _Kind("warning", "Replicas are out of sync on {what}."),
+    RiskKind.DISK_OFFLINE: _Kind("warning", "A log directory is offline on {all}.", lasting=True),
+    RiskKind.DISK_WITHOUT_ROOM: _Kind(
+        "warning", "A disk has no room beyond its reserve on {all}. Its replicas stop when it is full.", lasting=True
+    ),
+    RiskKind.DISKS_UNCHECKED: _Kind("warning", "The disks of {all} were not checked: no response."),
+    RiskKind.TOPICS_UNCHECKED: _Kind("warning", "Some topics were not checked: they could not be described."),
+}
+
+REPLICATE_COMMAND: Final = "rk cluster replicate"
+
+_REMEDIES: Final = {
+    Action.START_NODES: "Start {all}. If a node is gone for good, replace it or use `rk cluster remove`.",
+    Action.CHECK_NETWORK: "Check the logs of the nodes and the network between them.",
+    Action.CATCH_UP: "Wait for {all} to catch up. `rk why partition` explains a replica that does not.",
+    Action.ELECT: "Ask `rk why partition` for the cause. `rk cluster elect-leaders --unclean` may lose records.",
+    Action.REPLICATE: f"Run `{REPLICATE_COMMAND}`.",
+    Action.ADD_BROKERS: f"Add brokers until there are more than min.insync.replicas, then run `{REPLICATE_COMMAND}`.",
+    Action.ADD_VOTERS: "Grow to three voters with `rk cluster add-voter`, or a local cluster with `rk up --nodes 3`.",
+    Action.RESTORE_VOTE: "Restore the Raft files of {all}, or use `rk cluster remove-voter` and then `add-voter`.",
+    Action.FREE_DISK: "Enlarge the disk of {all}, lower the retention, or add a node and run `rk cluster balance`.",
+    Action.REPAIR_DISK: "Repair or replace the disk, and restart {all}.",
+    Action.GRANT: "Ask as a user with DESCRIBE and DESCRIBE_CONFIGS on all topics.",
+}
+
+_NAMES_SHOWN: Final = 3
+
+
+@frozen
+class Risk:
+    """One thing that has stopped, could stop or needs attention, with its remedy."""
+
+    kind: RiskKind
+    action: Action
+    subject: Subject = "cluster"
+    nodes: tuple[int, ...] = ()
+    """The nodes whose stop does the harm. Empty unless the severity is `at_risk`."""
+    waits_for: tuple[int, ...] = ()
+    """The nodes that the remedy applies to."""
+    partitions: int = 0
+    topic_count: int = 0
+    topics: tuple[str, ...] = ()
+    """The first names, among those that the caller may describe."""
+
+    @property
+    def lasting(self) -> bool:
+        """Whether the risk remains when all nodes are running and in sync."""
+        return _KINDS[self.kind].lasting
+
+    @property
+    def summary(self) -> str:
+        return _KINDS[self.kind].summary.format(
+            any=_nodes(self.nodes, "or"), all=_nodes(self.waits_for, "and"), what=self._what()
+        )
+
+    @property
+    def remedy(self) -> str:
+        return _REMEDIES[self.action].format(all=_nodes(self.waits_for, "and"))
+
+    @property
+    def command(self) -> str | None:
+        """The command that is the whole remedy, if there is one."""
+        return REPLICATE_COMMAND if self.action is Action.REPLICATE else None
+
+    def _what(self) -> str:
+        count = _counted(self.partitions, "partition")
+        names = self.topics[:_NAMES_SHOWN]
+        topics = ", ".join(names) or _counted(self.topic_count, "topic")
+        if names and (others := self.topic_count - len(names)):
+            topics += f" and {_counted(others, 'other topic')}"
+        users = "" if self.subject == "topics" else f", which {self.subject} need"
+        return f"{'up to ' if len(self.nodes) > 1 and self.partitions > 1 else ''}{count} of {topics}{users}"
+
+
+@frozen
+class Assessment:
+    """The risks of a cluster at one moment, the most urgent first."""
+
+    risks: tuple[Risk, ...]
+    by_node: Mapping[int, tuple[Risk, ...]]
+    """For each known node, what speaks against stopping it."""
+
+    @property
+    def healthy(self) -> bool:
+        """Everything was checked and works, and any one node may stop."""
+        return not self.risks
+
+    def if_stops(self, node_id: int) -> tuple[Risk, ...]:
+        return self.by_node.get(node_id, ())
+
+    def verdict(self, node_id: int) -> StopVerdict:
+        risks = self.if_stops(node_id)
+        if not risks:
+            return StopVerdict.SAFE
+        return StopVerdict.LASTING if all(each.lasting for each in risks) else StopVerdict.WAIT
+
+
+def _counted(count: int, noun: str) -> str:
+    return f"{count} {noun}{'' if count == 1 else 's'}"
+
+
+def _nodes(ids: Sequence[int], word: Literal["and", "or"]) -> str:
+    if len(ids) < 2:
+        return f"node {ids[0]}" if ids else "the nodes"
+    return f"{'nodes' if word == 'and' else 'node'} {', '.join(map(str, ids[:-1]))} {word} {ids[-1]}"
