@@ -17,10 +17,10 @@ from tests.compatibility.fill_transactions import PROPERTIES
 pytestmark = pytest.mark.integration
 
 
-@pytest.fixture
-async def cluster(new_cluster):
+@pytest.fixture(params=["461d662", pytest.param("aa6e1b9", marks=pytest.mark.long)])
+async def cluster(new_cluster, request):
     made = new_cluster(1, PROPERTIES)
-    Archive(FROZEN / "461d662" / "overdue.tar.xz").unpack(made.directory)
+    Archive(FROZEN / request.param / "overdue.tar.xz").unpack(made.directory)
     made.start()
     await made.ready()
     return made

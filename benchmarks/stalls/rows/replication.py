@@ -14,7 +14,7 @@ from benchmarks.stalls.contents import WIDE_TOPIC, all_have, batch, elect, produ
 from benchmarks.stalls.links import NativeLink, demand
 from benchmarks.stalls.row import ask, job, nothing
 from benchmarks.stalls.rows.jobs import ordered
-from benchmarks.stalls.rows.records import each, written
+from benchmarks.stalls.rows.records import delete_records, each, values, written
 from benchmarks.stalls.scene import PATIENCE_MS, PATIENCE_S, Scene, until
 from raftkafka.model.api.broker_lifecycle import (
     AlterPartition,
@@ -24,6 +24,7 @@ from raftkafka.model.api.broker_lifecycle import (
     OfflineReplica,
 )
 from raftkafka.model.api.cluster import DescribeQuorum, Metadata
+from raftkafka.model.api.delete_records import DeleteRecords
 from raftkafka.model.api.elections import ElectLeaders
 from raftkafka.model.api.produce import Produce
 from raftkafka.model.api.quorum import AddRaftVoter, RemoveRaftVoter
@@ -165,6 +166,16 @@ ROWS = [
         only="kafka",
         jobs=("fetcher", "append of a follower"),
         **_REPLICAS,
+    ),
+    *ask(
+        DeleteRecords,
+        delete_records,
+        "replicated",
+        only="kafka",
+        check=lambda s, got: min(values(got, "low_watermark")) > 0,
+        jobs=("log starts of followers",),
+        needs=("records", *_REPLICAS["needs"]),
+        spends=("records",),
     ),
     ordered("ISR", check=_in_sync, **_REPLICAS),
     *ask(AlterPartition, _shrink, as_node=1, done=_in_sync, jobs=("ISR proposals",), **_REPLICAS),

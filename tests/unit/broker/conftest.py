@@ -12,6 +12,7 @@ from types import SimpleNamespace
 import pytest
 
 from raftkafka.adapters.disk import OsDisk
+from raftkafka.broker import background
 from raftkafka.broker.configs.live_settings import LiveSettings
 from raftkafka.broker.controller.controller import Controller
 from raftkafka.broker.controller.queue import ControllerQueue
@@ -579,3 +580,11 @@ async def world(make_world) -> World:
 @pytest.fixture
 async def os_world(make_world) -> World:
     return make_world(log={"flush_policy": FlushPolicy.OS})
+
+
+@pytest.fixture
+async def failed_tasks():
+    """The kinds of the background tasks that have failed."""
+    kinds = []
+    asyncio.get_running_loop().set_exception_handler(lambda _, context: kinds.append(context.get(background.KIND)))
+    return kinds

@@ -10,6 +10,7 @@ from itertools import pairwise
 import pytest
 
 from raftkafka.broker.replication import answers, followed, link
+from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.model.api.fetch import EpochEndOffset, Fetch, FetchPartitionResponse, FetchResponse
 from raftkafka.model.errors import CorruptionError, DiskFullError, ErrorCode, StorageError, SyncFailedError
 from raftkafka.model.ids import NodeId
@@ -601,3 +602,20 @@ async def test_many_batches_are_appended_in_pieces(world, leader, orders, monkey
         leader.append(orders, epoch=0)
     await world.until(lambda: orders.log.log_end_offset == 10)
     assert counts == [4, 4, 2]
+
+
+async def test_a_bug_in_one_append_takes_only_that_replica_offline(world, leader, orders, failed_tasks):
+    other = await following(world, "other")
+    orders.set_follower_watermark = lambda _: 1 / 0
+    leader.append(other, epoch=0)
+    await world.until(lambda: other.log.log_end_offset == 1)
+    assert (orders.offline is not None, other.offline, failed_tasks) == (True, None, [TaskKind.REPLICA_APPEND])
+
+
+async def test_a_fetcher_restarts_after_a_bug(world, leader, orders, failed_tasks):
+    leader.whole = ZeroDivisionError()
+    await world.until(lambda: failed_tasks)
+    leader.whole = None
+    leader.append(orders, epoch=0)
+    await world.until(lambda: orders.log.log_end_offset == 1)
+    assert failed_tasks == [TaskKind.FETCHER]

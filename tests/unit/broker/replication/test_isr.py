@@ -7,6 +7,7 @@ import asyncio
 import pytest
 
 from raftkafka.broker.replication.isr import IsrProposer
+from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.metadata.decide import partitions
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import NodeId
@@ -197,3 +198,25 @@ async def test_many_partitions_are_one_request(world, proposer, channel):
         proposer.consider(partition)
     await asyncio.sleep(0.01)
     assert [len(each.partitions) for each in channel.asked] == [5]
+
+
+async def test_a_proposal_outlasts_a_failure_of_the_task(world, shared, proposer, channel, failed_tasks):
+    channel.failures.append(ZeroDivisionError())
+    caught_up(world, shared, 3)
+    proposer.consider(shared)
+    await world.until(lambda: shared.leader.isr == (1, 2, 3))
+    assert failed_tasks == [TaskKind.ISR_PROPOSALS]
+
+
+async def test_a_follower_joins_only_once_it_has_dropped_deleted_records(world, shared, proposer):
+    world.send(shared, acks=1)
+    await asyncio.sleep(1)
+    caught_up(world, shared, 2)
+    shared.delete_records_before(1)
+    for start, isr in (0, (1, 2)), (1, (1, 2, 3)):
+        shared.on_replica_fetch(
+            3, fetch_offset=1, flushed_offset=1, broker_epoch=world.epoch(3), log_start_offset=start
+        )
+        proposer.consider(shared)
+        await asyncio.sleep(0.01)
+        assert shared.leader.isr == isr
