@@ -81,6 +81,7 @@ class TaskKind(StrEnum):
     WATERMARK_CHECKPOINT = "high watermark checkpoint", Unit.TASK, _RESTARTS
     RECOVERY_CHECKPOINT = "recovery point checkpoint", Unit.TASK, _RESTARTS
     LOG_START_CHECKPOINT = "log start checkpoint", Unit.TASK, _RESTARTS
+    HISTORY_CHECKPOINT = "history checkpoint", Unit.TASK, _RESTARTS
     FLUSH = "flush", Unit.TASK, _RESTARTS
     RETENTION = "retention", Unit.TASK, _RESTARTS
     COMPACTION = "compaction", Unit.TASK, _RESTARTS

@@ -172,6 +172,7 @@ def assemble(
     raft = build_raft(
         given,
         directory=raft_directory,
+        history=log_dirs.history.own,
         cluster_id=cluster_id,
         tracing=tracing,
         security=security,
@@ -316,7 +317,7 @@ def assemble(
         readiness=readiness,
         rejoining=Rejoining(
             node_id=settings.node_id,
-            returns_votes=settings.controller.auto_balance_enable,
+            returns_votes=settings.controller.returns_votes,
             store=store,
             consensus=raft.consensus,
             replicas=replicas,
