@@ -64,6 +64,8 @@ class TaskKind(StrEnum):
     INITIALIZATION = "cluster initialization", Unit.TASK, _RESTARTS
     FENCING = "fencing", Unit.TASK
     UPKEEP = "upkeep", Unit.TASK, _RESTARTS
+    DISK_REPORT = "disk report", Unit.TASK
+    MOVE_GUARD = "guard of moves", Unit.TASK, _RESTARTS
     LEADER_BALANCE = "leader balance", Unit.TASK, _RESTARTS
     RETURNING_VOTERS = "returning voters", Unit.TASK, _RESTARTS
 

@@ -82,6 +82,9 @@ class Answers:
             for piece in (records,) if size <= self._whole_bytes else _pieces(records):
                 if appended and not self._is_same_after_pause(partition):
                     return appended
+                if followed.is_moving_in(partition) and not partition.space.takes_copy(len(piece)):
+                    followed.back_off(partition, ErrorCode.KAFKA_STORAGE_ERROR)
+                    return appended
                 try:
                     if log.log_start_offset == log.log_end_offset:
                         _begin_with_batch(partition, piece)

@@ -14,6 +14,7 @@ from collections import OrderedDict
 from collections.abc import Callable
 from typing import Final
 
+from raftkafka.broker.logs.disk_space import LOOK_S
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.replication.throttle import ReplicaThrottle
 from raftkafka.model.api.fetch import FetchPartition
@@ -87,6 +88,11 @@ class Followed:
         is_listed = self.partitions.get(partition.topic_partition) is partition
         return is_listed and partition.leader is None and partition.offline is None
 
+    def is_moving_in(self, partition: Partition) -> bool:
+        """Whether a reassignment adds this replica, and no write waits for it yet."""
+        state = partition.state
+        return state is not None and self._node_id in state.adding and self._node_id not in state.isr
+
     def look(self) -> None:
         """Update the session from the partitions. It may pause between two of them."""
         session, touched, now = self.session, self.touched, asyncio.get_running_loop().time()
@@ -119,6 +125,10 @@ class Followed:
             return False
         if self.throttle is not None and (pause_s := self._held_up_s(partition)) > 0:
             self.pausing.begin(key, until=now + min(pause_s, THROTTLED_PAUSE_MAX_S))
+            session.forget(key)
+            return False
+        if self.is_moving_in(partition) and partition.space.holds_up_copies():
+            self.pausing.begin(key, until=now + LOOK_S)
             session.forget(key)
             return False
         log, row = partition.log, session.rows.get(key)
