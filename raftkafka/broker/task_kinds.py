@@ -91,6 +91,7 @@ class TaskKind(StrEnum):
 
     # Groups
     INTERNAL_TOPIC = "creation of an internal topic", Unit.REQUEST
+    COORDINATOR_WRITE = "write of a coordinator", Unit.REQUEST
     GROUP_LOAD = "loading of groups", Unit.PARTITION, _RESTARTS
     GROUP_TIMER = "timeouts of a group", Unit.GROUP
     OFFSET_EXPIRY = "expiry of committed offsets", Unit.TASK, _RESTARTS

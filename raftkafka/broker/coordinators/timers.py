@@ -89,7 +89,12 @@ def awaited(respond: Callable[[ErrorCode], _T], *, timeout_s: float) -> tuple[as
 
     def complete(code: ErrorCode) -> None:
         if not answer.done():
-            response = respond(code)
+            try:
+                response = respond(code)
+            except Exception as error:  # noqa: BLE001 - it fails this request, and not the others of the same commit
+                if not answer.done():
+                    answer.set_exception(error)
+                return
             if not answer.done():
                 answer.set_result(response)
 

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
+from functools import partial
 from itertools import islice
 
 from raftkafka.broker import background
@@ -25,7 +26,7 @@ from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.broker.turns import in_slices
 from raftkafka.group.commits import CommitPlan, WhyNot, plan_commit
 from raftkafka.group.effects import GroupState
-from raftkafka.group.records import encode
+from raftkafka.group.records import encode_checked
 from raftkafka.metadata.changes import Changes
 from raftkafka.metadata.image import Image
 from raftkafka.model.api.committed_offsets import OffsetCommit
@@ -100,11 +101,17 @@ class GroupCoordinator:
                 epoch=partition.leader_epoch,
                 clock=self._clock,
                 has_lease=self._has_lease,
-                encode=encode,
+                encode=encode_checked,
+                on_abandoned=partial(self._reload, key),
             )
             shard = GroupShard(self.parts, log)
             self._shards[key] = shard
             shard.start()
+
+    def _reload(self, key: TopicIdPartition) -> None:
+        if (shard := self._shards.get(key)) is not None and shard.log.is_abandoned:
+            self._drop(key, shard)
+            self.role_changed(shard.log.partition)
 
     def serving(self, group_id: GroupId) -> GroupShard | None:
         """As `shard_of`, with None in place of an error."""

@@ -17,7 +17,7 @@ from raftkafka.model.ids import ProducerId, TopicIdPartition
 from raftkafka.model.settings.values import TransactionSettings
 from raftkafka.model.topics import TRANSACTIONS_TOPIC
 from raftkafka.ports.clock import Clock
-from raftkafka.transaction.records import encode
+from raftkafka.transaction.records import encode_checked
 
 
 class TransactionCoordinator:
@@ -64,7 +64,7 @@ class TransactionCoordinator:
                 epoch=partition.leader_epoch,
                 clock=self._clock,
                 has_lease=self.has_lease,
-                encode=encode,
+                encode=encode_checked,
             )
             shard = TransactionShard(
                 log=log, settings=self.settings, clock=self._clock, sender=self._sender, take_id=self._take_id
