@@ -23,7 +23,7 @@ from raftkafka.metadata.decide.new_partitions import decide_create_partitions
 from raftkafka.metadata.decide.topics import decide_create_topics, why_not_new
 from raftkafka.metadata.group_configs import GROUP_CONFIGS, why_not_for_group, why_too_large
 from raftkafka.metadata.image import Image, Topic
-from raftkafka.metadata.links import LINKS_MAX, Link, Mirror, follows, range_above
+from raftkafka.metadata.links import LINKS_MAX, NO_RANGE, Link, Mirror, follows, range_above
 from raftkafka.metadata.placement import EQUAL_SHARES, RandomSource, Shares
 from raftkafka.model.api.links import DeleteLink, LinkSettings, LinkState, MirrorState
 from raftkafka.model.api.mirrors import LedMirror
@@ -31,6 +31,7 @@ from raftkafka.model.api.partitions import CreatePartitions, CreatePartitionsRes
 from raftkafka.model.api.topics import CreateTopics, CreateTopicsResponse, NewTopic
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import NO_TOPIC_ID, TopicId
+from raftkafka.model.kafka_types import fitted
 from raftkafka.model.settings.values import GroupSettings
 from raftkafka.model.slices import sliced
 from raftkafka.model.topics import why_illegal
@@ -220,7 +221,7 @@ def configure_group(
 def moved(topic: Topic, state: MirrorState, reason: str = "") -> SetMirror:
     """It is refused if the mark has changed since `topic` was read."""
     assert topic.mirror is not None
-    mirror = replace(topic.mirror, state=state, reason=reason, epoch=topic.mirror.epoch + 1)
+    mirror = replace(topic.mirror, state=state, reason=fitted(reason), epoch=topic.mirror.epoch + 1)
     return SetMirror(topic_id=topic.topic_id, mirror=mirror)
 
 
@@ -251,7 +252,8 @@ def promote(
         if sum(each.is_mirrored for each in topics_of(image, name)) != len(sealed):
             return []
         commands.append(SetLink(link=replace(link, state=LinkState.PROMOTED, sealed_access=b"", epoch=link.epoch + 1)))
-    return [SkipProducerIds(below=below), *commands]
+    # Without a range above the source's, our ids stay where they are. The leaders forget the source's producers (L9).
+    return commands if below == NO_RANGE else [SkipProducerIds(below=below), *commands]
 
 
 def _is_unchanged(topic: Topic, image: Image) -> bool:
