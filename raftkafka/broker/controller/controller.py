@@ -20,6 +20,7 @@ from typing import Any, Final, Protocol
 
 from raftkafka.broker import background
 from raftkafka.broker.background import Tasks
+from raftkafka.broker.controller.disk_watch import DiskWatch
 from raftkafka.broker.controller.leader_balance import LeaderBalance
 from raftkafka.broker.controller.liveness import BrokerLiveness
 from raftkafka.broker.controller.queue import ControllerQueue, Decide
@@ -132,9 +133,11 @@ class Controller:
         now_ms: Callable[[], TimestampMs],
         guard: Guard | None = None,
         links: Links | None = None,
+        disks: DiskWatch | None = None,
     ) -> None:
         self.guard = guard
         self.links = links
+        self.disks = disks or DiskWatch(store=store, peers=peers)
         self._settings = settings
         self._consensus = consensus
         self._queue = queue
@@ -212,6 +215,8 @@ class Controller:
                 await self._brokers_registered(max(factors, default=1), timeout_ms=request.timeout_ms)
             case CreatePartitions():
                 await self._brokers_registered(1, timeout_ms=request.timeout_ms)
+        if isinstance(request, CreateTopics | CreatePartitions) and len(self._store.image.brokers) > 1:
+            await self.disks.glance()
 
         def decide(image: Image) -> Decision:
             outcome = self._guarded(caller, image, request, partial(self._decide, image))
@@ -252,13 +257,16 @@ class Controller:
                     default_replication_factor=settings.default_replication_factor,
                     new_topic_id=self._new_topic_id,
                     random=self._random,
+                    shares=self.disks.shares(),
                 )
             case DeleteTopics():
                 return topics.decide_delete_topics(image, request, delete_topic_enable=settings.delete_topic_enable)
             case AllocateProducerIds():
                 return producers.decide_allocate_producer_ids(image, request)
             case CreatePartitions():
-                return new_partitions.decide_create_partitions(image, request, random=self._random)
+                return new_partitions.decide_create_partitions(
+                    image, request, random=self._random, shares=self.disks.shares()
+                )
             case AlterPartitionReassignments():
                 return reassignments.decide_reassign(image, request)
             case ListPartitionReassignments():
@@ -331,6 +339,7 @@ class Controller:
         self._balance.begin()
         self._upkeep = self._new_upkeep()
         self._moving.start(TaskKind.UPKEEP, self._upkeep.mover.run)
+        self._moving.start(TaskKind.MOVE_GUARD, self._upkeep.mover.guard.run)
         self._returning.begin()
         if self.links is not None:
             self.links.begin()
@@ -341,23 +350,24 @@ class Controller:
 
     def _new_upkeep(self) -> UpkeepRequests:
         """For one term of office: plans and absences of an earlier one are out of date."""
-        settings, store, consensus, peers = self._settings.controller, self._store, self._consensus, self._peers
+        settings, store, consensus = self._settings.controller, self._store, self._consensus
         mover = Mover(
             settings=settings,
             store=store,
             consensus=consensus,
-            peers=peers,
+            disks=self.disks,
             submit=self._submit,
             elect_preferred=self._balance.restore,
             remove_voter=self._returning.remove_voter,
         )
-        return UpkeepRequests(settings=settings, store=store, peers=peers, mover=mover)
+        return UpkeepRequests(settings=settings, store=store, disks=self.disks, mover=mover)
 
     def _resign(self) -> None:
         self.active = False
         self._term = None
         self._balance.end()
         self._moving.cancel()
+        self.disks.end()
         self._returning.end()
         if self.links is not None:
             self.links.end()

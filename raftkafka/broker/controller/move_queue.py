@@ -62,7 +62,7 @@ class MoveQueue:
         reading = await self._read_for(aim)
         image, barred = self._store.image, self._guard.barred()
         forecast = await in_slices(Forecast, image, reading, ahead_s=PLAN_AHEAD_S)
-        self.sizes = reading.sizes
+        self.sizes, self.unevenness = reading.sizes, None
         self.moves = await in_slices(moves.plan, image, aim, self.sizes, forecast.space(barred=barred))
         self._plan_again_at = self._now() + PLAN_AGAIN_S
         obstacle = await in_slices(obstacles.left_behind, image, aim, reading, self.moves)

@@ -14,34 +14,30 @@ from dataclasses import replace
 from typing import Final
 
 from raftkafka.broker.controller.absences import Absences
+from raftkafka.broker.controller.disk_watch import DiskWatch, pace
+from raftkafka.broker.controller.move_guard import MoveGuard
+from raftkafka.broker.controller.move_queue import MoveQueue
 from raftkafka.broker.controller.queue import Decide
-from raftkafka.broker.controller.sizes import partition_sizes
 from raftkafka.broker.membership.metadata_store import MetadataStore
 from raftkafka.broker.turns import in_slices
 from raftkafka.metadata import moves
 from raftkafka.metadata.decide import Decision, upkeep
 from raftkafka.metadata.image import Image
-from raftkafka.metadata.moves import Aim, Move, Sizes, Survey
+from raftkafka.metadata.moves import Aim, Survey
 from raftkafka.metadata.upkeep import Upkeep
 from raftkafka.model.api import Response
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.features import UPKEEP
 from raftkafka.model.ids import NodeId
 from raftkafka.model.settings.values import ControllerSettings
-from raftkafka.model.slices import sliced
 from raftkafka.ports.consensus import Consensus, NotLeaderError, OutcomeUnknownError
-from raftkafka.ports.peer import Peers
 
 _log = logging.getLogger("raftkafka.controller")
 
 STEP_S: Final = 0.25
 IDLE_S: Final = 3_600.0
-PARTITIONS_PER_STEP: Final = 10_000
-"""A step scans all partitions, so a larger cluster takes fewer steps."""
-PLAN_AGAIN_S: Final = 30.0
-"""A new plan waits for the moves of the last one, but not longer than this."""
-COPIES_PER_BROKER_MAX: Final = 64
-MOVES_PER_STEP_MAX: Final = 400
+GLANCE_S: Final = 10.0
+"""How often automatic balancing looks for disks that have run out of room."""
 
 
 class Mover:
@@ -55,7 +51,7 @@ class Mover:
         settings: ControllerSettings,
         store: MetadataStore,
         consensus: Consensus,
-        peers: Peers,
+        disks: DiskWatch,
         submit: Callable[[Decide], Awaitable[Response]],
         elect_preferred: Callable[[], Awaitable[None]],
         remove_voter: Callable[..., Awaitable[None]],
@@ -64,19 +60,20 @@ class Mover:
         self._settings = settings
         self._store = store
         self._consensus = consensus
-        self._peers = peers
+        self._disks = disks
         self._submit = submit
         self._elect_preferred = elect_preferred
         self._now = asyncio.get_running_loop().time
         self._absences = Absences(absence_s=settings.auto_balance_absence_ms / 1000)
         self._aim: Aim | None = None
         self._takers_since = self._now()
-        self._plan_again_at = 0.0
+        self._glance_at = self._now() + GLANCE_S
+        self._crowded: set[NodeId] = set()
         self._is_evacuating = False
         self._idle_at: tuple[Image, Aim] | None = None
         self.absent: frozenset[NodeId] = frozenset()
-        self.queued: list[Move] = []
-        self.sizes: Sizes = {}
+        self.guard = MoveGuard(store=store, disks=disks, submit=submit)
+        self.queue = MoveQueue(store=store, disks=disks, guard=self.guard)
         self.has_balanced = False
         """True from the end of a balance until the next one begins."""
         self.failure: str | None = None
@@ -86,10 +83,11 @@ class Mover:
         """Take steps until cancelled."""
         while True:
             if not self._has_work(self._store.image):
-                self._aim, self.queued, self.sizes, self._idle_at = None, [], {}, None
+                self._aim = self._idle_at = None
+                self.queue.clear()
                 await self._store.wait_for(self._has_work, timeout_s=IDLE_S)
                 continue
-            await sleep(STEP_S * max(1, self._store.image.topic_index().partition_count // PARTITIONS_PER_STEP))
+            await sleep(STEP_S * pace(self._store.image))
             try:
                 await self._step()
                 self.failure = None
@@ -132,30 +130,33 @@ class Mover:
             await self._set_own_goals()
         image = self._store.image
         aim = self._aim_at(image)
-        goals = image.upkeep
+        goals, queue = image.upkeep, self.queue
         self.has_balanced &= not goals.balancing
         if not (aim.leaving or goals.balancing or goals.throttled_rate):
-            self.sizes, self._idle_at, self._is_evacuating = {}, None, False
+            self._idle_at, self._is_evacuating = None, False
+            queue.clear()
             return
         if self._idle_at is not None and self._idle_at[0] is image and self._idle_at[1] == aim:
             return
-        found = await in_slices(moves.survey, image, aim, self.sizes)
+        found = await in_slices(moves.survey, image, aim, queue.sizes)
         wants_plan = aim.balance or found.replaceable
-        if wants_plan and not self.queued and (not found.flowing or self._now() >= self._plan_again_at):
-            await self._plan(image, aim)
-            if aim.balance and not self.queued and not found.flowing:
-                await self._end_balance(aim)
-        self._is_evacuating = bool(aim.leaving and (self.queued or found.flowing))
-        if self.queued:
+        if not wants_plan:
+            queue.notice.set(None)
+        elif queue.needs_plan(found) and await queue.plan(aim) and not found.flowing:
+            await self._end_balance(aim)
+        self._is_evacuating = bool(aim.leaving and (queue.moves or found.flowing))
+        if queue.moves:
             await self._begin_moves(aim, found)
-        is_over = not (goals.balancing or wants_plan or self.queued or found.flowing or found.delayed)
+        is_over = not (goals.balancing or wants_plan or queue.moves or found.flowing or found.delayed)
         if is_over and not any(found.held[each] for each in goals.leaving):
             await self._change_goals(lambda now: replace(now, throttled_rate=0) if now == goals else now)
+            if not found.moving:
+                self.guard.disown()
         # Running voters last: their removal waits until the voters that remain have a majority.
         for node_id in sorted(goals.removing, key=lambda each: each in self.voters() and image.is_active(each)):
             if not found.held[node_id]:
                 await self._remove(node_id)
-        if not wants_plan and not self.queued and not goals.removing:
+        if not wants_plan and not queue.moves and not goals.removing:
             self._idle_at = (image, aim)
 
     def _aim_at(self, image: Image) -> Aim:
@@ -164,7 +165,8 @@ class Mover:
         if aim != self._aim:
             if self._aim is None or aim.takers != self._aim.takers:
                 self._takers_since = self._now()
-            self._aim, self.queued, self._plan_again_at = aim, [], 0.0
+            self._aim = aim
+            self.queue.clear()
         return aim
 
     async def _set_own_goals(self) -> None:
@@ -178,6 +180,23 @@ class Mover:
         unchanged_s = self._now() - self._takers_since
         is_settled = unchanged_s >= self._settings.broker_session_timeout_ms / 1000 and not self._is_evacuating
         await self._change_goals(lambda goals: upkeep.automatic_goals(goals, aim, is_settled=is_settled), aim)
+        if len(aim.takers) > 1 and self._now() >= self._glance_at:
+            self._glance_at = self._now() + GLANCE_S
+            await self._relieve_disks(aim)
+
+    async def _relieve_disks(self, aim: Aim) -> None:
+        """Make one balance due when a broker runs out of room while another one has some."""
+        await self._disks.glance()
+        rooms = {node: disks for node, disks in self._disks.rooms().items() if node in aim.takers}
+        full = {node for node, disks in rooms.items() if all(each.room_bytes <= 0 for each in disks)}
+        roomy = {
+            node for node, disks in rooms.items() if any(2 * each.room_bytes > each.reserve_bytes for each in disks)
+        }
+        self._crowded -= roomy
+        if roomy and (new := full - self._crowded):
+            _log.warning("the disks of the brokers %s have run out of room: a balance is due", sorted(new))
+            await self._change_goals(lambda goals: replace(goals, sharing=upkeep.ids(set(goals.sharing) - new)))
+            self._crowded |= new
 
     async def _change_goals(self, change: Callable[[Upkeep], Upkeep], aim: Aim | None = None) -> None:
         goals = self._store.image.upkeep
@@ -193,18 +212,11 @@ class Mover:
 
         await self._submit(if_current)
 
-    async def _plan(self, image: Image, aim: Aim) -> None:
-        # A broker that does not answer must not delay a repair, but it would distort a balance.
-        self.sizes = await partition_sizes(self._peers, self._store, needs_all=aim.balance and not aim.leaving)
-        self.queued = await in_slices(moves.plan, image, aim, self.sizes)
-        self._plan_again_at = self._now() + PLAN_AGAIN_S
-        if self.queued:
-            _log.info("moving %d partitions among the brokers %s", len(self.queued), sorted(aim.takers))
-
     async def _begin_moves(self, aim: Aim, found: Survey) -> None:
-        begun, self.queued = await in_slices(_next_moves, self.queued, found)
+        begun = await self.queue.take(found)
         rate = self._settings.balance_throttled_rate
         if begun:
+            self.guard.adopt(begun)
             await self._decide(lambda image: upkeep.decide_moves(image, begun, throttled_rate=rate), aim)
 
     async def _end_balance(self, aim: Aim) -> None:
@@ -213,6 +225,8 @@ class Mover:
         await self._change_goals(lambda goals: upkeep.balanced(goals, aim), aim)
         if not self._store.image.upkeep.balancing:
             _log.info("the brokers %s are balanced", sorted(aim.takers))
+            if self.queue.unevenness:
+                _log.warning("%s", self.queue.unevenness)
 
     async def _remove(self, node_id: NodeId) -> None:
         """Take the vote of an empty broker, then unregister it. A controller that removes itself resigns in between."""
@@ -229,18 +243,5 @@ class Mover:
 
         await self._submit(decide)
         if node_id not in self._store.image.brokers:
+            self.queue.unevenness = None
             _log.info("broker %d is removed from the cluster", node_id)
-
-
-def _next_moves(queued: list[Move], found: Survey) -> tuple[list[Move], list[Move]]:
-    """The moves that may begin now, and those that must wait."""
-    receiving = found.receiving.copy()
-    begun: list[Move] = []
-    waiting: list[Move] = []
-    for move in sliced(queued):
-        if len(begun) < MOVES_PER_STEP_MAX and all(receiving[each] < COPIES_PER_BROKER_MAX for each in move.added):
-            receiving.update(move.added)
-            begun.append(move)
-        else:
-            waiting.append(move)
-    return begun, waiting

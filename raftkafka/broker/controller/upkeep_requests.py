@@ -8,13 +8,17 @@ from collections.abc import Set as AbstractSet
 from dataclasses import replace
 from functools import partial
 
+from raftkafka.broker.controller.disk_watch import DiskWatch, require_reports
+from raftkafka.broker.controller.move_queue import COPIES_PER_BROKER_MAX
 from raftkafka.broker.controller.queue import Decide
-from raftkafka.broker.controller.sizes import partition_sizes
 from raftkafka.broker.controller.upkeep import Mover
 from raftkafka.broker.membership.metadata_store import MetadataStore
 from raftkafka.broker.turns import in_slices
 from raftkafka.metadata import moves, reassignment
 from raftkafka.metadata.decide import Decision, upkeep
+from raftkafka.metadata.disks import obstacles
+from raftkafka.metadata.disks.forecast import PLAN_AHEAD_S, Forecast
+from raftkafka.metadata.disks.readings import Reading
 from raftkafka.metadata.image import Image
 from raftkafka.metadata.moves import Aim, Move, Sizes
 from raftkafka.metadata.upkeep import Upkeep
@@ -37,16 +41,15 @@ from raftkafka.model.features import UPKEEP
 from raftkafka.model.ids import NodeId, TopicIdPartition
 from raftkafka.model.settings.values import ControllerSettings
 from raftkafka.model.slices import sliced
-from raftkafka.ports.peer import Peers
 
 Submit = Callable[[Decide], Awaitable[Response]]
 
 
 class UpkeepRequests:
-    def __init__(self, *, settings: ControllerSettings, store: MetadataStore, peers: Peers, mover: Mover) -> None:
+    def __init__(self, *, settings: ControllerSettings, store: MetadataStore, disks: DiskWatch, mover: Mover) -> None:
         self._settings = settings
         self._store = store
-        self._peers = peers
+        self._disks = disks
         self.mover = mover
 
     async def alter(self, request: AlterUpkeep, submit: Submit) -> AlterUpkeepResponse:
@@ -73,14 +76,17 @@ class UpkeepRequests:
         answer = AlterUpkeepResponse()
         if request.action is not UpkeepAction.CANCEL:
             aim = Aim.of(wanted, mover.absent)
-            sizes = await partition_sizes(self._peers, self._store, needs_all=aim.balance and not aim.leaving)
+            reading = await self._disks.measure(is_patient=True)
+            if aim.balance and not aim.leaving:
+                require_reports(reading, aim.takers)
             rate = wanted.upkeep.throttled_rate or self._settings.balance_throttled_rate
-            answer = replace(await in_slices(_planned, wanted, aim, sizes, mover.voters()), throttled_rate=rate)
+            answer = await in_slices(_planned, wanted, aim, reading, mover.voters(), rate)
         if request.validate_only:
             return answer
         mover.has_balanced &= request.action is not UpkeepAction.BALANCE
         if image.feature_level >= UPKEEP:
             await submit(decide)
+            mover.guard.lift_bars()
         else:
             await self._remove_at_once(upkeep.ids(request.node_ids), submit)
         return answer
@@ -100,7 +106,7 @@ class UpkeepRequests:
 
     def _progress(self, image: Image) -> DescribeUpkeepResponse:
         mover, goals = self.mover, image.upkeep
-        aim, queued, sizes = Aim.of(image, mover.absent), mover.queued, mover.sizes
+        aim, queued, sizes = Aim.of(image, mover.absent), mover.queue.moves, mover.guard.sizes or mover.queue.sizes
         found = moves.survey(image, aim, sizes)
 
         def listed(nodes: Iterable[NodeId]) -> tuple[LeavingBroker, ...]:
@@ -108,7 +114,11 @@ class UpkeepRequests:
 
         down = f"broker {min(aim.down)}, which is down" if goals.balancing and aim.down else None
         failed = mover.failure and f"another attempt: {mover.failure}"
+        stuck = mover.guard.notice.obstacle if found.moving else None
+        blocked = mover.queue.notice.obstacle if aim.balance or found.replaceable else None
+        reasons = [str(each) for each in (failed or down or found.obstacle, stuck, blocked) if each]
         return DescribeUpkeepResponse(
+            error_message=None if goals.balancing else mover.queue.unevenness,
             automatic=self._settings.auto_balance_enable and image.feature_level >= UPKEEP,
             balancing=goals.balancing,
             balanced=mover.has_balanced and not goals.balancing,
@@ -119,7 +129,7 @@ class UpkeepRequests:
             queued=max(len(queued), found.replaceable),
             bytes_left=found.copying_bytes + _bytes_of(queued, sizes),
             throttled_rate=goals.throttled_rate,
-            waiting_for=failed or down or found.obstacle,
+            waiting_for="; and for ".join(reasons) or None,
             machines=tuple([BrokerMachine(node_id=at, machine=each.machine) for at, each in image.members().items()]),
         )
 
@@ -131,8 +141,9 @@ def _removes_only_registrations(image: Image, request: AlterUpkeep) -> bool:
     return all(named.isdisjoint(each.replicas) for _, each in sliced(image.partitions()))
 
 
-def _planned(image: Image, aim: Aim, sizes: Sizes, voters: AbstractSet[NodeId]) -> AlterUpkeepResponse:
-    planned = moves.plan(image, aim, sizes)
+def _planned(image: Image, aim: Aim, reading: Reading, voters: AbstractSet[NodeId], rate: int) -> AlterUpkeepResponse:
+    forecast, sizes = Forecast(image, reading, ahead_s=PLAN_AHEAD_S), reading.sizes
+    planned = moves.plan(image, aim, sizes, forecast.space())
     before = _loads(image, sizes, {})
     after = _loads(image, sizes, {each.key: each.after for each in sliced(planned)})
     return AlterUpkeepResponse(
@@ -164,7 +175,23 @@ def _planned(image: Image, aim: Aim, sizes: Sizes, voters: AbstractSet[NodeId]) 
         move_count=len(planned),
         copy_count=sum(len(each.added) for each in sliced(planned)),
         copy_bytes=_bytes_of(planned, sizes),
+        throttled_rate=rate,
+        error_message=_warning(forecast, aim, planned, rate),
     )
+
+
+def _warning(forecast: Forecast, aim: Aim, planned: Sequence[Move], rate: int) -> str | None:
+    image, reading = forecast.image, forecast.reading
+    at_once = [(each.key, each.node_id) for each in sliced(forecast.copies)]
+    receiving = Counter(node_id for _, node_id in sliced(at_once))
+    for move in sliced(planned):
+        receiving.update(move.added)
+        at_once += [(move.key, each) for each in move.added if receiving[each] <= COPIES_PER_BROKER_MAX]
+    found = obstacles.left_behind(image, aim, reading, planned), obstacles.low_throttle(image, reading, at_once, rate)
+    sentences = [f"The controller will wait for {each}." for each in found if each]
+    if aim.balance and (uneven := obstacles.unevenness(forecast, aim, planned)):
+        sentences.append(uneven)
+    return " ".join(sentences) or None
 
 
 def _bytes_of(planned: Sequence[Move], sizes: Sizes) -> int:

@@ -6,6 +6,7 @@ from collections.abc import Awaitable, Callable, Iterable
 from random import Random
 
 from raftkafka.broker.configs.live_settings import LiveSettings
+from raftkafka.broker.controller.disk_watch import DiskWatch
 from raftkafka.broker.controller.queue import Decide
 from raftkafka.broker.membership.metadata_store import MetadataStore
 from raftkafka.metadata.commands import Command
@@ -32,6 +33,7 @@ class Site:
     create_offsets_topic: Callable[[], Awaitable[None]]
     new_topic_id: Callable[[], TopicId]
     random: Random
+    disks: DiskWatch | None = None
 
     async def commit(self, plan: Plan) -> None:
         """Commit the commands that `plan` derives from the image at their turn. Raises ApiError."""

@@ -72,7 +72,7 @@ def goal_lines(upkeep: DescribeUpkeepResponse) -> list[str]:
     if upkeep.waiting_for:
         lines.append(f"waiting for {printable(upkeep.waiting_for)}")
     if upkeep.warning:
-        lines.append(printable(upkeep.warning))
+        lines.append(f"at the end of the last balance: {printable(upkeep.warning)}")
     return lines
 
 

@@ -163,3 +163,11 @@ def test_the_status_has_a_line_for_each_goal():
         "1 partition moving, 4 queued, 2.0 KiB to copy",
         "waiting for broker 2",
     ]
+
+
+def test_a_balance_that_the_disks_have_limited_says_so(controller, rk):
+    ended = DescribeUpkeepResponse(balanced=True, error_message="Disk space limits broker 2.")
+    controller.progress = [ended]
+    code, out, _ = rk("balance")
+    assert (code, out.splitlines()[-1]) == (0, f"The cluster is as balanced as its disks allow. {ended.warning}")
+    assert goal_lines(ended) == ["at the end of the last balance: Disk space limits broker 2."]

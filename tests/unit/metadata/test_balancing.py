@@ -7,7 +7,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from raftkafka.metadata.balancing import Placed, Seat, plan
+from raftkafka.metadata.balancing import Placed, Room, Seat, plan
 from tests.example_counts import examples
 
 MIB = 1 << 20
@@ -167,3 +167,43 @@ def test_any_plan_keeps_the_rules_and_repeated_plans_end(cluster, balance):
         placed = carried_out(placed, changes)
         changes = plan(brokers, placed, leaving=leaving, balance=balance)
     assert changes == {}
+
+
+def with_disks(brokers, placed, capacities):
+    held = loads(placed, lambda each: each.size_bytes)
+    limits = [size * 85 // 100 for size in capacities]
+    return [
+        seat._replace(room=Room(size, limit, *[limit - held[seat.node_id]] * 2))
+        for seat, size, limit in zip(brokers, capacities, limits, strict=True)
+    ]
+
+
+@settings(max_examples=examples(1_000))
+@given(st.integers(0, 1 << 32))
+def test_plans_on_unequal_disks_keep_within_the_room_and_come_to_an_end(seed):
+    random = Random(seed)
+    count = random.randint(2, 6)
+    brokers = seats(count, racks=random.choice([None, random.choices("abc", k=count)]))
+    placed = [
+        Placed(random.choice("tu"), at, tuple(random.sample(range(count), random.randint(1, 2))), size * MIB)
+        for at, size in enumerate(random.choices([0, 1, 3, 10, 40], k=random.randint(1, 40)))
+    ]
+    held = loads(placed, lambda each: each.size_bytes)
+    capacities = [held[each] + random.choice([1, 20, 100, 1_000]) * MIB for each in range(count)]
+    leaving = random.choice([set(), {0}])
+    for _ in range(20):
+        limited = with_disks(brokers, placed, capacities)
+        if not (changes := plan(limited, placed, leaving=leaving)):
+            return
+        added = Counter()
+        for at, after in changes.items():
+            added.update(dict.fromkeys(set(after) - set(placed[at].replicas), placed[at].size_bytes))
+        assert all(size <= limited[node].room.spare_bytes for node, size in added.items())
+        placed = carried_out(placed, changes)
+    pytest.fail("the plans do not end")
+
+
+def test_a_new_broker_gets_its_whole_share_from_equal_disks_that_are_nearly_full():
+    placed = round_robin({"t": 96}, size=lambda *_: MIB)
+    changes = plan(with_disks(seats(4), placed, [100 * MIB] * 4), placed)
+    assert set(loads(carried_out(placed, changes)).values()) == {72}

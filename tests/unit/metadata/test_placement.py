@@ -117,3 +117,17 @@ def test_no_machine_has_two_replicas_while_another_has_none(places, data, seed):
     for replicas in place(brokers, partitions=20, replication_factor=factor, random=Random(seed)):
         assert len(set(replicas)) == factor
         assert len({brokers[each].machine for each in replicas}) == min(factor, len(machines))
+
+
+def test_a_broker_with_a_small_share_gets_fewer_partitions():
+    brokers = [broker(each) for each in range(4)]
+    placed = place(brokers, partitions=3_000, replication_factor=1, random=Random(1), shares={0: 0.0, 1: 0.2})
+    counts = Counter(each[0] for each in placed)
+    assert counts[0] == 0
+    assert 150 < counts[1] < 250
+
+
+def test_a_full_broker_is_not_left_out_at_the_cost_of_a_rack():
+    brokers = [broker(0, "a"), broker(1, "b"), broker(2, "b"), broker(3, "b")]
+    placed = place(brokers, partitions=9, replication_factor=2, random=Random(1), shares={0: 0.0, 1: 0.0})
+    assert all(0 in each and 1 not in each for each in placed)
