@@ -26,7 +26,7 @@ from raftkafka.model.api import Request, Response
 from raftkafka.model.api.cluster import ApiVersions
 from raftkafka.model.errors import ApiError
 from raftkafka.model.ids import NodeId
-from raftkafka.ports.peer import LISTS_PARTITIONS, PeerUnavailableError
+from raftkafka.ports.peer import FETCH, LISTS_PARTITIONS, PeerUnavailableError
 from raftkafka.ports.tls import Tls
 from raftkafka.wire.busy_poll import BusyPoll
 
@@ -50,7 +50,8 @@ class _PeerConnection:
 class NodePeers:
     """`resolve` gives the inter-broker address of a node in the metadata image, None for an unknown node.
 
-    `slack_s` lengthens every timeout for a node that is slow (ADR 38).
+    `slack_s` lengthens every timeout for a node that is slow (ADR 38). A node that `is_foreign` gets no requests. A
+    follower connects only to a leader that Raft `vouches_for`, because a response can truncate its log (ADR 48).
     """
 
     def __init__(
@@ -65,7 +66,11 @@ class NodePeers:
         slack_s: Callable[[NodeId], float] = lambda _: 0.0,
         busy_poll: BusyPoll | None = None,
         tls: Tls | None = None,
+        is_foreign: Callable[[NodeId], bool] = lambda _: False,
+        vouches_for: Callable[[NodeId], bool] = lambda _: True,
     ) -> None:
+        self._is_foreign = is_foreign
+        self._vouches_for = vouches_for
         self._node_id = node_id
         self._tls = tls
         self._slack_s = slack_s
@@ -111,7 +116,7 @@ class NodePeers:
         A successful connect is not enough: the kernel accepts connections for a suspended process.
         """
         address = self._resolve(node_id)
-        if address is None:
+        if address is None or self._is_foreign(node_id):
             return False
         connection: Connection | None = None
         try:
@@ -152,10 +157,14 @@ class NodePeers:
         address = self._resolve(node_id)
         if address is None:
             raise ConnectionFailedError("its address is not known")
+        if self._is_foreign(node_id):
+            raise ConnectionFailedError("it has another history of the cluster")
         peer = self._connections.setdefault((node_id, name), _PeerConnection())
         connection = peer.connection
         if connection is not None and not connection.closed and peer.address == address:
             return connection
+        if name.startswith(FETCH) and not self._vouches_for(node_id):
+            raise ConnectionFailedError("its history is not known yet")
         if peer.opening is None:
             kind = SlicedConnection if name in LISTS_PARTITIONS else PeerConnection
             peer.opening = asyncio.create_task(self._open(peer, kind, node_id, address))

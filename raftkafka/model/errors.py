@@ -212,6 +212,10 @@ class UnfitSettingsError(StartupError):
     """
 
 
+class ForeignHistoryError(UnfitSettingsError):
+    """The node's logs belong to another history of the cluster than its voters or its own Raft files do."""
+
+
 class InvariantViolationError(RaftKafkaError):
     """An invariant is violated. The partition or node that detected it stops."""
 

@@ -27,6 +27,7 @@ from raftkafka.model.features import SUPPORTED, FeatureRange
 from raftkafka.model.ids import BrokerEpoch
 from raftkafka.model.settings.values import Listener, Settings
 from raftkafka.node.assembly import Parts, assemble
+from raftkafka.node.history_evidence import establish_history
 from raftkafka.node.parts.http import ONLY_METRICS, serves_console
 from raftkafka.node.parts.interceptor import Interceptor
 from raftkafka.ports.clock import Clock
@@ -151,6 +152,7 @@ class Node:
         )
         self._parts = parts
         try:
+            establish_history(parts.log_dirs, self._disk, parts.consensus.directory)
             for server in parts.servers:
                 await server.start()
             if parts.http is not None:
@@ -163,6 +165,7 @@ class Node:
             parts.log_dirs.abandon()
             self._parts = None
             raise
+        parts.log_dirs.history.start()
         parts.reconciler.start()
         parts.registration.start(_advertised(self.settings, [server.port for server in parts.servers]))
         parts.housekeeping.start()
@@ -184,6 +187,7 @@ class Node:
         self._background.cancel()
         parts.rejoining.stop()
         if len(parts.store.image.brokers) > 1:
+            await parts.rejoining.wait_for_other_votes()
             await parts.registration.leave(timeout_s=CONTROLLED_SHUTDOWN_S)
         await self._stop_parts(parts)
         await parts.log_dirs.close(broker_epoch=parts.registration.broker_epoch)
@@ -230,6 +234,7 @@ class Node:
         await parts.controller.stop()
         await parts.peers.close()
         await parts.consensus.stop()
+        await parts.log_dirs.history.stop()
         await parts.events.stop()
         if parts.tracing is not None:
             await parts.tracing.stop()

@@ -8,12 +8,14 @@ from __future__ import annotations
 from raftkafka.adapters.raft.journal_load import Loaded, load
 from raftkafka.adapters.raft.library import COMMAND_REGULAR
 from raftkafka.adapters.raft.snapshot import Snapshot, SnapshotStore
+from raftkafka.adapters.raft.spans import lineage_of
 from raftkafka.adapters.raft.voters import VoterBook, VoterSet
 from raftkafka.broker.membership.metadata_store import MetadataStore
 from raftkafka.metadata.image import Image
 from raftkafka.model.errors import StartupError
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import RaftIndex
+from raftkafka.model.lineage import Lineage
 from raftkafka.ports.disk import Disk
 
 
@@ -29,6 +31,8 @@ class RaftContents:
     term: int
     voters: VoterSet
     voters_index: int
+    snapshot_index: int
+    log: Lineage
 
 
 def read(disk: Disk, path: str) -> RaftContents:
@@ -52,6 +56,9 @@ def read(disk: Disk, path: str) -> RaftContents:
         book.appended(entry)
         if command[0] == COMMAND_REGULAR:
             machine.apply(RaftIndex(index), command[1:])
+    entries = loaded.entries
+    if snapshot is not None and snapshot.last not in entries:
+        entries = [snapshot.previous, snapshot.last]  # the next start discards this journal
     return RaftContents(
         image=machine.image,
         last_term=newest[2],
@@ -59,6 +66,8 @@ def read(disk: Disk, path: str) -> RaftContents:
         term=loaded.term,
         voters=book.current,
         voters_index=book.index,
+        snapshot_index=0 if snapshot is None else snapshot.index,
+        log=lineage_of(entries),
     )
 
 

@@ -13,7 +13,7 @@ from __future__ import annotations
 import asyncio
 import logging
 from asyncio.tasks import sleep
-from collections.abc import Sized
+from collections.abc import Callable, Sized
 from dataclasses import dataclass, field
 from typing import Final
 
@@ -39,6 +39,9 @@ PAUSE_MIN_S: Final = 0.02
 PAUSE_MAX_S: Final = 0.5
 ROWS_PER_S: Final = 50_000
 """Long lists of partitions are checked less often: at most at this rate."""
+OWN_VOTE_S: Final = 60.0
+OTHER_VOTES_S: Final = 3.0
+"""The longest waits for the controller to return votes. Its settings may differ from this node's."""
 READY: Final = "ready"
 
 
@@ -140,6 +143,27 @@ class Rejoining:
 
     # The vote
 
+    async def wait_for_own_vote(self) -> None:
+        """Wait while the controller is due to return this node's vote, and warn if the vote is still missing."""
+        await _wait_while(lambda: self._are_votes_returned and self._missing_vote() is not None, OWN_VOTE_S)
+        if (reason := self._missing_vote()) is not None:
+            _log.warning("node %d serves, but do not recreate another voter yet; it is %s", self._node_id, reason)
+
+    async def wait_for_other_votes(self) -> None:
+        """Call this before a stop. A node with a new disk may need this node's vote to get its own."""
+        await _wait_while(self._is_needed_for_a_return, OTHER_VOTES_S)
+
+    def _is_needed_for_a_return(self) -> bool:
+        consensus = self._consensus
+        waiting = [each.node_id for each in self._store.image.upkeep.returning]
+        if self._are_votes_returned:
+            waiting += [each.node_id for each in consensus.voters() if not each.has_vote]
+        return consensus.has_vote and consensus.reaches_majority and any(map(consensus.is_connected, waiting))
+
+    @property
+    def _are_votes_returned(self) -> bool:
+        return self._returns_votes and self._store.image.feature_level >= UPKEEP
+
     def _missing_vote(self) -> str | None:
         consensus, image = self._consensus, self._store.image
         if not consensus.has_applied_voters:
@@ -151,7 +175,7 @@ class Rejoining:
             return "waiting for its vote: the controller is returning it"
         if not consensus.has_lost_vote:
             return None
-        if self._returns_votes and image.feature_level >= UPKEEP:
+        if self._are_votes_returned:
             return "waiting for its vote: its Raft files are new, and the controller has not returned the vote yet"
         return "waiting for its vote: its Raft files are new, so it needs `rk cluster remove-voter` and `add-voter`"
 
@@ -188,6 +212,13 @@ class Rejoining:
         if missing.is_fault_recent:
             return f"waiting for the logs of {_count(missing.faulty)}, which this node or the leader cannot use"
         return None
+
+
+async def _wait_while(condition: Callable[[], bool], timeout_s: float) -> None:
+    now = asyncio.get_running_loop().time
+    deadline = now() + timeout_s
+    while condition() and now() < deadline:
+        await sleep(PAUSE_MIN_S)
 
 
 def _count(keys: Sized) -> str:

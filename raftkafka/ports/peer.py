@@ -16,6 +16,8 @@ PLANS: Final = "plans"
 MIRRORS: Final = "mirrors"
 LINK_STATES: Final = "link states"
 LINK_CHANGES: Final = "link changes"
+FETCH: Final = "fetch"
+"""The purposes of replication begin with this word."""
 LISTS_PARTITIONS: Final = frozenset({SIZES, PLANS, MIRRORS, LINK_STATES, LINK_CHANGES})
 """The purposes whose responses may list every partition. They are decoded in slices (ADR 37)."""
 

@@ -93,8 +93,21 @@ def address_check_nonce(secret: bytes, nonce: bytes) -> bytes:
     """The nonce of a client that leaves after the server's proof. Its last bytes tell the server that this is no failed
     login, and grant nothing. A server that does not know the mark sees an ordinary nonce.
     """
+    return _marked(secret, nonce, b"address check")
+
+
+def history_nonce(secret: bytes, nonce: bytes) -> bytes:
+    """The nonce of a node that compares histories on this link (ADR 48). Earlier releases see an ordinary nonce."""
+    return _marked(secret, nonce, b"history")
+
+
+def _marked(secret: bytes, nonce: bytes, mark: bytes) -> bytes:
     drawn = nonce[:-_MARK_BYTES]
-    return drawn + hmac.digest(secret, b"raftkafka-node\0address check\0" + drawn, "sha256")[:_MARK_BYTES]
+    return drawn + hmac.digest(secret, b"raftkafka-node\0" + mark + b"\0" + drawn, "sha256")[:_MARK_BYTES]
+
+
+def _compare_histories(secret: bytes, *sides: _Side) -> bool:
+    return all(hmac.compare_digest(each.nonce, history_nonce(secret, each.nonce)) for each in sides)
 
 
 def _check_cluster(own: _Side, peer: _Side) -> None:
@@ -130,6 +143,7 @@ class NodeAuthClient:
         self._own = _Side(node_id=node_id, nonce=nonce, identity=identity or NodeIdentity())
         self._acting = acting
         self._expected = expected
+        self.compares_histories = False
         self.peer_identity = NodeIdentity()
 
     def first(self) -> bytes:
@@ -151,6 +165,7 @@ class NodeAuthClient:
         if self._expected is not None and server.node_id != self._expected:
             raise ProtocolError(f"reached node {server.node_id} where node {self._expected} was expected")
         self.peer_identity = server.identity
+        self.compares_histories = _compare_histories(self._secret, self._own, server)
         acting = self._acting
         own = _proof(self._secret, b"client", self._own, server, acting)
         return server.node_id, cbor.encode([own] if acting is None else [own, acting.user, acting.host])
@@ -175,6 +190,7 @@ class NodeAuthServer:
         self._secret = secret
         self._own = _Side(node_id=node_id, nonce=nonce, identity=identity or NodeIdentity())
         self._client: _Side | None = None
+        self.compares_histories = False
         self.peer_identity = NodeIdentity()
 
     def on_first(self, message: bytes) -> bytes:
@@ -204,6 +220,7 @@ class NodeAuthServer:
             raise ProtocolError("the other node does not know this cluster's secret")
         _check_cluster(self._own, self._client)
         self.peer_identity = self._client.identity
+        self.compares_histories = _compare_histories(self._secret, self._own, self._client)
         self.acting = acting
         return self._client.node_id
 

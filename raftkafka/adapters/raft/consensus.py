@@ -16,6 +16,7 @@ from typing import Final
 
 from raftkafka.adapters.raft.core import RaftCore
 from raftkafka.adapters.raft.directory import WITHOUT_VOTE_FILE, load_directory_id
+from raftkafka.adapters.raft.history_guard import HistoryGuard
 from raftkafka.adapters.raft.library import COMMAND_NO_OP, COMMAND_REGULAR, check_library
 from raftkafka.adapters.raft.messages import COMMAND_MAX_BYTES, Message, PreVoteRequest, VoteRequest, VotersHint
 from raftkafka.adapters.raft.moves import Moves
@@ -28,15 +29,18 @@ from raftkafka.adapters.raft.transfer import CHUNK_BYTES
 from raftkafka.adapters.raft.voter_changes import VoterChanges
 from raftkafka.adapters.raft.voters import Quorum, VoterBook, VoterSet, decode, encode
 from raftkafka.broker import background
+from raftkafka.broker.membership.own_history import OwnHistory
 from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.model.errors import (
     CorruptionError,
+    ForeignHistoryError,
     InvariantViolationError,
     ProtocolError,
     RaftKafkaError,
     StorageError,
 )
 from raftkafka.model.ids import NodeId, RaftIndex, Term
+from raftkafka.model.lineage import Lineage
 from raftkafka.model.settings.values import ControllerSettings, Listener, Voter
 from raftkafka.ports.consensus import NotLeaderError, OutcomeUnknownError, RaftVoter, StateMachine, VoterState
 from raftkafka.ports.disk import Disk, Lock
@@ -58,6 +62,7 @@ class RaftConsensus:
 
     If `listen` is None, the node binds its own address in `voters`. `on_fatal` is called once, on the loop, with a
     fatal error; after that the node neither sends nor accepts messages. Only tests pass `fixes` or reduce the sizes.
+    `history` and `landmarks_in` serve the `HistoryGuard`.
     """
 
     def __init__(
@@ -74,6 +79,8 @@ class RaftConsensus:
         probe: Probe,
         random: Random,
         cluster_id: Callable[[], str] = lambda: "",
+        history: OwnHistory | None = None,
+        landmarks_in: Callable[[bytes], Lineage] = lambda _: Lineage(),
         on_fatal: Callable[[BaseException], None] | None = None,
         fixes: Fixes | None = None,
         append_batch_bytes: int = APPEND_BATCH_BYTES,
@@ -113,6 +120,9 @@ class RaftConsensus:
             book=self._book,
             directory_of=self._network.directory_of,
         )
+        self._guard = HistoryGuard(
+            history=history or OwnHistory(), landmarks_in=landmarks_in, network=self._network, quorum=self._quorum
+        )
         self._new_directory_id = random.getrandbits(128).to_bytes(16)
         self._surroundings = Surroundings(
             node_id=node_id,
@@ -124,6 +134,7 @@ class RaftConsensus:
             probe=probe,
             random=random,
             network=self._network,
+            guard=self._guard,
             patience=self._patience,
             fixes=fixes if fixes is not None else Fixes(),
             append_batch_bytes=append_batch_bytes,
@@ -233,7 +244,7 @@ class RaftConsensus:
         if self._quorum.is_replaced:
             _log.error(
                 "node %d is a voter with another disk than this one: it follows without a vote until it is removed from "
-                "the voters and added again, by an operator or by cluster.auto.balance.enable",
+                "the voters and added again, by an operator or by controller.quorum.auto.rejoin.enable",
                 self._node_id,
             )
 
@@ -296,7 +307,8 @@ class RaftConsensus:
         if self._failure is not None:
             return
         self._failure = error
-        _log.critical("Raft stops on node %d: %s", self._node_id, error)
+        if not isinstance(error, ForeignHistoryError):  # the node logs its refusal
+            _log.critical("Raft stops on node %d: %s", self._node_id, error)
         if self._parts is not None:
             self._halt(self._parts)
         self._network.halt()
@@ -396,6 +408,8 @@ class RaftConsensus:
         parts = self._parts
         if parts is None or not self._running:
             return
+        if not self._guard.admits(voter, message):
+            return
         if isinstance(message, VotersHint):
             self._on_hint(voter, message)
             return
@@ -414,6 +428,7 @@ class RaftConsensus:
         parts = self._parts
         if parts is None or not self._running:
             return
+        self._guard.peer_changed(voter)
         parts.transport.peer_changed(voter, connected)
         if connected:
             self._tell_voters(voter)
@@ -435,6 +450,10 @@ class RaftConsensus:
     def _after_turn(self) -> None:
         assert self._parts is not None
         core = self._parts.core
+        self._guard.tell_all()
+        self._guard.check_majority()
+        if self._guard.mark_time(self._loop.time()):
+            self._parts.kick()
         self._proposals.skipped(core)
         if core.is_leader and self._lacks_directories and self._changes.adopt_directories():
             self._parts.kick()
@@ -463,6 +482,10 @@ class RaftConsensus:
     @property
     def node_id(self) -> NodeId:
         return self._node_id
+
+    @property
+    def directory(self) -> str:
+        return self._directory
 
     @property
     def port(self) -> int | None:
@@ -535,7 +558,16 @@ class RaftConsensus:
         )
 
     def is_connected(self, node_id: NodeId) -> bool:
-        return node_id == self._node_id or node_id in self._network.connected
+        return node_id == self._node_id or (node_id in self._network.connected and not self.is_foreign(node_id))
+
+    def is_foreign(self, node_id: NodeId) -> bool:
+        """Whether the node has shown another history of the cluster."""
+        return self._guard.is_foreign(node_id)
+
+    def vouches_for(self, node_id: NodeId) -> bool:
+        """Whether the node shares this node's history. Observers have no link to each other, and rely on the leader."""
+        witness = self.leader_id if self._network.link_of(node_id) is None else node_id
+        return self._running and self._guard.is_cleared(witness)
 
     @property
     def has_vote(self) -> bool:
@@ -569,6 +601,8 @@ class RaftConsensus:
         if self.reaches_majority:
             return "waiting for the election of a controller"
         reasons = [f"missing {', '.join(map(self._addresses_of, missing))}"] if missing else []
+        if foreign := [str(voter.node_id) for voter in others if self.is_foreign(voter.node_id)]:
+            reasons.append(f"with another history of the cluster: {', '.join(foreign)}")
         if replaced:
             reasons.append(f"without a vote, since their Raft files are new: {', '.join(map(str, replaced))}")
         return (
@@ -586,7 +620,7 @@ class RaftConsensus:
         """Whether this voter is connected with a different disk than the voter set records."""
         if node_id == self._node_id:
             return self._quorum.is_replaced
-        return node_id in self._network.connected and not self._quorum.counts(node_id)
+        return self.is_connected(node_id) and not self._quorum.counts(node_id)
 
     def on_leader_change(self, callback: Callable[[NodeId | None, Term], None]) -> None:
         self._leader_callbacks.append(callback)

@@ -206,6 +206,11 @@ class Link(asyncio.Protocol):
         return self._auth.peer_identity.directory_id
 
     @property
+    def compares_histories(self) -> bool:
+        """Whether both ends know `HistoryReport`."""
+        return self._auth.compares_histories
+
+    @property
     def remote_host(self) -> str:
         return self._remote
 

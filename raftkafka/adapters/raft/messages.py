@@ -11,8 +11,9 @@ from typing import Any, Final
 
 from raftkafka.adapters.raft.library import COMMAND_NO_OP, COMMAND_REGULAR, COMMAND_VOTERS, ENTRIES_MAX, Entry
 from raftkafka.model import cbor
-from raftkafka.model.errors import ProtocolError
+from raftkafka.model.errors import CorruptionError, ProtocolError
 from raftkafka.model.frozen import frozen
+from raftkafka.model.lineage import Lineage
 
 COMMAND_MAX_BYTES: Final = 1 << 20
 ENTRY_MAX_BYTES: Final = COMMAND_MAX_BYTES + 1
@@ -116,6 +117,14 @@ class VotersHint:
     voters: bytes
 
 
+@frozen
+class HistoryReport:
+    """What the sender knows to be committed, and the spans of its journal. Sent only if `Link.compares_histories`."""
+
+    committed: Lineage
+    log: Lineage
+
+
 Message = (
     AppendEntries
     | SnapshotChunk
@@ -126,6 +135,7 @@ Message = (
     | PreVoteAnswer
     | HigherTerm
     | VotersHint
+    | HistoryReport
 )
 
 
@@ -153,6 +163,8 @@ def encode(message: Message) -> bytes:
             return cbor.encode([7, message.term])
         case VotersHint():
             return cbor.encode([8, message.index, message.voters])
+        case HistoryReport():
+            return cbor.encode([9, message.committed.encode(), message.log.encode()])
 
 
 def decode(frame: bytes) -> Message:
@@ -226,6 +238,13 @@ def _answer(fields: list[Any]) -> Message:
     return Answer(term=term, number=number, next_index=next_index, success=success, reset=reset)
 
 
+def _history_report(fields: list[Any]) -> Message:
+    try:
+        return HistoryReport(committed=Lineage.decode(fields[0]), log=Lineage.decode(fields[1]))
+    except CorruptionError as error:
+        raise ProtocolError(str(error)) from error
+
+
 _DECODERS: Final[dict[int, tuple[list[type], Callable[[list[Any]], Message]]]] = {
     0: ([int, int, int, int, int, list], _append_entries),
     1: ([int, int, int, int, int, bytes], _snapshot_chunk),
@@ -239,4 +258,5 @@ _DECODERS: Final[dict[int, tuple[list[type], Callable[[list[Any]], Message]]]] =
     6: ([int, int, bool], lambda fields: PreVoteAnswer(round=fields[0], term=fields[1], granted=fields[2])),
     7: ([int], lambda fields: HigherTerm(term=fields[0])),
     8: ([int, bytes], lambda fields: VotersHint(index=fields[0], voters=fields[1])),
+    9: ([bytes, bytes], _history_report),
 }

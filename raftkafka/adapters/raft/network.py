@@ -34,7 +34,14 @@ from raftkafka.model.ids import NodeId
 from raftkafka.model.settings.values import Listener
 from raftkafka.ports.consensus import RaftVoter
 from raftkafka.ports.tls import Tls
-from raftkafka.wire.node_auth import NONCE_BYTES, NodeAuthClient, NodeAuthServer, NodeIdentity, address_check_nonce
+from raftkafka.wire.node_auth import (
+    NONCE_BYTES,
+    NodeAuthClient,
+    NodeAuthServer,
+    NodeIdentity,
+    address_check_nonce,
+    history_nonce,
+)
 
 _log = logging.getLogger("raftkafka.raft")
 
@@ -238,7 +245,7 @@ class Network:
             NodeAuthServer(
                 secret=self._secret,
                 node_id=self._node_id,
-                nonce=secrets.token_bytes(NONCE_BYTES),
+                nonce=self._nonce(),
                 identity=self._identity(),
             ),
             self._complaints,
@@ -247,6 +254,9 @@ class Network:
         )
         self._strangers.add(link)
         return link
+
+    def _nonce(self) -> bytes:
+        return history_nonce(self._secret, secrets.token_bytes(NONCE_BYTES))
 
     def _refused_tls(self, host: str, reason: str) -> None:
         self._complaints.say(host, reason, asyncio.get_running_loop().time())
@@ -257,7 +267,7 @@ class Network:
         self._refusals.login(visitor(LISTENER, host), now, user="", mechanism=mechanism, reason=reason)
 
     def _dialled(self, voter: RaftVoter) -> Link:
-        proof = self._proof_for(voter, secrets.token_bytes(NONCE_BYTES))
+        proof = self._proof_for(voter, self._nonce())
         link = Link(self, proof, self._complaints, slack_s=self._slack_s(voter.node_id))
         self._strangers.add(link)
         return link

@@ -14,6 +14,7 @@ from typing import Final
 from raftkafka.adapters.raft import pysyncobj_fixes as faults
 from raftkafka.adapters.raft.core import RaftCore
 from raftkafka.adapters.raft.driver import Driver
+from raftkafka.adapters.raft.history_guard import HistoryGuard
 from raftkafka.adapters.raft.journal import Journal
 from raftkafka.adapters.raft.library import COMMAND_REGULAR, SyncObjConf
 from raftkafka.adapters.raft.network import Network
@@ -23,6 +24,7 @@ from raftkafka.adapters.raft.proposals import PROPOSALS_MAX
 from raftkafka.adapters.raft.pysyncobj_fixes import Fixes
 from raftkafka.adapters.raft.serializer import LibraryJournal, SnapshotSerializer
 from raftkafka.adapters.raft.snapshot import SnapshotStore
+from raftkafka.adapters.raft.spans import TOKEN_BYTES, span_of
 from raftkafka.adapters.raft.transport import RaftTransport
 from raftkafka.adapters.raft.voters import Quorum
 from raftkafka.model.errors import StartupError
@@ -51,6 +53,7 @@ class Surroundings:
     probe: Probe
     random: Random
     network: Network
+    guard: HistoryGuard
     patience: Patience
     fixes: Fixes
     append_batch_bytes: int
@@ -81,6 +84,8 @@ class Parts:
 
         store = SnapshotStore(given.disk, given.directory)
         snapshot = store.load()
+        if snapshot is not None:
+            given.guard.history.add(given.guard.facts_of(snapshot))
         parts.journal = Journal(
             given.disk, given.directory, probe=given.probe, on_durable=parts.kick, on_failure=on_failure
         )
@@ -102,6 +107,7 @@ class Parts:
             on_failure=on_failure,
             on_progress=parts.kick,
             refuse_bad=given.fixes.refuse_bad_snapshots,
+            admits=given.guard.admits_snapshot,
         )
         parts.core.use_serializer(parts.serializer)
         if snapshot is not None:
@@ -121,9 +127,14 @@ class Parts:
             fixes_in_force=given.fixes,
             now=loop.time,
             chunk_bytes=given.snapshot_chunk_bytes,
+            introduce=given.guard.tell,
         )
 
         def apply(index: int, entry: bytes) -> object:
+            term = self.core.term_at(index)
+            assert term is not None
+            begins_term = self.core.term_at(index - 1) not in (term, None)
+            given.guard.history.add_entry(span_of((entry, index, term), begins_term=begins_term))
             return given.machine.apply(RaftIndex(index), entry[1:]) if entry[0] == COMMAND_REGULAR else index
 
         def is_ready(index: int, entry: bytes) -> bool:
@@ -136,8 +147,11 @@ class Parts:
             holders = [each for each in quorum.others if quorum.counts(each) and self.core.match_index(each) >= index]
             return quorum.is_majority({*holders, *quorum.own})
 
+        def token() -> bytes:
+            return given.random.randbytes(TOKEN_BYTES) if self.core.is_leader else b""
+
         quorum = given.quorum
-        log = LibraryJournal(self.journal, book=quorum.book, commit_index=commit_index)
+        log = LibraryJournal(self.journal, book=quorum.book, commit_index=commit_index, token=token)
         self.core = RaftCore(
             node_id=given.node_id,
             others=quorum.others,
@@ -149,6 +163,7 @@ class Parts:
             durable_index=durable_index,
             is_committable=is_committable,
         )
+        given.guard.attach(self.core, self.journal)
         if quorum.is_voter and not quorum.others:
             # A single voter elects itself immediately.
             self.core.set_election_deadline(loop.time() - 1)

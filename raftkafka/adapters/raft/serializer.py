@@ -38,14 +38,22 @@ RETRY_S: Final = 5.0
 
 
 class LibraryJournal:
-    """Adapts the journal to the method names and positions that the library uses."""
+    """Adapts the journal to the method names and positions that the library uses.
 
-    def __init__(self, journal: Journal, *, book: VoterBook, commit_index: int) -> None:
+    `token` returns the bytes to append to the first entry of a term: none, unless this node leads (see `spans`).
+    """
+
+    def __init__(
+        self, journal: Journal, *, book: VoterBook, commit_index: int, token: Callable[[], bytes] = bytes
+    ) -> None:
+        self._token = token
         self._journal = journal
         self._book = book
         self._commit_index = commit_index
 
     def add(self, command: bytes, idx: int, term: int) -> None:
+        if self._journal.entries and self._journal.entries[-1][2] != term:
+            command += self._token()
         self._journal.append((command, idx, term))
         self._book.appended((command, idx, term))
 
@@ -89,7 +97,7 @@ class LibraryJournal:
 
 class SnapshotSerializer:
     """`commit_index` returns the library's commit index. `on_failure` stops the node. `on_progress` is
-    called when a snapshot is written, or ready to be installed.
+    called when a snapshot is written, or ready to be installed. `admits` has the last word on a leader's snapshot.
     """
 
     def __init__(
@@ -102,7 +110,9 @@ class SnapshotSerializer:
         on_failure: Callable[[BaseException], None],
         on_progress: Callable[[], None],
         refuse_bad: bool = True,
+        admits: Callable[[Snapshot], bool] = lambda _: True,
     ) -> None:
+        self._admits = admits
         self._store = store
         self._machine = machine
         self._book = book
@@ -229,6 +239,8 @@ class SnapshotSerializer:
             return False
         if self._refuse_bad and snapshot.index <= self._commit_index():
             _log.info("refusing a snapshot at entry %d: it is older than this node", snapshot.index)
+            return False
+        if not self._admits(snapshot):
             return False
         try:
             self._store.install(content, snapshot)

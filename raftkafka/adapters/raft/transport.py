@@ -37,7 +37,10 @@ from raftkafka.model.ids import NodeId
 
 
 class RaftTransport(Transport):
-    """The library and its transport need each other, so `attach` completes the construction."""
+    """The library and its transport need each other, so `attach` completes the construction.
+
+    `introduce` is called before entries are sent to a node. If it returns False, they are dropped as if lost.
+    """
 
     def __init__(
         self,
@@ -48,8 +51,10 @@ class RaftTransport(Transport):
         fixes_in_force: Fixes,
         now: Callable[[], float],
         chunk_bytes: int = CHUNK_BYTES,
+        introduce: Callable[[NodeId], bool] = lambda _: True,
     ) -> None:
         super().__init__(None, None, None)
+        self._introduce = introduce
         self._network = network
         self._journal = journal
         self._quorum = quorum
@@ -97,7 +102,7 @@ class RaftTransport(Transport):
         voter = NodeId(node.id)
         match message["type"]:
             case "append_entries":
-                return self._send_append(voter, message)
+                return self._introduce(voter) and self._send_append(voter, message)
             case "next_node_idx":
                 assert self._question is not None, "the library answers only what it is asked"
                 return self._promises.answer(

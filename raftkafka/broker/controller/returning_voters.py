@@ -86,7 +86,7 @@ class ReturningVoters:
         store: MetadataStore,
         submit: Callable[[Callable[[Image], Decision]], Awaitable[Response]],
     ) -> None:
-        self._automatic = settings.auto_balance_enable
+        self._automatic = settings.returns_votes
         self._timeout_s = settings.request_timeout_ms / 1000
         self._session_s = settings.broker_session_timeout_ms / 1000
         self._consensus = consensus

@@ -19,11 +19,13 @@ from raftkafka.broker.configs.live_settings import LiveSettings
 from raftkafka.broker.logs.disk_space import DiskSpace
 from raftkafka.broker.logs.flusher import Flusher
 from raftkafka.broker.logs.found_logs import FoundLogs, is_wanted
+from raftkafka.broker.logs.history_files import HistoryFiles
 from raftkafka.broker.logs.log_dir import OpenLogDir
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.broker.turns import in_slices
-from raftkafka.metadata.image import Image, Topic
+from raftkafka.metadata.image import Image, PartitionState, Topic
+from raftkafka.model.disk_room import roomiest
 from raftkafka.model.errors import (
     CorruptionError,
     DiskFullError,
@@ -97,6 +99,7 @@ class LogDirs:
         self.tail_memory = TailMemory(tails_max_bytes)
         self._dir_of: dict[TopicIdPartition, OpenLogDir] = {}
         self.found = FoundLogs(node_id=settings.node_id, dirs=self._dirs, dir_of=self._dir_of, new_id=new_id)
+        self.history = HistoryFiles(disk, self._dirs)
         self._broker_epoch = NO_BROKER_EPOCH
         self._last_config: tuple[LogSettings, Mapping[str, str], LogConfig] | None = None
         self._unusable: dict[str, StorageError] = {}
@@ -203,7 +206,7 @@ class LogDirs:
 
     async def open(self, key: TopicIdPartition, topic: Topic) -> Partition:
         """Open the log of a partition, recovering it after an unclean stop; a new one goes to the emptiest directory."""
-        opened = self._dir_of.get(key) or self._emptiest()
+        opened = self._dir_of.get(key) or self._emptiest(topic.partition(key.partition))
         if not opened.is_there():
             raise StorageError(f"the log directory {opened.directory.path} is offline: {opened.failed}")
         self._forget_displaced(opened, key, topic.name)
@@ -223,6 +226,8 @@ class LogDirs:
 
     async def _open_in(self, opened: OpenLogDir, key: TopicIdPartition, topic: Topic) -> Partition:
         settings = self._settings
+        if key not in opened.found:
+            await self.history.save(opened)
         path = await opened.directory.create(topic.name, key, since=self._broker_epoch)
         name = (topic.name, int(key.partition))
         existed = key in opened.found
@@ -296,12 +301,19 @@ class LogDirs:
             del opened.found[other]
             self._dir_of.pop(other, None)
 
-    def _emptiest(self) -> OpenLogDir:
+    def _emptiest(self, state: PartitionState | None) -> OpenLogDir:
+        """The directory with the fewest logs among those with room. The controller relies on `roomiest` for moves."""
         # A removed or unmounted directory would be recreated, possibly on another file system.
         online = [opened for opened in self._dirs if opened.is_there()]
         if not online:
             raise StorageError("every log directory is offline")
-        return min(online, key=lambda each: (each.space.refusal is not None, len(each.partitions) + each.opening))
+        online = [each for each in online if each.space.refusal is None] or online
+        if len(online) > 1:
+            disks = [each.room(self._now()) for each in online]
+            is_moving = state is not None and self._settings.node_id in state.adding
+            with_room = [] if is_moving else [at for at, each in enumerate(disks) if each.room_bytes > 0]
+            online = [online[at] for at in with_room or roomiest(disks)]
+        return min(online, key=lambda each: len(each.partitions) + each.opening)
 
     async def delete(self, partition: Partition) -> None:
         """Remove the log of a partition permanently.
@@ -350,6 +362,7 @@ class LogDirs:
                 if opened.failed is None:
                     some = strays[start : start + STRAYS_AT_ONCE]
                     await asyncio.gather(*[self._delete_stray(opened, key, topic) for key, topic in some])
+            self.history.settle(opened)
 
     async def _delete_stray(self, opened: OpenLogDir, key: TopicIdPartition, topic: str) -> None:
         opened.found.pop(key, None)
@@ -357,11 +370,26 @@ class LogDirs:
         self._dir_of.pop(key, None)
         if opened.directory.has(topic, key):
             opened.drop_offsets([(topic, int(key.partition))])
+            if not self.history.is_proven(opened, key):
+                self._keep_stray(opened, key, topic)
+                return
             _log.info(
                 "%s-%d: deleting the log, the partition is no longer assigned to this broker", topic, key.partition
             )
             with suppress(StorageError), opened.taking_offline(StorageError):
                 await self._delete_directory(opened, opened.directory.partition_path(topic, key.partition))
+
+    @staticmethod
+    def _keep_stray(opened: OpenLogDir, key: TopicIdPartition, topic: str) -> None:
+        with suppress(StorageError), opened.taking_offline(StorageError):
+            kept = opened.directory.set_aside(opened.directory.partition_path(topic, key.partition))
+            _log.warning(
+                "%s-%d is not assigned to this broker, but may belong to another history of the cluster: "
+                "the log is kept in %s; remove it if its records are not needed",
+                topic,
+                key.partition,
+                kept,
+            )
 
     def _strays(self, opened: OpenLogDir, image: Image) -> list[tuple[TopicIdPartition, str]]:
         logs = {**opened.found, **opened.unfinished}
@@ -488,6 +516,7 @@ class LogDirs:
     async def close(self, *, broker_epoch: BrokerEpoch) -> None:
         """Sync and close everything; a directory where that worked is marked as cleanly closed."""
         try:
+            await self.history.save_all()
             await self.flush_all()
             await self._in_each(lambda opened: opened.close(broker_epoch))
         except StorageError as error:

@@ -19,7 +19,7 @@ from raftkafka.metadata.changes import Changes
 from raftkafka.metadata.command_codec import UnknownCommandError, decode
 from raftkafka.metadata.image import Image
 from raftkafka.metadata.znodes.draft import Outcome
-from raftkafka.model.errors import ErrorCode
+from raftkafka.model.errors import CorruptionError, ErrorCode
 from raftkafka.model.features import SUPPORTED, FeatureRange
 from raftkafka.model.ids import NodeId, RaftIndex, TopicId
 from raftkafka.model.rights import CLUSTER_NAME, OPERATIONS_OF, AclResourceType
@@ -48,6 +48,13 @@ class _Ahead(Generic[_T]):
             if not result.done():
                 result.add_done_callback(lambda _: when_ready())
         return result.done()
+
+    def peek(self, image: Image, *arguments: object) -> _T:
+        """As `take`, but the result is kept for it."""
+        result: asyncio.Future[_T] = asyncio.get_running_loop().create_future()
+        result.set_result(self.take(image, *arguments))
+        self._call = image, arguments, result
+        return result.result()
 
     def take(self, image: Image, *arguments: object) -> _T:
         """The result, which is computed now unless it is ready."""
@@ -101,6 +108,13 @@ class MetadataStore:
 
     def prepare_restore(self, snapshot: bytes, when_ready: Callable[[], None]) -> bool:
         return self._restoring.is_ready(when_ready, self.image, snapshot)
+
+    def preview(self, snapshot: bytes) -> Image:
+        """The image that `restore` would install. It is empty if the snapshot is unreadable, which `restore` reports."""
+        try:
+            return self._restoring.peek(self.image, snapshot)[0]
+        except (CorruptionError, UnknownCommandError):
+            return Image.empty()
 
     def apply(self, index: RaftIndex, command: bytes) -> ErrorCode:
         """Apply one Raft entry (a list of metadata commands); the first refusal among them is the result."""

@@ -15,7 +15,7 @@ from typing import Any, Final
 from raftkafka.model.api.fetch import Fetch, FetchResponse
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import NodeId
-from raftkafka.ports.peer import Peers, PeerUnavailableError
+from raftkafka.ports.peer import FETCH, Peers, PeerUnavailableError
 from raftkafka.replica.fetch_session import INITIAL_EPOCH, next_epoch
 
 _log = logging.getLogger("raftkafka.fetcher")
@@ -45,7 +45,7 @@ class LeaderLink:
         self._timeout_s = timeout_s
         self._on_stuck = on_stuck
         self._number = number
-        self._purpose = f"fetch-{number}"
+        self._purpose = f"{FETCH}-{number}"
         self._in_flight: Fetch | None = None
         self._call_back: asyncio.Task[Any] | None = None
         self._patience: asyncio.TimerHandle | None = None

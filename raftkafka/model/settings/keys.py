@@ -614,6 +614,13 @@ KEYS: Final = (
         "timeout for requests to the controller",
     ),
     _row(
+        "controller.quorum.auto.rejoin.enable",
+        "controller.auto_rejoin_enable",
+        parsers.boolean,
+        "return the vote to a voter with a new disk, also without `cluster.auto.balance.enable`; on in the image",
+        ours=True,
+    ),
+    _row(
         "cluster.auto.balance.enable",
         "controller.auto_balance_enable",
         parsers.boolean,

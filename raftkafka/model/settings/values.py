@@ -128,9 +128,15 @@ class ControllerSettings:
     leader_imbalance_check_interval_s: int = 300  # leader.imbalance.check.interval.seconds
     leader_imbalance_per_broker_percentage: int = 10  # leader.imbalance.per.broker.percentage
     snapshot_min_entries: int = 20_000  # metadata.log.max.record.entries.between.snapshots (ours)
+    auto_rejoin_enable: bool = False  # controller.quorum.auto.rejoin.enable (ours)
     auto_balance_enable: bool = False  # cluster.auto.balance.enable (ours)
     auto_balance_absence_ms: int = 900_000  # cluster.auto.balance.absence.ms (ours)
     balance_throttled_rate: int = 50 << 20  # cluster.balance.throttled.rate (ours), in bytes per second
+
+    @property
+    def returns_votes(self) -> bool:
+        """Whether the controller returns the vote to a voter with a new disk."""
+        return self.auto_rejoin_enable or self.auto_balance_enable
 
 
 @frozen

@@ -9,11 +9,14 @@ from raftkafka.adapters.peers import NodePeers
 from raftkafka.adapters.raft.consensus import RaftConsensus
 from raftkafka.adapters.tracing import Tracing
 from raftkafka.broker.configs.live_settings import LiveSettings
+from raftkafka.broker.configs.voter_count import voter_count
 from raftkafka.broker.controller.controller import Controller, Guard
+from raftkafka.broker.controller.disk_watch import DiskWatch
 from raftkafka.broker.controller.queue import ControllerQueue
 from raftkafka.broker.links.service import Links
 from raftkafka.broker.links.site import Site
 from raftkafka.broker.membership.controller_channel import ControllerChannel
+from raftkafka.broker.membership.own_history import OwnHistory, landmarks_of
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import NodeId, TopicId
 from raftkafka.node.parts.given import Given
@@ -22,7 +25,6 @@ from raftkafka.ports.source import Sources
 from raftkafka.wire.native import envelope
 
 CONNECT_TIMEOUT_S: Final = 1.0
-_KAFKAS_INTERNAL_REPLICAS: Final = 3
 
 
 @frozen
@@ -35,16 +37,7 @@ class Raft:
 
 
 def voters_left(given: Given, raft: Raft) -> int:
-    """The number of voters in the settings, capped at the number of nodes that are not drained or removed.
-
-    Without the cap, an internal topic that is first needed after a drain or a removal could not be created.
-    Dedicated controllers say nothing about the number of brokers, so Kafka's default applies with them.
-    """
-    image = given.store.image
-    if image.controllers_only():
-        return _KAFKAS_INTERNAL_REPLICAS
-    nodes = image.members().keys() | {each.node_id for each in raft.consensus.voters()}
-    return min(len(given.settings.voters), len(nodes - image.upkeep.leaving))
+    return voter_count(given.settings, given.store.image, raft.consensus)
 
 
 def build_raft(
@@ -52,6 +45,7 @@ def build_raft(
     *,
     directory: str,
     cluster_id: Callable[[], str],
+    history: OwnHistory,
     tracing: Tracing | None,
     security: Security,
     live: LiveSettings,
@@ -64,6 +58,7 @@ def build_raft(
         broker = store.image.brokers.get(node_id)
         return None if broker is None else (broker.listeners[0].host, broker.listeners[0].port)
 
+    store.subscribe(lambda image, _: history.add_landmarks(image))
     consensus = RaftConsensus(
         node_id=settings.node_id,
         cluster_secret=given.cluster_secret,
@@ -76,6 +71,8 @@ def build_raft(
         probe=given.probe,
         random=given.new_random(),
         cluster_id=cluster_id,
+        history=history,
+        landmarks_in=lambda state: landmarks_of(store.preview(state)),
         on_fatal=given.on_fatal,
         tls=security.tls.get(CONTROLLER),
     )
@@ -87,11 +84,14 @@ def build_raft(
         connect_timeout_s=CONNECT_TIMEOUT_S,
         cluster_id=cluster_id,
         slack_s=consensus.slack_s,
+        is_foreign=consensus.is_foreign,
+        vouches_for=consensus.vouches_for,
         busy_poll=given.busy_poll,
         # Brokers use the first listener among themselves.
         tls=security.tls.get(settings.listeners[0].name),
     )
     queue, random = _controller_queue(given, consensus, tracing), given.new_random()
+    disks = DiskWatch(store=store, peers=peers)
     links = Links(
         Site(
             store=store,
@@ -102,6 +102,7 @@ def build_raft(
             create_offsets_topic=create_offsets_topic,
             new_topic_id=lambda: TopicId(given.new_id()),
             random=random,
+            disks=disks,
         )
     )
     controller = Controller(
@@ -118,6 +119,7 @@ def build_raft(
         now_ms=given.clock.now_ms,
         guard=_guard(given, security),
         links=links,
+        disks=disks,
     )
     channel = ControllerChannel(consensus=consensus, controller=controller, peers=peers, envelopes=envelope)
     return Raft(consensus=consensus, peers=peers, controller=controller, channel=channel, links=links)

@@ -49,6 +49,9 @@ def completed(
         _default(settings, "log.dirs", next(found, DATA_DIRECTORY))
     _default(settings, "http.listener", "none")
     _default(settings, "allow.insecure.listeners", "true")
+    if VOTERS in settings:
+        # A container without a volume gets a new disk whenever it is recreated.
+        _default(settings, "controller.quorum.auto.rejoin.enable", "true")
     _accept_as_kafka_does(settings)
     _check_cluster(settings, secret=extras.get("cluster.secret") or settings.get("cluster.secret.file"))
     return settings

@@ -1,0 +1,148 @@
+"""Stores the node's history in each log directory, so that it lasts as long as the logs do (ADR 48).
+
+Layer 3. Invariants: a new log is created only after its directory's file covers the entry that asked for it; a
+directory gets its first file only when the history accounts for all of its logs.
+
+The file holds a magic string, a CRC-32C of the rest, the cluster id with a newline, and the lineage. Earlier releases
+ignore it. `rk restore` changes the cluster id of a directory, and thereby voids the file.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+from asyncio.tasks import sleep
+from collections.abc import Container
+from contextlib import suppress
+from typing import Final
+
+from crc32c import crc32c
+
+from raftkafka.broker import background
+from raftkafka.broker.logs.log_dir import OpenLogDir
+from raftkafka.broker.membership.own_history import OwnHistory
+from raftkafka.broker.task_kinds import TaskKind
+from raftkafka.model.errors import CorruptionError, DiskFullError, StorageError
+from raftkafka.model.ids import TopicId, TopicIdPartition
+from raftkafka.model.lineage import Lineage
+from raftkafka.ports.disk import Disk
+
+_log = logging.getLogger("raftkafka.log")
+
+FILE_NAME: Final = "cluster-history"
+PAUSE_S: Final = 0.25
+"""The least time between two rounds of writes in the background."""
+_MAGIC: Final = b"RkHist1\n"
+_CRC_BYTES: Final = 4
+
+
+def encode(cluster_id: str, lineage: Lineage) -> bytes:
+    return _framed(cluster_id.encode() + b"\n" + lineage.encode())
+
+
+def decode(content: bytes) -> tuple[str, Lineage]:
+    """The inverse of `encode`. Raises CorruptionError."""
+    rest = content[len(_MAGIC) + _CRC_BYTES :]
+    if content != _framed(rest):
+        raise CorruptionError("its checksum does not match its content")
+    cluster_id, _, lineage = rest.partition(b"\n")
+    return cluster_id.decode(errors="replace"), Lineage.decode(lineage)
+
+
+def _framed(rest: bytes) -> bytes:
+    return _MAGIC + crc32c(rest).to_bytes(_CRC_BYTES) + rest
+
+
+class HistoryFiles:
+    """`dirs` is owned by `LogDirs`."""
+
+    def __init__(self, disk: Disk, dirs: list[OpenLogDir]) -> None:
+        self._disk = disk
+        self._dirs = dirs
+        self._stored: dict[OpenLogDir, Lineage] = {}
+        self._unproven: dict[OpenLogDir, set[TopicIdPartition]] = {}
+        self._changed = asyncio.Event()
+        self._round = asyncio.Lock()
+        self._saving = background.Single(TaskKind.HISTORY_CHECKPOINT, self._keep_saving)
+        self.own = OwnHistory(self._changed.set)
+
+    def load(self) -> bool:
+        """Read the files. False if a directory has none; its logs are then unproven.
+
+        Raises:
+            ForeignHistoryError: the directories belong to different histories.
+        """
+        for opened in self._dirs:
+            lineage = self._read(opened)
+            if lineage is None:
+                self._unproven[opened] = set(opened.found)
+            else:
+                self._stored[opened] = lineage
+                self.own.add(lineage)
+        return not self._unproven
+
+    def _read(self, opened: OpenLogDir) -> Lineage | None:
+        path = f"{opened.directory.path}/{FILE_NAME}"
+        try:
+            if not self._disk.exists(path):
+                return None
+            cluster_id, lineage = decode(self._disk.read_file(path))
+        except (CorruptionError, StorageError) as error:
+            _log.warning("%s cannot be used, and is rebuilt from the Raft files: %s", path, error)
+            return None
+        return lineage if cluster_id == opened.directory.identity.cluster_id else None
+
+    def prove(self, topics: Container[TopicId]) -> None:
+        """Note that these topics belong to the node's history."""
+        for keys in self._unproven.values():
+            keys.difference_update([key for key in keys if key.topic_id in topics])
+
+    def is_proven(self, opened: OpenLogDir, key: TopicIdPartition) -> bool:
+        """Whether the image may order the deletion of this log."""
+        return key not in self._unproven.get(opened, ())
+
+    def settle(self, opened: OpenLogDir) -> None:
+        """Note that the directory holds only logs that the image assigns to it."""
+        self._unproven.pop(opened, None)
+        self._changed.set()
+
+    def start(self) -> None:
+        self._saving.start()
+
+    async def stop(self) -> None:
+        """Wait for a write that has begun, because its thread cannot be cancelled."""
+        async with self._round:
+            await self._saving.stop()
+
+    async def save(self, opened: OpenLogDir) -> None:
+        """Make what the node knows now durable in one directory.
+
+        Raises:
+            StorageError: the write failed; unless the disk is full, the directory is offline.
+        """
+        wanted, directory = self.own.lineage, opened.directory
+        if not wanted.spans or not directory.identity.cluster_id or self._unproven.get(opened):
+            return
+        async with opened.writing:
+            stored, newest = self._stored.get(opened, Lineage()), self.own.lineage
+            if stored != wanted and stored.last_index <= wanted.last_index and opened.is_there():
+                with opened.taking_offline(StorageError, unless=DiskFullError):
+                    await directory.write_checkpoint(FILE_NAME, encode(directory.identity.cluster_id, newest))
+                self._stored[opened] = newest
+
+    async def save_all(self) -> None:
+        for opened in self._dirs:
+            if opened.space.refusal is None:
+                # The directory has reported the failure: it is now offline or full.
+                with suppress(StorageError):
+                    await self.save(opened)
+            if opened.space.refusal is not None and opened.failed is None:
+                self._changed.set()
+
+    async def _keep_saving(self) -> None:
+        while True:
+            self._changed.clear()
+            async with self._round:
+                await self.save_all()
+            await sleep(PAUSE_S)
+            await self._changed.wait()
