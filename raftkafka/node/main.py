@@ -34,6 +34,7 @@ from raftkafka.model.settings.values import Settings
 from raftkafka.node.collector import Collector
 from raftkafka.node.descriptors import files_within, raise_limit, within_limit
 from raftkafka.node.lifecycle import Node
+from raftkafka.node.lone_broker import as_only_broker
 from raftkafka.node.loop_errors import LoopErrors
 from raftkafka.node.memory import within_memory
 from raftkafka.node.own_names import wait_for_own_names
@@ -119,7 +120,8 @@ def run_settings(settings: Settings, *, alongside: Alongside | None = None) -> i
     try:
         descriptors = raise_limit()
         settings = within_memory(within_limit(settings, descriptors), memory_limit_bytes())
-        uvloop.run(_run(settings, OsDisk(files_max=files_within(descriptors)), supervision, alongside))
+        with as_only_broker(settings):
+            uvloop.run(_run(settings, OsDisk(files_max=files_within(descriptors)), supervision, alongside))
     except RaftKafkaError as error:
         supervision.failed(str(error))
         return refuse(error)
