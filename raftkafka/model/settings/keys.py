@@ -102,6 +102,13 @@ KEYS: Final = (
         ours=True,
     ),
     _row(
+        "allow.wider.access.after.upgrade",
+        "allow_wider_access",
+        parsers.boolean,
+        "start on the data of release 0.2.0 although some security settings admit more than they did there",
+        ours=True,
+    ),
+    _row(
         "http.listener",
         "http_listener",
         parsers.optional_listener,
@@ -387,7 +394,7 @@ KEYS: Final = (
     _consumer(
         "group.consumer.heartbeat.interval.ms",
         _COUNT,
-        "interval between the heartbeats of such a member; default: 500 ms, growing to 5 s with the number of members on the node",
+        "interval between the heartbeats of such a member; default: 500 ms to 5 s, by the client library and the number of members on the node",
     ),
     _consumer(
         "group.consumer.assignment.interval.ms",

@@ -330,6 +330,7 @@ class Settings:
     tls: tuple[tuple[str, TlsSettings], ...] = ()  # ssl.*, by the name of each listener that encrypts
     sasl: tuple[tuple[str, SaslSettings], ...] = ()  # sasl.*, by the name of each listener with logins
     allow_insecure_listeners: bool = False  # allow.insecure.listeners
+    allow_wider_access: bool = False  # allow.wider.access.after.upgrade
     voters: tuple[Voter, ...] = ()  # controller.quorum.voters; empty: this node alone
     controller_listener: Listener | None = None  # controller.listener; None: own entry in voters
     initial_cluster_id: str = ""  # initial.cluster.id; empty: a random one
@@ -358,5 +359,9 @@ class Settings:
     zookeeper: ZooKeeperSettings = ZooKeeperSettings()
     tracing: TracingSettings = TracingSettings()
     authorizer: AuthorizerSettings = AuthorizerSettings()
+    dropped_guards: tuple[str, ...] = field(default=(), compare=False)
+    """A sentence for each demand of the file that release 0.2.0 enforced, and that has no effect now."""
+    wider_access: tuple[str, ...] = field(default=(), compare=False)
+    """A sentence for each setting that may admit more than it did in release 0.2.0."""
     given: tuple[tuple[str, str], ...] = field(default=(), compare=False)
     """The keys and raw values from the settings file; empty if there was no file."""
