@@ -11,10 +11,11 @@ from typing import Final, TypeVar
 
 from raftkafka.cli.container import configuration
 from raftkafka.cli.container.configuration import Configuration
+from raftkafka.cli.container.zookeeper_claim import claim_zookeeper
 from raftkafka.model.api import Request, Response
 from raftkafka.model.api.scram import AlterUserScramCredentials, AlterUserScramCredentialsResponse
 from raftkafka.model.api.topics import CreateTopics, CreateTopicsResponse, NewTopic
-from raftkafka.model.errors import ApiError, ConfigurationError, ErrorCode
+from raftkafka.model.errors import ApiError, ConfigurationError, ErrorCode, StorageError
 from raftkafka.model.rights import ITERATIONS_MIN, CredentialKey, ScramMechanism
 from raftkafka.node.lifecycle import Node
 from raftkafka.node.main import configure_logging, refuse, run_settings
@@ -36,7 +37,8 @@ def run_node(path: str | None, overrides: Mapping[str, str]) -> int:
     configure_logging()
     try:
         wanted = configuration.read(os.environ, path, overrides)
-    except ConfigurationError as error:
+        claim_zookeeper(wanted.settings)
+    except (ConfigurationError, StorageError) as error:
         return refuse(error)
     return run_settings(wanted.settings, alongside=partial(_finish_start, wanted))
 
