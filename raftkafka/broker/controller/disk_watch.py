@@ -87,10 +87,18 @@ class DiskWatch:
         image = self._store.image
         return placement_shares({node: each for node, each in self.rooms().items() if image.takes_replicas(node)})
 
-    async def glance(self) -> None:
-        """Renew `rooms`. This is cheap and quick enough to precede a client's request."""
+    def latest(self) -> dict[NodeId, tuple[DiskRoom | None, ...]]:
+        """`rooms`, and None for each offline directory. Starts a renewal for the next call, without waiting."""
+        self._renew()
+        return {node: each + (None,) * self._answers[node].report.offline for node, each in self.rooms().items()}
+
+    def _renew(self) -> None:
         if self._now() >= self._glanced_at + FRESH_S:
             self._glanced_at, self._glances = self._now(), self._ask_all(self._ask_free_space)
+
+    async def glance(self) -> None:
+        """Renew `rooms`. This is cheap and quick enough to precede a client's request."""
+        self._renew()
         running = [each for each in self._glances if not each.done()]
         if running and (left_s := self._glanced_at + GLANCE_WAIT_S - self._now()) > 0:
             await asyncio.wait(running, timeout=left_s)

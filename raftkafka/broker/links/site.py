@@ -33,7 +33,7 @@ class Site:
     create_offsets_topic: Callable[[], Awaitable[None]]
     new_topic_id: Callable[[], TopicId]
     random: Random
-    disks: DiskWatch | None = None
+    disks: DiskWatch
 
     async def commit(self, plan: Plan) -> None:
         """Commit the commands that `plan` derives from the image at their turn. Raises ApiError."""

@@ -67,10 +67,12 @@ class Topics:
         for at in range(0, len(new), TOPICS_PER_DECISION):
             some = new[at : at + TOPICS_PER_DECISION]
             configs = await self._remote.source.configs(ResourceType.TOPIC, [each.name for each in some])
+            await self._site.disks.glance()
             await self._site.commit(partial(self._created, some, configs, refusals))
         image = self._site.store.image
         doubted = await self._doubted([ours for each in grown if (ours := image.topic_by_name(each.name))])
         if grown := [each for each in grown if each.name not in doubted]:
+            await self._site.disks.glance()
             await self._site.commit(partial(self._grown, grown, refusals))
         for name in refusals.keys() - self.refusals.keys():
             _log.warning("link %s: topic %s cannot follow: %s", self._name, name, refusals[name].message)
@@ -146,7 +148,7 @@ class Topics:
     def _created(
         self, new: Sequence[SourceTopic], configs: _Configs, refusals: dict[str, ApiError], image: Image
     ) -> Iterator[Command]:
-        site = self._site
+        site, shares = self._site, self._site.disks.shares()
         for theirs in sliced(new):
             try:
                 if isinstance(found := configs[theirs.name], ApiError):
@@ -163,6 +165,7 @@ class Topics:
                         configs=own,
                         new_topic_id=site.new_topic_id,
                         random=site.random,
+                        shares=shares,
                     )
                 elif self._checked.get(ours.name) == ours.topic_id and not ours.is_mirrored:
                     yield from decide.take_over(ours, self._name, theirs.topic_id, own)
@@ -173,7 +176,14 @@ class Topics:
         for theirs in sliced(grown):
             try:
                 if (ours := image.topic_by_name(theirs.name)) is not None:
-                    yield from decide.grow(image, ours, theirs.topic_id, len(theirs.leaders), random=self._site.random)
+                    yield from decide.grow(
+                        image,
+                        ours,
+                        theirs.topic_id,
+                        len(theirs.leaders),
+                        random=self._site.random,
+                        shares=self._site.disks.shares(),
+                    )
             except ApiError as error:
                 refusals[theirs.name] = error
 

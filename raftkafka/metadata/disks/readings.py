@@ -24,6 +24,8 @@ class Report(NamedTuple):
 
     disks: Sequence[DiskRoom]
     held: Sequence[Sizes]
+    offline: int = 0
+    """The number of its other directories."""
 
     @staticmethod
     def of(image: Image, answer: DescribeLogDirsResponse) -> Report:
@@ -33,7 +35,7 @@ class Report(NamedTuple):
                 known = (each for each in sliced(directory.partitions) if each.topic in ids)
                 disks.append(disk)
                 held.append({TopicIdPartition(ids[each.topic], each.partition): each.size_bytes for each in known})
-        return Report(disks, held)
+        return Report(disks, held, len(answer.log_dirs) - len(disks))
 
 
 class Reading(NamedTuple):
