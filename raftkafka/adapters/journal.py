@@ -18,7 +18,9 @@ import sys
 from collections.abc import Iterator, Mapping
 from typing import Final, TextIO
 
+from raftkafka.adapters.log_format import EscapingFormatter
 from raftkafka.broker.partitions.partition import Partition
+from raftkafka.model.escaping import printable
 from raftkafka.model.ids import TopicIdPartition
 
 JOURNAL_SOCKET: Final = "/run/systemd/journal/socket"
@@ -45,6 +47,7 @@ class JournalHandler(logging.Handler):
 
     def __init__(self, *, path: str = JOURNAL_SOCKET, fallback: TextIO | None = None) -> None:
         super().__init__()
+        self.setFormatter(EscapingFormatter())
         self.node_id: int | None = None
         self._path = path
         self._fallback = fallback
@@ -145,7 +148,7 @@ def _places(record: logging.LogRecord) -> Iterator[tuple[str, str]]:
             yield "RAFTKAFKA_PARTITION", str(argument.partition)
     for name, field in _EXTRAS.items():
         if name in record.__dict__:
-            yield field, str(record.__dict__[name])
+            yield field, printable(str(record.__dict__[name]))
 
 
 def _fields(fields: Iterator[tuple[str, str]]) -> Iterator[bytes]:

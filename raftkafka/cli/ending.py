@@ -8,12 +8,14 @@ import sys
 from collections.abc import Callable
 from typing import Final
 
+from raftkafka.cli.terminal import guard
+
 FAILED: Final = 1
 INTERRUPTED: Final = 130
 
 
 def open_standard_streams() -> None:
-    """Open the null device on any of descriptors 0 to 2 that the caller closed.
+    """Guard terminals, and open the null device on any of descriptors 0 to 2 that the caller closed.
 
     Otherwise the next file or socket would get that number, and `print` would write to it or libuv would refuse it.
     """
@@ -29,6 +31,7 @@ def open_standard_streams() -> None:
     if isinstance(sys.stdout, io.TextIOWrapper) and sys.stdout.errors == "strict":
         # Characters that the terminal cannot encode are printed as escapes.
         sys.stdout.reconfigure(errors="backslashreplace")
+    sys.stdout, sys.stderr = guard(sys.stdout), guard(sys.stderr)
 
 
 def complain(text: str) -> None:

@@ -5,6 +5,10 @@ from __future__ import annotations
 import shutil
 import sys
 
+from raftkafka.cli.output import say
+from raftkafka.cli.terminal import unguarded
+from raftkafka.model.escaping import printable
+
 
 class LiveLine:
     """A status line on stderr. `say` prints a line above it."""
@@ -16,15 +20,15 @@ class LiveLine:
     def show(self, text: str) -> None:
         if self.visible and text != self._shown:
             columns = shutil.get_terminal_size().columns
-            sys.stderr.write(f"\r\x1b[K{text[: columns - 1]}")
-            sys.stderr.flush()
+            terminal = unguarded(sys.stderr)
+            terminal.write(f"\r\x1b[K{printable(text)[: columns - 1]}")
+            terminal.flush()
             self._shown = text
 
     def say(self, text: str) -> None:
         shown = self._shown
         self.show("")
-        sys.stderr.write(f"rk: {text}\n")
-        sys.stderr.flush()
+        say(text)
         self.show(shown)
 
     def close(self) -> None:

@@ -8,9 +8,16 @@ from __future__ import annotations
 import sys
 from collections.abc import Iterable, Sequence
 
+from raftkafka.cli.terminal import unguarded
+from raftkafka.model.escaping import printable
+
+__all__ = ["as_json", "line", "no_partition", "printable", "say", "sentence", "table"]
+
 
 def line(text: str) -> None:
-    """One line of result."""
+    """One line of result. On a terminal, a line feed in a name does not begin another."""
+    if "\n" in text and sys.stdout.isatty():
+        text = printable(text)
     sys.stdout.write(text + "\n")
 
 
@@ -33,23 +40,16 @@ def table(head: Sequence[str], rows: Iterable[Sequence[object]]) -> None:
         from raftkafka.cli.terminal_table import lines
 
         for each in lines(texts):
-            line(each)
+            unguarded(sys.stdout).write(each + "\n")
         return
     widths = [max(len(row[column]) for row in texts) for column in range(len(head))]
     for row in texts:
         line("  ".join(cell.ljust(width) for cell, width in zip(row, widths, strict=True)).rstrip())
 
 
-def printable(text: str) -> str:
-    """Escape terminal control characters, as in `\\x1b`, in names that other clients chose."""
-    if text.isprintable():
-        return text
-    return "".join(each if each.isprintable() else each.encode("unicode_escape").decode() for each in text)
-
-
 def say(text: str) -> None:
     """Print one line of progress or an error to stderr."""
-    sys.stderr.write(f"rk: {text}\n")
+    sys.stderr.write(f"rk: {printable(text)}\n")
     sys.stderr.flush()
 
 
@@ -57,7 +57,9 @@ def sentence(error: BaseException) -> str:
     """Format an error as one line, including the broker's error code if there is one."""
     from raftkafka.model.errors import ApiError
 
-    text = printable(" ".join(str(error.message if isinstance(error, ApiError) else error).split()))
+    lines = str(error.message if isinstance(error, ApiError) else error).split("\n")
+    # Spaces within a line stay: they may belong to a name in a suggested command.
+    text = printable(" ".join(filter(None, map(str.strip, lines))))
     if isinstance(error, ApiError) and text != error.code.name:
         return f"{error.code.name}: {text}"
     return text

@@ -8,6 +8,9 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from typing import Protocol
 
+from raftkafka.cli.terminal import unguarded
+from raftkafka.model.escaping import printable
+
 
 class Bar(Protocol):
     def __call__(self, done: int) -> None:
@@ -23,7 +26,7 @@ class Story:
         self._write: Callable[[str], None] = _write_line
 
     def tell(self, sentence: str) -> None:
-        self._write(f"{time.monotonic() - self._began:6.1f} s  {sentence}")
+        self._write(f"{time.monotonic() - self._began:6.1f} s  {printable(sentence)}")
 
     @contextmanager
     def bar(self, what: str, total: int) -> Iterator[Bar]:
@@ -31,10 +34,11 @@ class Story:
         if not self._live:
             yield _Tenths(self, what, total)
             return
+        from rich.console import Console
         from rich.progress import BarColumn, MofNCompleteColumn, Progress, TextColumn, TimeElapsedColumn
 
         columns = (TextColumn("{task.description}"), BarColumn(), MofNCompleteColumn(), TimeElapsedColumn())
-        with Progress(*columns, transient=True) as progress:
+        with Progress(*columns, console=Console(file=unguarded(sys.stdout)), transient=True) as progress:
             task = progress.add_task(what, total=total)
             # Print above the bar, which would overwrite direct output.
             self._write = lambda text: progress.console.print(text, markup=False, highlight=False, soft_wrap=True)

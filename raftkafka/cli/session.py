@@ -14,6 +14,7 @@ from typing import Any, Final, TypeVar
 
 import uvloop
 
+from raftkafka.adapters.log_format import stderr_handler
 from raftkafka.cli.output import say
 from raftkafka.client.connection import names
 from raftkafka.client.connection.address import Address, parse_bootstrap
@@ -35,7 +36,7 @@ def run(
     Ctrl-C and SIGTERM cancel it and raise `KeyboardInterrupt`. With `until_reader_leaves`, a closed stdout (`| head
     -1`) cancels it and raises `BrokenPipeError`, even if there is nothing to write.
     """
-    logging.basicConfig(format=log_format, level=logging.WARNING)
+    logging.basicConfig(handlers=[stderr_handler(log_format)], level=logging.WARNING)
     before = signal.getsignal(signal.SIGTERM)
     try:
         with asyncio.Runner(loop_factory=uvloop.new_event_loop) as runner:

@@ -10,7 +10,7 @@ import shlex
 from typing import Final
 
 # C0 and C1 controls, bidirectional controls, line and paragraph separators, and bytes that were not decoded.
-_CONTROLS: Final = "[\x00-\x08\x0b-\x1f\x7f-\x9f\u061c\u200e\u200f\u2028-\u202e\u2066-\u2069\ud800-\udfff]"
+_CONTROLS: Final = "(?!\r\n)[\x00-\x08\x0b-\x1f\x7f-\x9f\u061c\u200e\u200f\u2028-\u202e\u2066-\u2069\ud800-\udfff]"
 
 
 def printable(text: str) -> str:
@@ -21,7 +21,7 @@ def printable(text: str) -> str:
 
 
 def without_controls(text: str) -> str:
-    """Escape the characters that a terminal would obey. Tabs, line feeds and the joiners of emoji and scripts stay."""
+    """Escape the characters that a terminal would obey. Tabs, line ends and the joiners of emoji and scripts stay."""
     return re.sub(_CONTROLS, lambda found: _escape(found[0]), text)
 
 

@@ -10,13 +10,13 @@ from __future__ import annotations
 import logging
 import os
 from collections.abc import Sequence
-from shlex import quote
 from typing import Final
 
 from raftkafka.adapters.raft import directory as raft_directory
 from raftkafka.adapters.raft.journal_load import load
 from raftkafka.adapters.raft.snapshot import FILE_NAME as SNAPSHOT_FILE
 from raftkafka.model.errors import StartupError, StorageError, UnfitSettingsError
+from raftkafka.model.escaping import shell_word
 from raftkafka.model.settings.values import Settings
 from raftkafka.node.raft_contents import RaftContents, read
 from raftkafka.ports.disk import Disk
@@ -45,7 +45,7 @@ def raft_path(settings: Settings, disk: Disk) -> str:
     except StorageError as error:
         raise StartupError(f"cannot look for the Raft files of node {settings.node_id}: {error}") from error
     if found[0] not in _named(default):
-        source, target = quote(found[0]), quote(default)
+        source, target = shell_word(found[0]), shell_word(default)
         raise UnfitSettingsError(
             f"metadata.log.dir is {default}, but the Raft files of node {settings.node_id} are in {found[0]}: move them "
             f"(mkdir -p {target} && mv {source}/* {target}/), or remove metadata.log.dir from the settings"

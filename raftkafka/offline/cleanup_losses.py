@@ -14,6 +14,7 @@ from typing import Final
 
 from raftkafka.metadata.image import ALL_BROKERS, Image, Topic
 from raftkafka.model.errors import ApiError, CorruptionError, StartupError
+from raftkafka.model.escaping import shell_command
 from raftkafka.model.frozen import frozen
 from raftkafka.model.settings.dynamic import overlaid
 from raftkafka.model.settings.values import Settings
@@ -60,7 +61,7 @@ def refusal(topic: Topic, logs: Sequence[KafkaLog], config: LogConfig, *, now_ms
     remedy = " ".join(dict.fromkeys([word for each in told for word in each.remedy.split()]))
     return (
         f"topic {topic.name}: {', and '.join(effects)}. Nothing was imported. Start the node, give the topic the cleanup "
-        f"settings that it has in Kafka or run `rk config set --topic {topic.name} {remedy}`, and try again; or pass "
+        f"settings that it has in Kafka or run `{shell_command('rk config set', topic=topic.name)} {remedy}`, and try again; or pass "
         "--accept-deletion"
     )
 

@@ -17,6 +17,7 @@ from raftkafka.cli.admin import admin_of
 from raftkafka.cli.consume.formats import FORMS, Form
 from raftkafka.cli.output import no_partition
 from raftkafka.cli.session import told_when_slow
+from raftkafka.cli.terminal import for_terminal
 from raftkafka.client.consumer.consumer import Consumer
 from raftkafka.client.types import TopicPartition
 from raftkafka.model.errors import ApiError, ErrorCode
@@ -159,9 +160,10 @@ async def writing_to(output: Path | None) -> AsyncIterator[Write]:
     import aiofiles
 
     async with aiofiles.open(output, "wb", buffering=0) as file:
+        is_terminal = await file.isatty()
 
         async def to_file(text: bytes) -> None:
-            view = memoryview(text)
+            view = memoryview(for_terminal(text, sys.stdout.encoding) if is_terminal else text)
             while view:
                 view = view[await file.write(view) :]
 

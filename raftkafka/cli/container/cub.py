@@ -7,7 +7,7 @@ import asyncio
 import sys
 from typing import Final
 
-from raftkafka.cli.ending import FAILED, complain, guarded
+from raftkafka.cli.ending import FAILED, complain, guarded, open_standard_streams
 from raftkafka.cli.scripts.admin import admin_at
 from raftkafka.model.errors import ConfigurationError, RaftKafkaError
 
@@ -53,4 +53,5 @@ async def _wait(given: argparse.Namespace) -> int:
 
 
 if __name__ == "__main__":
+    open_standard_streams()
     sys.exit(guarded(lambda: main(sys.argv[1:]), complain))

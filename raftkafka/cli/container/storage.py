@@ -13,7 +13,7 @@ import sys
 from collections.abc import Mapping
 from typing import Final
 
-from raftkafka.cli.ending import complain, guarded
+from raftkafka.cli.ending import complain, guarded, open_standard_streams
 from raftkafka.model.errors import ConfigurationError
 
 _USERS: Final = ".raftkafka-users"
@@ -53,4 +53,5 @@ def _user(credential: str) -> tuple[str, str]:
 
 
 if __name__ == "__main__":
+    open_standard_streams()
     sys.exit(guarded(lambda: main(sys.argv[1:]), complain))

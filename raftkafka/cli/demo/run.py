@@ -19,6 +19,7 @@ from raftkafka.cli.progress import Story
 from raftkafka.cli.up.layout import NodePlace, free_ports, plan, prepare
 from raftkafka.cli.up.processes import Children
 from raftkafka.model.errors import RaftKafkaError
+from raftkafka.model.escaping import shell_word
 
 TOPIC: Final = "logs"
 PARTITIONS: Final = 3
@@ -207,8 +208,10 @@ class Demonstration:
 
     def _say_how_to_look(self) -> None:
         if not self._hold:
-            line(f"The nodes end now. To look around: {_rk_as_typed()} demo --hold leaves them up (make demo HOLD=1),")
-            line(f"and {_rk_as_typed()} up --nodes 3 starts others.")
+            line(
+                f"The nodes end now. To look around: {shell_word(_rk_as_typed())} demo --hold leaves them up (make demo HOLD=1),"
+            )
+            line(f"and {shell_word(_rk_as_typed())} up --nodes 3 starts others.")
             return
         first = self._places[0].address
         line("The nodes keep running until Ctrl-C. In another terminal:")
@@ -217,7 +220,7 @@ class Demonstration:
             "cluster status",
             f"consume {TOPIC} --from-beginning --max-messages 10 --format json",
         ):
-            line(f"  {_rk_as_typed()} {command} --bootstrap-server {first}")
+            line(f"  {shell_word(_rk_as_typed())} {command} --bootstrap-server {first}")
         line(f"  curl {self._places[0].metrics_url}")
         sys.stdout.flush()
 

@@ -12,6 +12,7 @@ from raftkafka.cli.group.redrive import redrive
 from raftkafka.cli.group.reset import is_share_group, reset_offsets
 from raftkafka.cli.options import bootstrap_option, json_option, timeout_option
 from raftkafka.cli.output import as_json, line, say, table
+from raftkafka.cli.terminal import clear_screen
 
 if TYPE_CHECKING:
     from raftkafka.client.admin.group_lag import GroupReport
@@ -136,8 +137,8 @@ def _show(
     if json:
         as_json({"groups": [report.as_document(each, unfinished.get(each.group.group_id)) for each in reports]})
     else:
-        if again and sys.stdout.isatty():
-            sys.stdout.write("\x1b[H\x1b[2J")
+        if again:
+            clear_screen()
         groups = [each.group for each in reports]
         if what == "members":
             table(*report.members_table(groups))

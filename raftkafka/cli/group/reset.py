@@ -97,7 +97,8 @@ def reset_offsets(
             }
         )
     elif export:
-        line(write_offsets(name, sorted(moved.items()), with_group=False).rstrip("\n"))
+        for row in write_offsets(name, sorted(moved.items()), with_group=False).rstrip("\n").split("\n"):
+            line(row)
     else:
         rows = [(name, each.topic, each.partition, offset) for each, offset in sorted(moved.items())]
         table(("GROUP", "TOPIC", "PARTITION", "NEW-OFFSET"), rows)

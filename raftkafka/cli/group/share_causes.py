@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import shlex
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Final, NamedTuple
 
@@ -20,6 +19,7 @@ from raftkafka.model.api.configs import ResourceType
 from raftkafka.model.api.offsets import EARLIEST
 from raftkafka.model.api.share_state import DescribedSharePartition, UnfinishedRecords
 from raftkafka.model.errors import ApiError
+from raftkafka.model.escaping import shell_command
 
 _RANGES_SHOWN: Final = 5
 
@@ -81,7 +81,11 @@ def _of_group(found: GroupReport) -> Iterator[Cause]:
             yield Cause("no_members", None, f"No member subscribes to {name}, which has unfinished records.")
     for each in found.partitions:
         if each.log_end_offset is None:
-            yield Cause("no_leader", each.partition, f"It has no leader: see rk why partition {each.partition}.")
+            yield Cause(
+                "no_leader",
+                each.partition,
+                f"It has no leader: see {shell_command('rk why partition', each.partition)}.",
+            )
 
 
 def _of_partition(
@@ -122,11 +126,12 @@ async def _skipped(admin: Admin, found: GroupReport) -> list[Cause]:
     older = {place: offset - firsts[place].offset for place, offset in below.items() if offset > firsts[place].offset}
     if not older:
         return []
-    topics = " ".join(f"--topic {name}" for name in sorted({each.topic for each in older}))
+    topics = sorted({each.topic for each in older})
+    reset = shell_command("rk group reset-offsets", found.group.group_id, topic=topics, to_earliest=True, execute=True)
     text = (
         "With share.auto.offset.reset=latest, the group skips what was written before its first fetch. "
         f"Offsets that are either skipped or finished: {sum(older.values())}. To deliver them all, stop the members "
-        f"and run: rk group reset-offsets {shlex.quote(found.group.group_id)} {topics} --to-earliest --execute"
+        f"and run: {reset}"
     )
     return [Cause("latest", None, text)]
 

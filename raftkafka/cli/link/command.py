@@ -17,6 +17,7 @@ from raftkafka.cli.link.source import Source, source_options, throttle_option
 from raftkafka.cli.options import Command, bootstrap_option, json_option, timeout_option
 from raftkafka.cli.output import as_json, line, printable, say
 from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.escaping import shell_command
 
 if TYPE_CHECKING:
     from raftkafka.client.admin.admin import Admin
@@ -69,7 +70,7 @@ def create(name: str, bootstrap_server: str, timeout_ms: int, json: bool, **opti
     """
     settings, access = Source(**options).of_new_link()
     found = _ask(bootstrap_server, timeout_ms, lambda admin: admin.create_link(name, settings, access))
-    done = f"link {name} follows {settings.bootstrap_servers}; see `rk link status {name}`"
+    done = f"link {name} follows {settings.bootstrap_servers}; see `{shell_command('rk link status', name)}`"
     _print({"link": name, **documents.examined(found)} if json else [*report.examined(found), done])
 
 
@@ -166,13 +167,13 @@ def promote(
     """
     from raftkafka.model.errors import ApiError, ErrorCode
 
-    hint = f"the promotion may still complete: see `rk link status {printable(name)}`"
+    hint = f"the promotion may still complete: see `{shell_command('rk link status', name)}`"
     last = None
 
     def tell(reason: str) -> None:
         nonlocal last
         if reason != last:
-            say(f"waiting: {printable(reason)}")
+            say(f"waiting: {reason}")
         last = reason
 
     try:

@@ -11,6 +11,7 @@ from contextlib import aclosing
 import click
 
 from raftkafka.cli.options import json_option
+from raftkafka.model.escaping import shell_command
 
 
 @click.group(no_args_is_help=True)
@@ -31,9 +32,12 @@ def dump(files: Sequence[str], deep: bool, offset: int | None, max_batches: int 
     kafka-dump-log. The exit code is 1 if a batch or file is damaged.
     """
     from raftkafka.cli.log.segments import Dump
+    from raftkafka.cli.output import say
 
     sound = True
     for path in files:
+        if not path.endswith(".log") and (deep or offset is not None or max_batches is not None):
+            say(f"{path}: --deep, --offset and --max-batches apply only to .log files")
         # Continue with the remaining files after a damaged one.
         sound = Dump(path, deep=deep, offset=offset, most=max_batches, json=json).show() and sound
     return int(not sound)
@@ -125,7 +129,9 @@ async def _adopt(properties: str, directories: Sequence[str], *, accepts_deletio
                 for offset in each.hanging:
                     line(
                         f"{each.partition}: no coordinator will end the transaction from offset {offset} on: when the node runs, use "
-                        f"kafka-transactions.sh abort --topic {topic} --partition {partition} --start-offset {offset}"
+                        + shell_command(
+                            "kafka-transactions.sh abort", topic=topic, partition=partition, start_offset=offset
+                        )
                     )
     if partitions:
         line(

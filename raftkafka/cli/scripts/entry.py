@@ -11,6 +11,7 @@ from typing import Any, Final, NoReturn, TypeVar
 
 from raftkafka.cli.ending import complain, guarded, open_standard_streams
 from raftkafka.cli.scripts.options import Option, Parsed, Tool, UsageError, help_text, parse
+from raftkafka.model.escaping import printable
 
 Result = TypeVar("Result")
 
@@ -90,7 +91,7 @@ def warn(text: str) -> None:
 
     now = time.time()
     stamp = time.strftime("%Y-%m-%d %H:%M:%S", time.localtime(now))
-    sys.stderr.write(f"[{stamp},{int(now * 1000) % 1000:03d}] WARN {text}\n")
+    sys.stderr.write(f"[{stamp},{int(now * 1000) % 1000:03d}] WARN {printable(text)}\n")
     sys.stderr.flush()
 
 

@@ -6,6 +6,8 @@ import sys
 from importlib import import_module
 from typing import Final, NoReturn
 
+from raftkafka.cli.ending import open_standard_streams
+
 _SCRIPTS: Final = "raftkafka.cli.scripts"
 _MODULES: Final = {
     "BrokerApiVersionsCommand": "broker_api_versions",
@@ -39,6 +41,7 @@ _WITH_VALUE: Final = ("-name",)
 
 
 def run() -> NoReturn:
+    open_standard_streams()
     words = sys.argv[1:]
     while words and (words[0] in _FLAGS or words[0] in _WITH_VALUE):
         words = words[2 if words[0] in _WITH_VALUE else 1 :]

@@ -14,6 +14,7 @@ from typing import Any, Final
 
 from raftkafka.cli.output import line
 from raftkafka.cli.up.layout import HOST, NodePlace
+from raftkafka.model.escaping import shell_word
 
 USER: Final = "admin"
 PROPERTIES: Final = "client.properties"
@@ -112,7 +113,7 @@ def print_settings(directory: Path, places: Sequence[NodePlace]) -> None:
         "Everything is encrypted, and clients log in. The first user may do everything; add others with rk user and rk acl."
     )
     line(f"rk, Kafka's scripts and Java: {path}")
-    line(f"  export RK_COMMAND_CONFIG={path}")
+    line(f"  export RK_COMMAND_CONFIG={shell_word(path)}")
     line("librdkafka (confluent-kafka, kcat; before 2.6.1 with sasl.mechanism=PLAIN):")
     for key, value in (
         ("bootstrap.servers", servers),

@@ -15,6 +15,7 @@ from raftkafka.client.admin.transaction_types import AbortTransactionSpec, Trans
 from raftkafka.client.types import TopicPartition
 from raftkafka.model.api.producers import ActiveProducer
 from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.escaping import shell_command
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import NO_NODE
 from raftkafka.model.topics import TRANSACTIONS_TOPIC
@@ -53,8 +54,8 @@ class OpenTransaction:
     @property
     def ending_command(self) -> str:
         """The command that ends the transaction if it hangs."""
-        place = f"--partition {self.topic_partition} --start-offset {self.start_offset}"
-        return f"rk transaction {self.outcome or 'abort'} {place}"
+        program = f"rk transaction {self.outcome or 'abort'}"
+        return shell_command(program, partition=self.topic_partition, start_offset=self.start_offset)
 
     @property
     def abort_spec(self) -> AbortTransactionSpec:
@@ -201,7 +202,7 @@ def why_held(found: OpenTransaction) -> Iterator[str]:
         yield f"{whose} is decided, and coordinator {described.coordinator_id} is writing the outcome to its partitions."
         return
     yield f"{whose} has been open since {at(started_ms)} and times out at {at(started_ms + described.transaction_timeout_ms)}."
-    yield f"To end it now: rk transaction abort {name}"
+    yield f"To end it now: {shell_command('rk transaction abort', name)}"
 
 
 def holder_document(found: OpenTransaction) -> dict[str, Any]:

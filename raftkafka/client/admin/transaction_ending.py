@@ -9,6 +9,7 @@ from raftkafka.client.admin.open_transactions import open_transactions
 from raftkafka.client.admin.transaction_types import AbortTransactionSpec
 from raftkafka.client.types import TopicPartition
 from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.escaping import shell_command
 
 _DECIDED: Final = {"PrepareCommit": "is being committed", "PrepareAbort": "is being aborted already"}
 
@@ -60,7 +61,7 @@ async def _hanging(
         name = found[0].transactional_id
         raise ApiError(
             ErrorCode.INVALID_TXN_STATE,
-            f"the transaction is not hanging, it belongs to {name!r}: use rk transaction abort {name}",
+            f"the transaction is not hanging, it belongs to {name!r}: use {shell_command('rk transaction abort', name)}",
         )
     if unless is not None and found[0].outcome == unless:
         raise ApiError(

@@ -10,6 +10,7 @@ from collections.abc import Mapping, Sequence
 from types import MappingProxyType
 
 from raftkafka.model.errors import ConfigurationError
+from raftkafka.model.escaping import shell_command
 from raftkafka.model.frozen import frozen
 from raftkafka.model.settings.findings import Finding, Level
 from raftkafka.model.settings.reading import NO_CHECKS, Checks, Reading
@@ -33,7 +34,7 @@ class UnusableSettingsError(ConfigurationError):
 
     def __init__(self, errors: Sequence[Finding]) -> None:
         first, *others = errors
-        more = f" ({len(others)} more: rk lint {first.file} lists them)" if others else ""
+        more = f" ({len(others)} more: {shell_command('rk lint', first.file)} lists them)" if others else ""
         super().__init__(f"{first.sentence}{more}")
         self.errors = tuple(errors)
 

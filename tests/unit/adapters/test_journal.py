@@ -127,7 +127,7 @@ def test_a_key_alone_gives_what_it_knows(journal: Journal, log: logging.Logger) 
 def test_no_value_passes_for_another_field(journal: Journal, log: logging.Logger) -> None:
     log.info("%s", "a name\nPRIORITY=0\nRAFTKAFKA_NODE=9")
     entry = journal.entry()
-    assert entry["MESSAGE"] == "a name\nPRIORITY=0\nRAFTKAFKA_NODE=9"
+    assert entry["MESSAGE"] == r"a name\nPRIORITY=0\nRAFTKAFKA_NODE=9"
     assert (entry["PRIORITY"], entry["RAFTKAFKA_NODE"]) == ("6", "2")
 
 
@@ -188,7 +188,7 @@ def test_without_a_journal_lines_go_to_stderr_with_their_priority(handler: Journ
     log.error("two\nlines")
     log.info("one")
     assert isinstance(handler._fallback, io.StringIO)
-    assert handler._fallback.getvalue() == "<3>raftkafka.test two\n<3>raftkafka.test lines\n<6>raftkafka.test one\n"
+    assert handler._fallback.getvalue() == "<3>raftkafka.test two\\nlines\n<6>raftkafka.test one\n"
 
 
 def test_a_journal_that_comes_back(tmp_path: Path, log: logging.Logger) -> None:
