@@ -25,10 +25,12 @@ import uvloop
 from raftkafka._cgroups import memory_limit_bytes
 from raftkafka.adapters.disk import OsDisk
 from raftkafka.adapters.journal import JournalHandler, goes_to_journal
+from raftkafka.adapters.log_format import EscapingFormatter, log_uncaught_errors, stderr_handler
 from raftkafka.adapters.service_manager import ServiceManager
 from raftkafka.adapters.settings_files import load_file
 from raftkafka.broker.access.audit import AUDIT_LOG
 from raftkafka.model.errors import ConfigurationError, RaftKafkaError
+from raftkafka.model.escaping import printable
 from raftkafka.model.settings.load import UnusableSettingsError
 from raftkafka.model.settings.values import Settings
 from raftkafka.node.collector import Collector
@@ -140,7 +142,7 @@ def _open_audit_log(path: Path | None) -> None:
     except OSError as error:
         _log.error("audit.log.file %s: cannot be opened: %s; audit lines go to the node's log", path, error.strerror)
         return
-    handler.setFormatter(logging.Formatter("%(message)s"))
+    handler.setFormatter(EscapingFormatter())
     AUDIT_LOG.addHandler(handler)
     AUDIT_LOG.propagate = False
 
@@ -153,7 +155,7 @@ def refuse(error: RaftKafkaError) -> int:
         if journal:
             _log.critical("rk broker: %s", line)
         else:
-            sys.stderr.write(f"rk broker: {line}\n")
+            sys.stderr.write(f"rk broker: {printable(line)}\n")
     return CONFIGURATION_EXIT if blames_settings(error) else 1
 
 
@@ -218,13 +220,10 @@ async def _beside(node: Node, alongside: Alongside | None) -> None:
 def configure_logging() -> None:
     if logging.getLogger().handlers:
         return
-    if goes_to_journal(os.environ, _STDERR):
-        # The journal records the time and the level itself.
-        logging.basicConfig(level=logging.INFO, handlers=[JournalHandler()], format="%(message)s")
-        return
-    logging.basicConfig(
-        level=logging.INFO,
-        stream=sys.stderr,
-        format="%(asctime)s.%(msecs)03d %(levelname)s %(name)s %(message)s",
-        datefmt="%Y-%m-%dT%H:%M:%S",
+    handler = (
+        JournalHandler()  # The journal records the time and the level itself.
+        if goes_to_journal(os.environ, _STDERR)
+        else stderr_handler("%(asctime)s.%(msecs)03d %(levelname)s %(name)s %(message)s", "%Y-%m-%dT%H:%M:%S")
     )
+    logging.basicConfig(level=logging.INFO, handlers=[handler])
+    log_uncaught_errors(_log)
