@@ -67,6 +67,7 @@ from raftkafka.node.parts.transactions import build_transactions
 from raftkafka.node.parts.zookeeper import build_zookeeper_port
 from raftkafka.node.raft_files import raft_path
 from raftkafka.node.rejoining import Rejoining
+from raftkafka.node.upgrade_guard import check_upgrade
 from raftkafka.ports.clock import Clock
 from raftkafka.ports.disk import Disk
 
@@ -148,6 +149,7 @@ def assemble(
     store, probe = given.store, given.probe
     # Before the log directories, too: certificates that cannot be read are reported before any file is touched.
     security = build_security(given)
+    check_upgrade(settings, disk, raft_directory)
 
     def cluster_id() -> str:
         # Prefer the id on disk: the image may come from another cluster's log.
