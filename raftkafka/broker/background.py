@@ -17,7 +17,6 @@ from raftkafka.broker.task_kinds import TaskKind
 
 KIND: Final = "raftkafka_task"
 """The key under which an exception handler finds the kind of the task that has failed."""
-DUTY = KIND
 RESTART_MIN_S: Final = 0.1
 RESTART_MAX_S: Final = 10.0
 """The pause before a restart doubles up to this limit. It is short again once a task has run for as long."""
@@ -47,12 +46,8 @@ def contained(kind: TaskKind, *, of: object = None, on_failure: OnFailure | None
                 on_failure(problem)
 
 
-def start(
-    kind: TaskKind, work: Work = None, *, of: object = None, on_failure: OnFailure | None = None, name=None
-) -> asyncio.Task[None]:
+def start(kind: TaskKind, work: Work, *, of: object = None, on_failure: OnFailure | None = None) -> asyncio.Task[None]:
     """Run `work` on the running loop, and again after a failure if its kind restarts. The task never raises."""
-    if work is None:
-        return asyncio.get_running_loop().create_task(kind)
     return asyncio.get_running_loop().create_task(_supervise(kind, work, of, on_failure), name=kind)
 
 
@@ -102,12 +97,10 @@ class Single:
 class Tasks:
     """Background tasks that their owner stops together."""
 
-    def __init__(self, name=None) -> None:
+    def __init__(self) -> None:
         self._running: dict[asyncio.Task[None], None] = {}
 
-    def start(
-        self, kind: TaskKind, work: Work = None, *, of: object = None, on_failure: OnFailure | None = None
-    ) -> None:
+    def start(self, kind: TaskKind, work: Work, *, of: object = None, on_failure: OnFailure | None = None) -> None:
         task = start(kind, work, of=of, on_failure=on_failure)
         self._running[task] = None
         task.add_done_callback(self._running.pop)
