@@ -9,6 +9,7 @@ from __future__ import annotations
 import asyncio
 import logging
 from collections.abc import Callable, Iterable
+from contextlib import suppress
 from functools import partial
 from typing import Any, Final
 
@@ -33,6 +34,7 @@ from raftkafka.ports.consensus import StateMachine
 
 _log = logging.getLogger("raftkafka.raft")
 
+TOO_LARGE_RETRY_S: Final = 60.0
 RETRY_S: Final = 5.0
 """The interval between attempts to write a snapshot to a full disk."""
 
@@ -93,6 +95,10 @@ class LibraryJournal:
             self._journal.set_term(term, vote)
 
     def onOneSecondTimer(self) -> None: ...  # noqa: N802
+
+
+class _TooLargeError(Exception):
+    """No node would read the snapshot. Release 0.3.0 let the metadata grow that far."""
 
 
 class SnapshotSerializer:
@@ -158,6 +164,13 @@ class SnapshotSerializer:
                 _log.info("took a snapshot at entry %d, %d bytes, %.0f ms", snapshot.index, len(state), took_ms)
             else:
                 self._finished = SERIALIZER_STATE.FAILED
+        except _TooLargeError as error:
+            # The journal keeps its entries, and the node must run so that an operator can delete something.
+            _log.error("no snapshot at entry %d: %s; delete topics, configs, ACLs, quotas or znodes", last[1], error)
+            with suppress(TimeoutError):
+                async with asyncio.timeout(TOO_LARGE_RETRY_S):
+                    await self._stopping.wait()
+            self._finished = SERIALIZER_STATE.FAILED
         except (StorageError, InvariantViolationError) as error:
             self._finished = SERIALIZER_STATE.FAILED
             self._on_failure(error)
@@ -261,11 +274,11 @@ def _gathered(pieces: Iterable[bytes]) -> bytes:
     """Join the pieces of a serialized state.
 
     Raises:
-        InvariantViolationError: the state is too large.
+        _TooLargeError: the state is too large.
     """
     state = bytearray()
     for piece in sliced(pieces):
         state += piece
         if len(state) > SNAPSHOT_MAX_BYTES // 2:
-            raise InvariantViolationError(f"a snapshot of {len(state)} bytes can never be sent to another voter")
+            raise _TooLargeError(f"the metadata exceeds {SNAPSHOT_MAX_BYTES // 2} bytes")
     return bytes(state)
