@@ -30,6 +30,7 @@ from raftkafka.node.assembly import Parts, assemble
 from raftkafka.node.history_evidence import establish_history
 from raftkafka.node.parts.http import ONLY_METRICS, serves_console
 from raftkafka.node.parts.interceptor import Interceptor
+from raftkafka.node.upgrade_guard import check_cluster
 from raftkafka.ports.clock import Clock
 from raftkafka.ports.disk import Disk
 
@@ -269,6 +270,11 @@ class Node:
 
         while not await parts.store.wait_for(applied, timeout_s=60) or not applied(parts.store.image):
             _log.info("waiting for this broker's registration to be applied")
+        try:
+            check_cluster(self.settings, parts.store.image)
+        except RaftKafkaError as error:
+            self.fail(error)
+            return
         parts.reconciler.image_is_current()
 
         def listed(image: Image) -> bool:
