@@ -204,6 +204,7 @@ _STARTING = (
     "cluster initialization",
     "addresses of voters",
     "membership",
+    "history checkpoint",
     "role changes",
     "creation of an internal topic",
 )
