@@ -14,6 +14,7 @@ from raftkafka.cli.admin import admin_of, client_of
 from raftkafka.cli.options import bootstrap_option, json_option, node_option, timeout_option
 from raftkafka.cli.output import as_json, line, say, sentence, table
 from raftkafka.cli.risks import may_stop, replicate, risk_document, show_risks
+from raftkafka.cli.terminal import clear_screen
 from raftkafka.cli.upkeep.command import balance, drain, remove
 from raftkafka.cli.upkeep.report import goal_lines, upkeep_document
 from raftkafka.model.frozen import frozen
@@ -110,8 +111,8 @@ def _show(status: _Status, *, json: bool, again: bool) -> None:
         as_json(_document(status))
         sys.stdout.flush()
         return
-    if again and sys.stdout.isatty():
-        sys.stdout.write("\x1b[H\x1b[2J")
+    if again:
+        clear_screen()
     line(
         f"cluster {described.cluster_id}, controller {quorum.leader_id}, Raft term {quorum.term}, "
         f"commit index {quorum.commit_index}, feature level {described.feature_level}"
