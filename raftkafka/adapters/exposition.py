@@ -16,6 +16,7 @@ from raftkafka.adapters import metric_table as table
 from raftkafka.adapters.histogram import Histogram
 from raftkafka.adapters.metric_table import Metric
 from raftkafka.model.api.links import DescribedLink, LinkState, MirrorState
+from raftkafka.model.risks import RiskKind
 from raftkafka.model.slices import sliced
 from raftkafka.ports.probe import (
     BrokerStatistics,
@@ -146,6 +147,9 @@ def _cluster(statistics: BrokerStatistics) -> Iterator[str]:
     yield family(table.CLUSTER_PARTITIONS, [((), cluster.partitions)] if cluster else [])
     yield family(table.CLUSTER_LEADERLESS, [((), cluster.partitions_without_leader)] if cluster else [])
     yield family(table.CLUSTER_MOVED, [((), cluster.partitions_off_preferred_leader)] if cluster else [])
+    found = [each.kind for each in cluster.risks] if cluster else []
+    risks: list[Sample] = [((kind.value, kind.severity), found.count(kind)) for kind in RiskKind]
+    yield family(table.CLUSTER_RISKS, risks if cluster else [])
 
 
 def _log_directories(directories: tuple[LogDirectoryStatistics, ...]) -> Iterator[str]:

@@ -149,6 +149,14 @@ CLUSTER_PARTITIONS: Final = _row("cluster_partitions", "gauge", "partitions of a
 CLUSTER_LEADERLESS: Final = _row(
     "cluster_partitions_without_leader", "gauge", "partitions without a leader; on the controller only"
 )
+CLUSTER_RISKS: Final = _row(
+    "cluster_risks",
+    "gauge",
+    "the risks that `rk cluster status` lists: what has `stopped`, is `at_risk` if any one node stops now, or deserves a "
+    "`warning`; all are 0 in a healthy cluster; on the controller only",
+    "kind",
+    "severity",
+)
 CLUSTER_MOVED: Final = _row(
     "cluster_partitions_off_preferred_leader",
     "gauge",
@@ -460,6 +468,7 @@ METRICS: Final = (
     CLUSTER_PARTITIONS,
     CLUSTER_LEADERLESS,
     CLUSTER_MOVED,
+    CLUSTER_RISKS,
     LEADER_ELECTIONS,
     ISR_SHRINKS,
     ISR_EXPANDS,

@@ -6,6 +6,7 @@ Layer 3. The reading has marks, so values of different partitions may be some mi
 from __future__ import annotations
 
 from collections.abc import Callable
+from dataclasses import replace
 
 from raftkafka.broker.groups.coordinator import GroupCoordinator
 from raftkafka.broker.logs.log_dirs import LogDirs
@@ -13,6 +14,7 @@ from raftkafka.broker.membership.metadata_store import MetadataStore
 from raftkafka.broker.membership.registration import Registration
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.partitions.replicas import ReplicaTable
+from raftkafka.broker.risks import Disks, assess_image, own_quorum
 from raftkafka.metadata.image import Image
 from raftkafka.model.api.links import DescribedLink
 from raftkafka.model.ids import NO_NODE, NodeId, Offset, PartitionIndex, Term, TopicIdPartition
@@ -45,6 +47,7 @@ class StatisticsReader:
         shares: Callable[[], ShareStatistics],
         transactions: Callable[[], TransactionStatistics],
         clock: Clock,
+        disks: Callable[[], Disks] = dict,
         links: Callable[[], tuple[DescribedLink, ...]] = tuple,
         zookeeper: Callable[[], ZooKeeperStatistics] | None = None,
         traces: Callable[[], TraceStatistics] | None = None,
@@ -59,6 +62,7 @@ class StatisticsReader:
         self._shares = shares
         self._transactions = transactions
         self._clock = clock
+        self._disks = disks
         self._links = links
         self._zookeeper = zookeeper
         self._traces = traces
@@ -124,11 +128,13 @@ class StatisticsReader:
         )
 
     def _of_cluster(self) -> ClusterStatistics:
-        """A scan of all partitions, once for each image."""
+        """The counts change only with the image. The risks also depend on votes and disks."""
         image = self._store.image
         if self._cluster is None or self._cluster[0] is not image:
             self._cluster = (image, _cluster(image))
-        return self._cluster[1]
+        counts = self._cluster[1]
+        found = assess_image(image, own_quorum(self._consensus), self._disks(), is_visible=lambda _: False)
+        return replace(counts, risks=found.risks)
 
     def _lag(self, topic: str, partition: PartitionIndex, offset: Offset) -> int | None:
         topic_id = self._store.image.topic_ids.get(topic)

@@ -43,11 +43,11 @@ async def log_dirs(
     return {broker: dirs for answer in answers for broker, dirs in answer.items()}
 
 
-async def broker_sizes(context: Context) -> dict[NodeId, int]:
+def broker_sizes(by_broker: dict[NodeId, tuple[DescribedLogDir, ...]]) -> dict[NodeId, int]:
     """The total log size of each broker."""
     return {
         broker: sum([partition.size_bytes for each in dirs for partition in each.partitions])
-        for broker, dirs in (await log_dirs(context)).items()
+        for broker, dirs in by_broker.items()
     }
 
 

@@ -117,7 +117,7 @@ _REMEDIES: Final = {
     Action.CATCH_UP: "Wait for {all} to catch up. `rk why partition` explains a replica that does not.",
     Action.ELECT: "Ask `rk why partition` for the cause. `rk cluster elect-leaders --unclean` may lose records.",
     Action.REPLICATE: f"Run `{REPLICATE_COMMAND}`.",
-    Action.ADD_BROKERS: f"Add brokers until there are more than min.insync.replicas, then run `{REPLICATE_COMMAND}`.",
+    Action.ADD_BROKERS: f"Add brokers, or lower min.insync.replicas below their number. Then run `{REPLICATE_COMMAND}`.",
     Action.ADD_VOTERS: "Grow to three voters with `rk cluster add-voter`, or a local cluster with `rk up --nodes 3`.",
     Action.RESTORE_VOTE: "Restore the Raft files of {all}, or use `rk cluster remove-voter` and then `add-voter`.",
     Action.FREE_DISK: "Enlarge the disk of {all}, lower the retention, or add a node and run `rk cluster balance`.",

@@ -6,13 +6,16 @@ current rights.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from typing import Protocol
 
 from raftkafka.model.api import Request, Response
+from raftkafka.model.api.cluster import DescribeQuorumResponse
+from raftkafka.model.api.log_dirs import DescribedLogDir
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import NodeId
 from raftkafka.model.rights import CLUSTER_NAME
+from raftkafka.model.risks import Assessment
 
 
 @frozen
@@ -80,6 +83,15 @@ class CallerView(Protocol):
 
     def cluster(self) -> ClusterFigures:
         """Needs DESCRIBE on the cluster, like the metrics with the same figures. May pause."""
+        ...
+
+    def risks(
+        self, quorum: DescribeQuorumResponse | None, log_dirs: Mapping[NodeId, Sequence[DescribedLogDir]]
+    ) -> Assessment:
+        """What stops if any one node stops now. Without the controller's `quorum`, this node's view of Raft applies.
+
+        Needs DESCRIBE on the cluster. Counts all topics, and names those that the caller may describe. May pause.
+        """
         ...
 
     def traffic(self) -> Traffic:

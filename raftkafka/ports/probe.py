@@ -11,6 +11,7 @@ from typing import Final, Protocol
 from raftkafka.model.api.links import DescribedLink
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.frozen import frozen
+from raftkafka.model.risks import Risk
 from raftkafka.model.zookeeper.errors import ZkErrorCode
 
 GROUP_OFFSETS_MAX: Final = 2000
@@ -201,6 +202,7 @@ class ClusterStatistics:
     partitions: int
     partitions_without_leader: int
     partitions_off_preferred_leader: int
+    risks: tuple[Risk, ...] = ()
 
 
 @frozen

@@ -22,6 +22,8 @@ WITH_SMALL_DISK: Final = 3
 class BreakableCluster(Cluster):
     """Every node has a second log directory. `close` undoes everything."""
 
+    program = ("-m", "tests.alerts.node")
+
     def __init__(self, directory: Path, properties: Mapping[str, str]) -> None:
         directory.mkdir(parents=True)
         self.why_no_small_disk = why_no_disks(directory)
@@ -52,9 +54,8 @@ class BreakableCluster(Cluster):
         return self.directory / f"more-{node_id}"
 
     def command_prefix(self, node_id: int) -> Sequence[str]:
-        if self.why_no_library is not None:
-            return ()
-        return ["env", f"LD_PRELOAD={self._library}", f"FAULTS={self._faults(node_id)}"]
+        preload = [f"LD_PRELOAD={self._library}"] if self.why_no_library is None else []
+        return ["env", *preload, f"FAULTS={self._faults(node_id)}"]
 
     def _faults(self, node_id: int) -> Path:
         return self.directory / f"faults-{node_id}"

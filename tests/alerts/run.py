@@ -81,6 +81,20 @@ class Trial:
         return [
             [
                 Cause(
+                    alerts=("RaftKafkaAtRisk",),
+                    text="a topic has one replica",
+                    strike=lambda: self.cluster.create_topic("lonely", replicas=1),
+                    mend=self._add_replicas,
+                ),
+                Cause(
+                    alerts=("RaftKafkaBackgroundTaskFailing",),
+                    text="a periodic task of node 2 raises an exception",
+                    strike=lambda: self._fault(2, "bug", on=True),
+                    mend=lambda: self._fault(2, "bug", on=False),
+                ),
+            ],
+            [
+                Cause(
                     alerts=("RaftKafkaConsumerLagGrowing",),
                     text="the consumer stopped, producers go on",
                     strike=self._stop_consuming,
@@ -268,7 +282,12 @@ class Trial:
     async def _fault(self, node_id: int, name: str, *, on: bool) -> None:
         self.cluster.fault(node_id, name, on=on)
 
+    async def _add_replicas(self) -> None:
+        async with Admin(self.cluster.bootstrap) as admin:
+            await admin.alter_partition_reassignments({TopicPartition("lonely", 0): self.cluster.node_ids})
+
     async def _kill_replicas(self) -> None:
+        await self.cluster.create_topic("strict", partitions=3, min_insync_replicas="3")
         await self.cluster.create_topic("single", partitions=3, replicas=1)
         self.cluster.kill(3)
 
@@ -396,6 +415,7 @@ def table(rows: list[Row]) -> str:
 async def run(directory: Path, only: set[str]) -> list[Row]:
     properties = {
         "offsets.topic.num.partitions": "5",
+        "log.retention.check.interval.ms": "1000",
         "transaction.max.timeout.ms": str(TRANSACTION_MAX_MS),
         "transaction.abort.timed.out.transaction.cleanup.interval.ms": "500",
     }
@@ -412,7 +432,6 @@ async def run(directory: Path, only: set[str]) -> list[Row]:
         cluster.start()
         await cluster.ready()
         await cluster.create_topic("orders", partitions=PARTITIONS)
-        await cluster.create_topic("strict", partitions=3, min_insync_replicas="3")
         await prometheus.start()
         load = asyncio.create_task(produce(cluster.bootstrap))
         trial = Trial(cluster, prometheus, source)

@@ -4,12 +4,15 @@ from __future__ import annotations
 
 import re
 
+import pytest
+
 from raftkafka.client import Admin
 from tests.clusters import eventually
 from tests.console.browser import Visitor
 
 
 async def test_the_overview_shows_the_cluster_as_it_is(visitor: Visitor) -> None:
+    await visitor.cluster.tidy()
     await visitor.cluster.create_topic("overview", partitions=3, replicas=3)
     await visitor.cluster.wait_isr_full("overview")
     await visitor.open("/")
@@ -24,6 +27,21 @@ async def test_the_overview_shows_the_cluster_as_it_is(visitor: Visitor) -> None
         role = "leader" if node_id == quorum.leader_id else "voter"
         assert role in await visitor.row("Raft", str(node_id)).inner_text()
     await visitor.screenshot("overview")
+
+
+@pytest.mark.parametrize(("locale", "text"), [("en-US", "there is only one replica"), ("ko-KR", "복제본이 하나뿐")])
+async def test_a_single_replica_is_shown_with_its_remedy(visitor: Visitor, locale: str, text: str) -> None:
+    await visitor.cluster.tidy()
+    await visitor.cluster.create_topic("lonely", partitions=2, replicas=1)
+    await visitor.cluster.create_topic("strict", min_insync_replicas="3")
+    await visitor.leave()
+    await visitor.enter(locale=locale)
+    await visitor.open("/")
+    risk = visitor.page.locator(".risks li", has_text=text)
+    assert "lonely" in await risk.inner_text()
+    assert await risk.locator("code").inner_text() == "rk cluster replicate"
+    await visitor.page.locator(".verdict.warn").wait_for()
+    await visitor.screenshot("risks")
 
 
 async def test_charts_move_by_server_sent_events(visitor: Visitor) -> None:
@@ -80,13 +98,13 @@ async def test_the_partition_map_shows_leaders_and_followers(visitor: Visitor) -
 
 
 async def test_a_broker_that_is_away_is_seen_at_once(visitor: Visitor) -> None:
+    await visitor.cluster.tidy()
     await visitor.cluster.create_topic("bereft", partitions=3, replicas=3)
     await visitor.cluster.wait_isr_full("bereft")
     await visitor.open("/")
     visitor.cluster.kill(3)
     try:
-        # The verdict depends on other tests' topics: some have two replicas and require both.
-        await visitor.page.locator(".verdict.warn, .verdict.bad").wait_for()
+        await visitor.page.locator(".verdict.warn").wait_for()
         await visitor.row("Brokers", "3").locator(".pill.warn, .pill.bad").wait_for()
         await visitor.screenshot("broker-away")
     finally:

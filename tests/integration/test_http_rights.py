@@ -129,6 +129,18 @@ async def test_no_route_shows_what_the_operator_has_just_seen(shop, more):
         assert (await browser.ask("GET", path))[0] == 403, path
 
 
+async def test_risks_name_no_hidden_topic_and_do_not_pass_over_it(shop):
+    browser = await shop.user("DESCRIBE cluster", "DESCRIBE topic orders", "DESCRIBE_CONFIGS topic orders")
+    risks = (await browser.get("/cluster"))["risks"]
+    [single] = [each for each in risks if (each["kind"], each["subject"]) == ("single_replica", "topics")]
+    assert single["topics"] == ["orders"]
+    assert single["topic_count"] > 1
+    async with shop.cluster.admin(browser.session["user"]) as admin:
+        found = await admin.describe_risks()
+    assert "topics_unchecked" in [each.kind for each in found.if_stops(1)]
+    assert not [each for each in (HIDDEN, "__consumer_offsets") if each in f"{risks} {found}"]
+
+
 async def test_the_assignment_of_a_member_names_no_hidden_topic(shop):
     browser = await shop.user("DESCRIBE topic orders", "DESCRIBE group members")
     async with Consumer(shop.cluster.bootstrap, group_id="members", **shop.cluster.options()) as consumer:

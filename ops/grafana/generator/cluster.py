@@ -100,6 +100,24 @@ _HEALTH: Final = Row(
             "under-min-isr",
             unit="cps",
         ),
+        Panel(
+            title="What stops if one node stops",
+            unit="short",
+            queries={"{{kind}}": 'max by (kind) (raftkafka_cluster_risks{cluster="$cluster"}) > 0'},
+            description="Risks are normal during a restart. `rk cluster status` explains each one and its remedy.",
+            runbook="at-risk",
+            no_data="no risks, or no controller",
+        ),
+        Panel(
+            title="Failures of background tasks",
+            unit="cps",
+            queries={
+                "{{instance}} {{task}}": 'rate(raftkafka_background_failures_total{cluster="$cluster"}[$__rate_interval]) > 0',
+            },
+            description="Each failure is an unexpected exception. Look for its traceback in the node's log.",
+            runbook="background-task-failing",
+            no_data="no failures",
+        ),
     ),
 )
 _TRAFFIC: Final = Row(

@@ -25,6 +25,16 @@ groups:
           description: "The voters cannot form a majority. Topics cannot change and failed leaders are not replaced. Writes with acks=all stop after the session timeout."
           runbook_url: ops/runbooks/no-quorum.md
 
+      - alert: RaftKafkaBackgroundTaskFailing
+        expr: increase(raftkafka_background_failures_total[10m]) > 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "the task '{{ $labels.task }}' has failed on {{ $labels.instance }}"
+          description: "An unexpected exception has stopped one {{ $labels.unit }}. The node's log has the traceback."
+          runbook_url: ops/runbooks/background-task-failing.md
+
       - alert: RaftKafkaVoterWithoutVote
         expr: min by (cluster, voter) (raftkafka_raft_voter_has_vote) == 0
         for: 5m
@@ -34,6 +44,22 @@ groups:
           summary: "voter {{ $labels.voter }} of cluster {{ $labels.cluster }} has no vote"
           description: "Node {{ $labels.voter }} is not connected to the controller or has lost its Raft files. The cluster tolerates one failure fewer."
           runbook_url: ops/runbooks/voter-without-vote.md
+
+      # A single node is always at risk, so only its disk is reported.
+      - alert: RaftKafkaAtRisk
+        expr: |
+          (
+            max by (cluster, kind) (raftkafka_cluster_risks{severity="at_risk"}) > 0
+            and on (cluster) sum by (cluster) (raftkafka_cluster_brokers) > 1
+          )
+          or max by (cluster, kind) (raftkafka_cluster_risks{kind="disk_without_room"}) > 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "one more fault stops a part of cluster {{ $labels.cluster }} ({{ $labels.kind }})"
+          description: "Reads, writes or the controller stop if one node stops or a disk fills up. rk cluster status names the nodes, the topics and the remedy."
+          runbook_url: ops/runbooks/at-risk.md
 
       - alert: RaftKafkaPartitionsWithoutLeader
         expr: max by (cluster) (raftkafka_cluster_partitions_without_leader) > 0

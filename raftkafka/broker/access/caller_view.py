@@ -8,7 +8,7 @@ Invariant: a view returns nothing of the image without a verdict of the authoriz
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 from typing import Final, Protocol
@@ -20,22 +20,26 @@ from raftkafka.broker.handlers import acls, configs, groups, metadata, producers
 from raftkafka.broker.requests.dispatch import routing_table
 from raftkafka.broker.requests.pending import Outcome, Pending
 from raftkafka.broker.requests.services import Services
+from raftkafka.broker.risks import assess_image, own_quorum
 from raftkafka.broker.turns import in_slices
 from raftkafka.metadata.changes import Changes
 from raftkafka.metadata.election import Rules
 from raftkafka.metadata.image import ALL_BROKERS, Image
 from raftkafka.model.api import Request, Response
 from raftkafka.model.api.acls import DescribeAcls
-from raftkafka.model.api.cluster import DescribeCluster, Metadata
+from raftkafka.model.api.cluster import DescribeCluster, DescribeQuorumResponse, Metadata
 from raftkafka.model.api.configs import DescribeConfigs
 from raftkafka.model.api.groups import DescribeGroups
 from raftkafka.model.api.history import DescribePartitionHistory
+from raftkafka.model.api.log_dirs import DescribedLogDir
 from raftkafka.model.api.producers import DescribeProducers
 from raftkafka.model.api.transactions import DescribeTransactions
 from raftkafka.model.context import RequestContext
+from raftkafka.model.disk_room import DiskRoom
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import NO_NODE, NodeId
 from raftkafka.model.rights import CLUSTER_NAME, AclOperation, AclResourceType
+from raftkafka.model.risks import Assessment
 from raftkafka.model.slices import sliced, sliced_rows
 from raftkafka.model.topics import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
 from raftkafka.ports.caller_view import BrokerFigures, Changed, ClusterFigures, Traffic
@@ -170,6 +174,17 @@ class View:
             leader_id=consensus.leader_id,
             commit_index=consensus.commit_index,
             voters=tuple(sorted(each.node_id for each in consensus.voters())),
+        )
+
+    def risks(
+        self, quorum: DescribeQuorumResponse | None, log_dirs: Mapping[NodeId, Sequence[DescribedLogDir]]
+    ) -> Assessment:
+        self.demand(AclOperation.DESCRIBE, api="cluster figures")
+        return assess_image(
+            self._services.store.image,
+            quorum or own_quorum(self._services.consensus),
+            {node: [DiskRoom.of(each) for each in dirs] for node, dirs in log_dirs.items()},
+            is_visible=partial(self.offers, AclOperation.DESCRIBE, AclResourceType.TOPIC),
         )
 
     def traffic(self) -> Traffic:

@@ -5,13 +5,14 @@ Layer 3.
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable, Iterable, Mapping
+from collections.abc import Awaitable, Callable, Mapping
 
 from raftkafka.broker.handlers.forwarding import FORWARD_PURPOSE
 from raftkafka.broker.handlers.topic_descriptions import TopicDescriptions, online_in
 from raftkafka.broker.membership.controller_channel import ControllerChannel
 from raftkafka.broker.membership.metadata_store import MetadataStore
 from raftkafka.broker.requests.services import Routes, Services
+from raftkafka.broker.risks import own_quorum
 from raftkafka.broker.turns import in_slices
 from raftkafka.metadata.changes import Changes
 from raftkafka.metadata.image import Broker, Image
@@ -24,7 +25,6 @@ from raftkafka.model.api.cluster import (
     DescribeQuorumResponse,
     Metadata,
     MetadataResponse,
-    QuorumReplica,
     TopicMetadata,
 )
 from raftkafka.model.api.history import (
@@ -39,7 +39,7 @@ from raftkafka.model.features import TRANSACTIONS
 from raftkafka.model.ids import NO_NODE, NodeId
 from raftkafka.model.slices import sliced
 from raftkafka.model.topics import INTERNAL_TOPICS, OFFSETS_TOPIC, TRANSACTIONS_TOPIC, why_illegal
-from raftkafka.ports.consensus import Consensus, VoterState
+from raftkafka.ports.consensus import Consensus
 
 APPLY_WAIT_S = 1.0
 """How long an answer waits for this node to apply what the controller has committed."""
@@ -201,24 +201,10 @@ class MetadataHandler:
             try:
                 answer = await self._channel.ask(request, timeout_s=self._timeout_s, purpose=FORWARD_PURPOSE)
             except ApiError:
-                return self._quorum()
+                return own_quorum(self._consensus)
             assert isinstance(answer, DescribeQuorumResponse)
             return answer
-        return self._quorum()
-
-    def _quorum(self) -> DescribeQuorumResponse:
-        consensus = self._consensus
-        voters = consensus.voters()
-        # As in Kafka, a voter that came back with another directory follows without a vote, so it is an observer as well.
-        replaced = [each for each in voters if each.connected and not each.has_vote]
-        observers = sorted([*consensus.observers(), *replaced], key=lambda each: each.node_id)
-        return DescribeQuorumResponse(
-            leader_id=self._controller_id(),
-            term=consensus.term,
-            commit_index=consensus.commit_index,
-            voters=_replicas(voters),
-            observers=_replicas(observers),
-        )
+        return own_quorum(self._consensus)
 
 
 def _missing(image: Image, names: tuple[str, ...]) -> list[str]:
@@ -229,15 +215,6 @@ def _unknown(name: str, refused: dict[str, ErrorCode]) -> TopicMetadata:
     if why_illegal(name):
         return TopicMetadata(name=name, error_code=ErrorCode.INVALID_TOPIC_EXCEPTION)
     return TopicMetadata(name=name, error_code=refused.get(name, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION))
-
-
-def _replicas(states: Iterable[VoterState]) -> tuple[QuorumReplica, ...]:
-    return tuple(
-        [
-            QuorumReplica(node_id=each.node_id, log_end_index=each.match_index, connected=each.connected)
-            for each in states
-        ]
-    )
 
 
 def _described(broker: Broker, listener: str) -> DescribedBroker:

@@ -28,6 +28,7 @@ PAUSING_BYTES_MAX: Final = 256 << 20
 Producers outlast a copy of this size with their retries.
 """
 _POLL_S: Final = 0.25
+_IN_SYNC_POLLS: Final = 20
 
 
 class _RefusedError(Exception):
@@ -123,8 +124,14 @@ async def raise_transaction_min_isr(admin: Admin) -> int | None:
 
     Call this once its replicas are copied. Returns the new value, or None if nothing has changed. Raises ApiError.
     """
-    partitions = [each for topic in await admin.known_topics([TRANSACTIONS_TOPIC]) for each in topic.partitions]
-    if not partitions or any(each.leader_id == NO_NODE or each.offline_replicas for each in partitions):
+    # The node that answers may learn of the last copy a little later than the controller.
+    for _ in range(_IN_SYNC_POLLS):
+        partitions = [each for topic in await admin.known_topics([TRANSACTIONS_TOPIC]) for each in topic.partitions]
+        if all(len(each.isr_nodes) == len(each.replica_nodes) for each in partitions):
+            break
+        await asyncio.sleep(_POLL_S)
+    in_sync = min((len(each.isr_nodes) for each in partitions), default=0)
+    if in_sync < REPLICAS:
         return None
     log = ConfigResource(ResourceType.TOPIC, TRANSACTIONS_TOPIC)
     broker = ConfigResource(ResourceType.BROKER, str(partitions[0].leader_id))
@@ -133,7 +140,7 @@ async def raise_transaction_min_isr(admin: Admin) -> int | None:
         next(int(each.value or 1) for each in configs[resource] if each.name == name)
         for resource, name in ((log, MIN_INSYNC), (broker, "transaction.state.log.min.isr"))
     )
-    if not current < wanted < min(len(each.replica_nodes) for each in partitions):
+    if not current < wanted < in_sync:
         return None
     await admin.alter_configs({log: [AlterableConfig(name=MIN_INSYNC, value=str(wanted))]})
     return wanted

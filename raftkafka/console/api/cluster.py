@@ -1,4 +1,4 @@
-"""The cluster overview: brokers, Raft, counts. Layer 4."""
+"""The cluster overview: brokers, Raft, counts, risks. Layer 4."""
 
 from __future__ import annotations
 
@@ -11,10 +11,11 @@ from raftkafka.broker.turns import in_slices
 from raftkafka.console.api.routes import Call, NoQuery, Route
 from raftkafka.console.api.schema import Says
 from raftkafka.console.context import Context, or_none
-from raftkafka.console.sizes import broker_sizes, log_sizes
+from raftkafka.console.sizes import broker_sizes, log_dirs, log_sizes
 from raftkafka.model.api.cluster import DescribeQuorumResponse
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import NodeId
+from raftkafka.model.risks import Risk, Severity, Subject
 from raftkafka.ports.caller_view import ClusterFigures
 
 GLANCE_S: Final = 3.0
@@ -62,12 +63,33 @@ class ClusterThroughput:
 
 
 @frozen
+class ClusterRisk:
+    """Something that has stopped, stops if one of `nodes` stops, or needs attention."""
+
+    kind: str
+    severity: Severity
+    lasting: Annotated[bool, Says("whether it remains when all nodes are running and in sync")]
+    subject: Subject
+    nodes: tuple[int, ...]
+    waits_for: Annotated[tuple[int, ...], Says("the nodes that the remedy applies to")]
+    partitions: int
+    topic_count: int
+    topics: Annotated[tuple[str, ...], Says("up to 100 of the topics that the caller may describe")]
+    summary: str
+    action: str
+    remedy: str
+    command: str | None
+
+
+@frozen
 class Cluster:
     cluster_id: str
     controller_id: int | None
     raft: RaftState
     brokers: tuple[BrokerState, ...]
     counts: Counts
+    healthy: Annotated[bool, Says("true if there are no risks")]
+    risks: Annotated[tuple[ClusterRisk, ...], Says("the most urgent first")]
     throughput: Annotated[
         ClusterThroughput | None, Says("null until it has been measured, a second after the first request")
     ]
@@ -77,7 +99,8 @@ async def get_cluster(call: Call[NoQuery, None]) -> Cluster:
     context = call.context
     figures = await in_slices(context.broker.view.cluster)
     context.throughput.look(partial(log_sizes, context))
-    quorum, groups, sizes = await asyncio.gather(quorum_of(context), _groups(context), broker_sizes(context))
+    quorum, groups, dirs = await asyncio.gather(quorum_of(context), _groups(context), log_dirs(context))
+    assessment = await in_slices(context.broker.view.risks, quorum, dirs)
     leader = figures.leader_id
     rate = context.throughput.total
     return Cluster(
@@ -91,7 +114,9 @@ async def get_cluster(call: Call[NoQuery, None]) -> Cluster:
             observers=() if quorum is None else tuple(sorted(each.node_id for each in quorum.observers)),
             lag={} if quorum is None else _lag(quorum),
         ),
-        brokers=brokers_of(figures, quorum, sizes),
+        brokers=brokers_of(figures, quorum, broker_sizes(dirs)),
+        healthy=assessment.healthy,
+        risks=tuple(map(_risk, assessment.risks)),
         counts=Counts(
             topics=figures.topics,
             partitions=figures.partitions,
@@ -138,6 +163,24 @@ async def _groups(context: Context) -> int | None:
     admin = await context.admin()
     found = await or_none(asyncio.wait_for(admin.list_groups(), GLANCE_S))
     return None if found is None else len(found)
+
+
+def _risk(risk: Risk) -> ClusterRisk:
+    return ClusterRisk(
+        kind=risk.kind.value,
+        severity=risk.kind.severity,
+        lasting=risk.lasting,
+        subject=risk.subject,
+        nodes=risk.nodes,
+        waits_for=risk.waits_for,
+        partitions=risk.partitions,
+        topic_count=risk.topic_count,
+        topics=risk.topics,
+        summary=risk.summary,
+        action=risk.action.value,
+        remedy=risk.remedy,
+        command=risk.command,
+    )
 
 
 def _lag(quorum: DescribeQuorumResponse) -> dict[str, int]:

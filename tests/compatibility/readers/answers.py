@@ -62,6 +62,9 @@ config describe --all-brokers --json
 config describe --json
 config delete retention.ms --topic logs --json
 cluster status --json
+cluster may-stop 1 --json
+cluster may-stop 9 --json
+cluster replicate moving --dry-run --json
 cluster elect-leaders --topic logs --json
 cluster drain 1 --cancel --json
 cluster balance --cancel --json

@@ -9,6 +9,8 @@ from typing import Final
 
 import pytest
 
+from raftkafka.model.risks import Action, RiskKind
+
 STATIC: Final = Path(str(files("raftkafka.console"))) / "static"
 ROOT: Final = Path(__file__).parents[3]
 SCRIPTS: Final = sorted(STATIC.rglob("*.js"))
@@ -101,6 +103,10 @@ def test_languages_have_the_same_texts_and_all_are_used() -> None:
     families = [pattern.split("${")[0] for pattern in re.findall(r"\bt\(`([^`]+)`", code)]
     unused = [key for key in keys_of("en") if f'"{key}"' not in code and not key.startswith(tuple(families))]
     assert unused == []
+
+
+def test_every_risk_and_remedy_has_a_text() -> None:
+    assert {f"risk.{each}" for each in RiskKind} | {f"remedy.{each}" for each in Action} <= keys_of("en")
 
 
 def test_korean_has_the_words_of_kafka_users() -> None:

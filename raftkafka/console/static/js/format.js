@@ -65,3 +65,6 @@ export function duration(ms) {
   if (s === 0) return t("duration.s", { s });
   return names.slice(first, first + 2).filter((name) => parts[name] > 0).map((name) => t(`duration.${name}`, parts)).join(" ");
 }
+
+/** Node ids start at 0. A missing node is null or -1. */
+export const isNode = (id) => (id ?? -1) >= 0;

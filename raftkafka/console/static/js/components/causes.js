@@ -1,5 +1,6 @@
 // Why something happened to a partition, in the language of the page: the causes are those of `rk why --json`.
 
+import { isNode } from "../format.js";
 import { LANGUAGES, language, t } from "../i18n/texts.js";
 
 /** `text` is the node's own description, the fallback for causes that this page does not know. */
@@ -9,5 +10,5 @@ export function causeText({ cause, node_id: node, text = t("cause.unknown") }) {
 
 export function thenText({ leader, isr }) {
   const known = { leader, isr: isr.length ? isr.join(", ") : "–" };
-  return t(leader > 0 ? "then.leads" : "then.none", known);
+  return t(isNode(leader) ? "then.leads" : "then.none", known);
 }

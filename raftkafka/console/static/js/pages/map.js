@@ -7,7 +7,7 @@ import { h, put } from "../dom.js";
 import { Picture } from "../components/picture.js";
 import { Table } from "../components/table.js";
 import { keepFresh } from "../fresh.js";
-import { number } from "../format.js";
+import { isNode, number } from "../format.js";
 import { t } from "../i18n/texts.js";
 
 const PAGE = 1_000;
@@ -53,8 +53,8 @@ export async function open({ root, query, signal, title }) {
 const FILTERS = {
   all: () => true,
   under: (each) => each.isr.length < each.replicas.length,
-  offline: (each) => !(each.leader > 0),
-  strange: (each) => each.leader > 0 && each.leader !== each.replicas[0],
+  offline: (each) => !isNode(each.leader),
+  strange: (each) => isNode(each.leader) && each.leader !== each.replicas[0],
 };
 
 export async function wholeMap(query, signal) {

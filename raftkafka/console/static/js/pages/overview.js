@@ -1,15 +1,16 @@
 // The cluster overview: health, leaders and this node's traffic.
 
 import { countTile, brokerState, card, head, pill, tile } from "../components/parts.js";
-import { bytes, bytesRate, milliseconds, number, short } from "../format.js";
+import { bytes, bytesRate, isNode, milliseconds, number, short } from "../format.js";
 import { on, past } from "../events.js";
 import { h, put } from "../dom.js";
 import { Chart } from "../components/chart.js";
 import { Table } from "../components/table.js";
 import { get, isDenied, session } from "../api.js";
 import { go } from "../router.js";
+import { judge } from "../components/risks.js";
 import { keepFresh } from "../fresh.js";
-import { language, t } from "../i18n/texts.js";
+import { t } from "../i18n/texts.js";
 
 const FIRST_RATES_MS = 1_500; // the node measures the cluster only while a page wants it
 
@@ -24,14 +25,17 @@ export async function open(view) {
 }
 
 async function openCluster({ root, signal }) {
-  const verdict = h("div");
+  const verdict = h("div.health");
   const tiles = h("div.tiles.ten");
   const brokers = new Table({ label: t("nav.brokers"), key: (row) => row.id, columns: brokerColumns().filter(({ name }) => name !== "rack" && name !== "size"), onOpen: (row) => go(`/brokers/${row.id}`), short: true });
   const raft = new Table({ label: t("raft"), key: (row) => row.id, columns: raftColumns(), short: true });
   const raftNote = h("span");
   let line = null;
   line = await keepFresh(signal, async () => {
-    const cluster = await get("/cluster", {}, signal);
+    const cluster = await get("/cluster", {}, signal).catch((error) => {
+      put(verdict); // the last verdict may no longer be true
+      throw error;
+    });
     put(verdict, judge(cluster));
     put(tiles, tilesOf(cluster));
     brokers.setRows(cluster.brokers);
@@ -44,29 +48,12 @@ async function openCluster({ root, signal }) {
     card(t("raft"), raft.element, { inside: false, note: raftNote })));
 }
 
-function judge({ counts, brokers, raft }) {
-  const away = brokers.filter((each) => each.state !== "online");
-  const [kind, text] = worst(counts, raft);
-  const names = new Intl.ListFormat(language(), { type: "conjunction" }).format(away.map(({ id }) => String(id)));
-  if (text === null && !away.length) return h("div.verdict", {}, t("verdict.good", { count: counts.partitions, partitions: number(counts.partitions), brokers: number(brokers.length) }));
-  return h("div.verdict", { class: kind }, [away.length ? t("verdict.away", { count: away.length, names }) : null, text].filter(Boolean).join(" "));
-}
-
-/** The most severe Raft or partition problem: [kind, text]. */
-function worst(counts, raft) {
-  if (!(raft.leader_id > 0)) return ["bad", t("verdict.raft")];
-  if (counts.offline) return ["bad", t("verdict.offline", { count: counts.offline })];
-  if (counts.under_min_isr) return ["bad", t("verdict.min_isr", { count: counts.under_min_isr })];
-  if (counts.under_replicated) return ["warn", t("verdict.under", { count: counts.under_replicated })];
-  return ["warn", null];
-}
-
 function tilesOf({ controller_id, raft, counts, throughput }) {
   const alarm = (count, kind) => ({ kind: count ? kind : "" });
   return [
     tile(t("cluster.records_in"), short(throughput?.records_in_per_s), { href: "#/topics" }),
     tile(t("cluster.bytes_in"), bytesRate(throughput?.bytes_in_per_s), { href: "#/topics" }),
-    tile(t("controller"), controller_id > 0 ? String(controller_id) : "–", { href: controller_id > 0 ? `#/brokers/${controller_id}` : undefined }),
+    tile(t("controller"), isNode(controller_id) ? String(controller_id) : "–", { href: isNode(controller_id) ? `#/brokers/${controller_id}` : undefined }),
     countTile(t("raft.term"), raft.term),
     countTile(t("nav.topics"), counts.topics, { href: "#/topics" }),
     countTile(t("partitions"), counts.partitions, { href: "#/map" }),

@@ -1,7 +1,7 @@
 // The timeline: a slider over the metadata log that shows each partition's leader, start time and cause.
 
 import { button, card, head, searchField, topicLink } from "../components/parts.js";
-import { duration, number, time } from "../format.js";
+import { duration, isNode, number, time } from "../format.js";
 import { get, segment } from "../api.js";
 import { go, remember } from "../router.js";
 import { h, put } from "../dom.js";
@@ -173,7 +173,7 @@ function columns() {
   return [
     { name: "topic", title: t("topic"), width: "minmax(84px, 1.4fr)", show: (row) => topicLink(row.topic), sort: (row) => row.topic },
     { name: "partition", title: t("partition.short"), right: true, width: "30px", show: (row) => number(row.partition), sort: (row) => row.partition },
-    { name: "leader", title: t("leader"), right: true, width: "62px", show: (row) => (row.leader > 0 ? String(row.leader) : h("span.bad", {}, t("none"))), sort: (row) => row.leader },
+    { name: "leader", title: t("leader"), right: true, width: "62px", show: (row) => (isNode(row.leader) ? String(row.leader) : h("span.bad", {}, t("none"))), sort: (row) => row.leader },
     { name: "isr", title: t("isr"), width: "minmax(52px, .6fr)", show: (row) => row.isr.join(", "), sort: (row) => row.isr.length },
     { name: "since", title: t("since"), late: true, width: "78px", right: true, show: (row) => (row.ago_ms === null ? "–" : duration(row.ago_ms)), sort: (row) => row.ago_ms },
     { name: "why", title: t("why"), late: true, width: "minmax(170px, 2fr)", cut: true, show: (row) => h("span", { title: causeText(row) }, causeText(row)) },

@@ -1,7 +1,7 @@
 // One topic: its partitions, replicas, history, settings and consumer groups.
 
 import { button, card, countTile, groupPath, head, linkPath, replicas, sizeTile, tabs, tile } from "../components/parts.js";
-import { bytes, number } from "../format.js";
+import { bytes, isNode, number } from "../format.js";
 import { configColumns, editConfig } from "../components/configs.js";
 import { del, get, patch, segment } from "../api.js";
 import { go, remember } from "../router.js";
@@ -70,8 +70,8 @@ function readOnly(link) {
 
 function tilesOf({ partitions }) {
   const under = partitions.filter((each) => each.isr.length < each.replicas.length).length;
-  const offline = partitions.filter((each) => !(each.leader > 0)).length;
-  const strange = partitions.filter((each) => each.leader > 0 && each.leader !== each.replicas[0]).length;
+  const offline = partitions.filter((each) => !isNode(each.leader)).length;
+  const strange = partitions.filter((each) => isNode(each.leader) && each.leader !== each.replicas[0]).length;
   const sum = (pick) => partitions.reduce((total, each) => total + (pick(each) ?? 0), 0);
   return [
     countTile(t("partitions"), partitions.length),
@@ -88,7 +88,7 @@ function partitionColumns(topic) {
   return [
     { name: "partition", title: t("partition"), width: "64px", right: true, show: (row) => number(row.partition), sort: (row) => row.partition },
     { name: "replicas", title: t("replicas"), width: "minmax(96px, 1.2fr)", show: replicas, sort: (row) => row.replicas.length - row.isr.length },
-    { name: "leader", title: t("leader"), late: true, width: "60px", right: true, show: (row) => (row.leader > 0 ? String(row.leader) : h("span.bad", {}, t("none"))), sort: (row) => row.leader },
+    { name: "leader", title: t("leader"), late: true, width: "60px", right: true, show: (row) => (isNode(row.leader) ? String(row.leader) : h("span.bad", {}, t("none"))), sort: (row) => row.leader },
     { name: "epoch", title: t("epoch"), late: true, width: "60px", right: true, show: (row) => number(row.leader_epoch), sort: (row) => row.leader_epoch },
     { name: "earliest", title: t("earliest"), late: true, right: true, show: (row) => number(row.earliest), sort: (row) => row.earliest },
     { name: "latest", title: t("latest"), right: true, show: (row) => number(row.latest), sort: (row) => row.latest },

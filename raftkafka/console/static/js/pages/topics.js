@@ -80,7 +80,8 @@ function columns() {
 function health(row) {
   if (row.offline) return h("span.pill.bad", {}, t("health.offline", { count: row.offline }));
   if (row.under_replicated) return h("span.pill.warn", {}, t("health.under", { count: row.under_replicated }));
-  return h("span.pill.good", {}, t("fine"));
+  if (row.replication_factor === 1) return h("span.pill.warn", {}, t("health.single"));
+  return h("span.pill.good", {}, t("health.in_sync"));
 }
 
 function bulk(names) {

@@ -1,0 +1,24 @@
+"""A node whose retention task raises an exception while the file `bug` is in the directory $FAULTS."""
+
+from __future__ import annotations
+
+import os
+import sys
+from pathlib import Path
+from unittest.mock import patch
+
+from raftkafka.broker.logs.log_dirs import LogDirs
+from raftkafka.node.__main__ import main
+
+_delete_old_segments = LogDirs.delete_old_segments
+
+
+def _with_bug(self: LogDirs) -> object:
+    if Path(os.environ["FAULTS"], "bug").exists():
+        raise RuntimeError("a deliberate bug")
+    return _delete_old_segments(self)
+
+
+if __name__ == "__main__":
+    with patch.object(LogDirs, "delete_old_segments", _with_bug):
+        sys.exit(main())

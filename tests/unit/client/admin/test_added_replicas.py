@@ -1,0 +1,80 @@
+"""Added replicas go where they help and fit, or the topic is refused with the reason."""
+
+from __future__ import annotations
+
+import pytest
+
+from raftkafka.client.admin.added_replicas import AddedReplicas
+from raftkafka.client.admin.risks import Survey
+from raftkafka.model.api.cluster import (
+    DescribeClusterResponse,
+    DescribedBroker,
+    DescribeQuorumResponse,
+    PartitionMetadata,
+    TopicMetadata,
+)
+from raftkafka.model.api.log_dirs import DescribedLogDir, LogDirPartition
+from raftkafka.model.api.upkeep import DescribeUpkeepResponse, LeavingBroker
+
+GIB = 1 << 30
+
+
+def planned(*, racks="aaa", replicas=(0,), least=1, size=0, full=(), draining=(), leader=0, partitions=1):
+    numbers = range(partitions)
+    topic = TopicMetadata(
+        name="t",
+        partitions=tuple(
+            PartitionMetadata(partition=each, leader_id=leader, replica_nodes=replicas) for each in numbers
+        ),
+    )
+    logs = tuple(LogDirPartition(topic="t", partition=each, size_bytes=size, offset_lag=0) for each in numbers)
+    brokers = tuple(DescribedBroker(node_id=node, host="h", port=1, rack=rack) for node, rack in enumerate(racks))
+
+    def disk(node):
+        held, free = logs if node in replicas else (), 0 if node in full else 100 * GIB
+        return DescribedLogDir(log_dir="/d", partitions=held, total_bytes=200 * GIB, usable_bytes=free)
+
+    survey = Survey(
+        cluster=DescribeClusterResponse(cluster_id="c", controller_id=0, brokers=brokers),
+        quorum=DescribeQuorumResponse(),
+        upkeep=DescribeUpkeepResponse(draining=tuple(LeavingBroker(node_id=each, replicas=0) for each in draining)),
+        moves={},
+        log_dirs={node: [disk(node)] for node in range(len(racks))},
+        topics=[topic],
+        min_insync_replicas={"t": least},
+        has_all_topics=True,
+    )
+    return AddedReplicas(survey, [topic])
+
+
+@pytest.mark.parametrize(
+    ("given", "targets"),
+    [
+        ({}, [[0, 1, 2]]),
+        ({"replicas": (0, 1)}, []),
+        ({"racks": "aabbc"}, [[0, 2, 4]]),
+        ({"racks": "aaaaa", "partitions": 2}, [[0, 1, 2], [0, 3, 4]]),
+        ({"racks": "aaaa", "least": 3}, [[0, 1, 2, 3]]),
+        ({"full": [1]}, [[0, 2]]),
+        ({"draining": [1]}, [[0, 2]]),
+        ({"replicas": (1, 0), "least": 2, "size": GIB}, [[1, 0, 2]]),
+    ],
+)
+def test_replicas_are_only_added(given, targets):
+    plan = planned(**given)
+    assert (list(plan.targets.values()), plan.refused) == (targets, {})
+
+
+@pytest.mark.parametrize(
+    ("given", "reason"),
+    [
+        ({"racks": "aa", "least": 2}, "needs 3 replicas, but too few brokers run"),
+        ({"size": 50 * GIB, "partitions": 2}, "have room for 50.0 GiB"),
+        ({"leader": -1}, "no leader"),
+        ({"least": 2, "size": GIB}, "rk config set min.insync.replicas=1 --topic=t"),
+    ],
+)
+def test_a_topic_that_would_be_no_better_off_is_left_alone(given, reason):
+    plan = planned(**given)
+    assert (plan.targets, plan.copy_bytes) == ({}, 0)
+    assert reason in plan.refused["t"]
