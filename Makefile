@@ -161,7 +161,7 @@ test-alerts: $(VENV)/.installed-dev ## break a cluster so that each alert fires 
 test-runbooks: $(VENV)/.installed-dev jars-kafka-4.4 jars-mirror-4.3 ## every command of every page in ops/runbooks, against clusters of real processes; needs Java 17
 	$(call pytest,tests/runbooks,$(PARALLEL))
 
-test-upgrade: $(VENV)/.installed-dev ## a rolling upgrade from the first release and back, with clients running
+test-upgrade: $(VENV)/.installed-dev ## a rolling upgrade from the first and the previous release and back, with clients running
 	$(call pytest,tests/compatibility/test_upgrade*.py)
 
 test-systemd: $(VENV)/.installed-dev ## the units under a real systemd in a container, as root; TRANSCRIPT=file records the run
