@@ -23,6 +23,7 @@ _DIFFERENCES: Final = (
     ("pattern", r"(?<!\\)\[[^]]*(?:(?<!\\)\[|&&)|\\v", r"\v, and [ and && inside a class, now have Java's meaning"),
     ("replacement", r"\\|\$\{|\$[0-9]{2}", "a backslash, ${name} and $10 in the replacement now have Java's meaning"),
 )
+_AS_BEFORE: Final = "is read in Python's syntax, and Kafka may read it differently"
 _ENDS_WITH_THE_NAME: Final = re.compile(r"(?<!\\)(?:\$|\.[*+])\)*\Z")
 
 _Mapper = Callable[[str], str | None]
@@ -70,11 +71,16 @@ def notes_on(text: str) -> list[str]:
     return notes
 
 
+def changed_rules(text: str) -> list[str]:
+    """Those of `notes_on` that are about earlier releases: a rule in Python's syntax is read as it was."""
+    return [each for each in notes_on(text) if _AS_BEFORE not in each]
+
+
 def _differences(found: re.Match[str], before: _Mapper) -> Iterator[str]:
     try:
         _in_javas_syntax(found)
     except ValueError as error:
-        yield f"is read in Python's syntax, and Kafka may read it differently: {error}"
+        yield f"{_AS_BEFORE}: {error}"
         return
     yield from [text for part, sign, text in _DIFFERENCES if re.search(sign, found[part])]
     pattern = found["pattern"]

@@ -7,27 +7,24 @@ fetched.
 from __future__ import annotations
 
 import os
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import Final
 from urllib.parse import urlsplit
 from urllib.request import url2pathname
 
-from cryptography import x509
-
+from raftkafka.adapters.former_trust import names_of, trust_changes
 from raftkafka.adapters.surroundings import OsSurroundings
 from raftkafka.adapters.tls import ListenerTls
-from raftkafka.client.connection.stores import anchors_of, content_of, keys_of, source_of
+from raftkafka.client.connection.stores import keys_of, source_of
 from raftkafka.client.connection.tls import client_context, in_use
-from raftkafka.model.errors import ConfigurationError, CorruptionError
+from raftkafka.model.errors import ConfigurationError
 from raftkafka.model.settings.findings import Finding, Level
 from raftkafka.model.settings.key_forms import PREFIX
 from raftkafka.model.settings.reading import Reading
 from raftkafka.model.settings.sasl import OAUTHBEARER
 from raftkafka.model.settings.tls import StoreSettings, TlsSettings
 from raftkafka.security.key_sets import RSA_BITS_MIN, read_key_set
-from raftkafka.security.store_entries import certificate_of
-from raftkafka.security.stores import read_former_anchors
 
 _KEYSTORE: Final = "ssl.keystore"
 _TRUSTSTORE: Final = "ssl.truststore"
@@ -106,46 +103,15 @@ def _stops(error: ConfigurationError) -> str:
 def _of_keys(tls: TlsSettings) -> _Said:
     keys = keys_of(tls)
     if len(keys) > 1:
-        chosen = _names([each.certificates[0] for each in in_use(keys)])
+        chosen = names_of([each.certificates[0] for each in in_use(keys)])
         text = f"has {len(keys)} keys, and the node presents {chosen}; earlier releases took the first in the file"
         yield _KEYSTORE, Level.NOTE, f"upgrade: {source_of(tls.keystore, _KEYSTORE)} {text}"
 
 
 def _of_trust(tls: TlsSettings) -> _Said:
-    store, anchors = tls.truststore, anchors_of(tls)
-    if store.location is not None and store.location.is_dir():
-        return  # earlier releases refused a directory
-    source = source_of(store, _TRUSTSTORE)
-    try:
-        now = [certificate_of(each) for each in anchors]
-        former = read_former_anchors(content_of(store, source), source=source, password=store.password)
-        before = [certificate_of(each) for each in former]
-    except CorruptionError:
-        return  # earlier releases refused such a certificate, and OpenSSL decides now
-    rooted = _rooted(before)
-    issuers = {each.subject for each in rooted}
-    if added := [each for each in now if each not in rooted and (_is_root(each) or each.issuer not in issuers)]:
-        text = f"now trusts {_names(added)}, as Kafka does and earlier releases did not; remove what is not intended"
-        yield _TRUSTSTORE, Level.NOTE, f"upgrade: {source} {text}"
-    if removed := [each for each in rooted if _is_root(each) and each not in now]:
-        text = f"no longer trusts {_names(removed)}, as in Kafka; to keep that trust, import it as a trusted entry"
-        yield _TRUSTSTORE, Level.WARNING, f"upgrade: {source} {text}"
-
-
-def _is_root(certificate: x509.Certificate) -> bool:
-    return certificate.subject == certificate.issuer
-
-
-def _rooted(certificates: Sequence[x509.Certificate]) -> list[x509.Certificate]:
-    """The roots, and the certificates that lead to one. Release 0.2.0 trusted only these."""
-    found = [each for each in certificates if _is_root(each)]
-    for link in found:
-        found += [each for each in certificates if each.issuer == link.subject and each not in found]
-    return found
-
-
-def _names(certificates: Sequence[x509.Certificate]) -> str:
-    return " and ".join([f"'{each.subject.rfc4514_string()}'" for each in certificates])
+    for level, text in zip((Level.NOTE, Level.WARNING), trust_changes(tls), strict=True):
+        if text:
+            yield _TRUSTSTORE, level, f"upgrade: {text}"
 
 
 def _of_key_set(url: str) -> _Said:

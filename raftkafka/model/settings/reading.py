@@ -58,6 +58,8 @@ class Reading:
     ) -> None:
         self.surroundings = surroundings
         self.changes: list[Finding] = []
+        self._dropped_guards: list[str] = []
+        self._wider_access: list[str] = []
         self._checks = checks
         self._is_elsewhere = is_elsewhere
         self._unavailable: set[str] = set()
@@ -79,7 +81,12 @@ class Reading:
             self._recognise(name)
         self.settings = with_roles(self._assemble(self._field_values()), self)
         given = tuple((each.key, each.value) for each in self.found.values())
-        self.settings = replace(self.settings, given=given)
+        self.settings = replace(
+            self.settings,
+            given=given,
+            dropped_guards=tuple(self._dropped_guards),
+            wider_access=tuple(self._wider_access),
+        )
         self._judge()
 
     @property
@@ -127,9 +134,16 @@ class Reading:
     def warning(self, name: str, text: str) -> None:
         self._say(name, Level.WARNING, text)
 
-    def changed(self, name: str, text: str) -> None:
-        """Report that the key has another effect than in earlier releases."""
+    def changed(self, name: str, text: str, *, widens: bool = False) -> None:
+        """Report that the key has another effect than in earlier releases. `widens`: it may admit more."""
         self.changes.append(self._finding(name, Level.NOTE, f"upgrade: {text}"))
+        if widens:
+            self._wider_access.append(text)
+
+    def dropped(self, name: str, text: str) -> None:
+        """Report a demand that earlier releases enforced, and that has no effect now."""
+        self.warning(name, text)
+        self._dropped_guards.append(text)
 
     def unavailable(self, name: str, text: str) -> None:
         """Report a missing file or variable."""

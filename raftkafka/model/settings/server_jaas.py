@@ -82,7 +82,7 @@ class ServerJaas:
                     users.setdefault(option.removeprefix(_USER), password)
         if users and entries[0].path:
             self._keys.changed(
-                "", f"the {PLAIN} users in {entries[0].path} can log in; earlier releases did not read it"
+                "", f"the {PLAIN} users in {entries[0].path} can log in; earlier releases did not read it", widens=True
             )
         return tuple(users.items())
 
@@ -102,7 +102,9 @@ class ServerJaas:
         settings = tls.tls_of(value)
         for _, text in tls.conflicts(settings):
             self._say(entry, Level.ERROR, f"the option {text}")
-        self._keys.changed(entry.setting, f"the ssl options of the {OAUTHBEARER} module now apply to the issuer's URL")
+        self._keys.changed(
+            entry.setting, f"the ssl options of the {OAUTHBEARER} module now apply to the issuer's URL", widens=True
+        )
         return settings
 
     def _of_setting(self, name: str, text: str | None) -> Iterator[Entry]:

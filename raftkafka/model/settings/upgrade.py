@@ -1,7 +1,11 @@
-"""Reports the valid security settings that have another effect than in earlier releases, for `rk lint`. Layer 0."""
+"""Reports the valid security settings that have another effect than in earlier releases. Layer 0.
+
+`rk lint` lists them all, and `node.upgrade_guard` acts on those that admit more.
+"""
 
 from __future__ import annotations
 
+import math
 from collections.abc import Sequence
 from typing import Final
 
@@ -22,6 +26,9 @@ _IGNORED_IN_EVERY_FORM: Final = (
     "sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms",
 )
 _IGNORED_WITH_A_PREFIX: Final = ("connections.max.reauth.ms", "sasl.server.max.receive.size")
+_REAUTH: Final = "connections.max.reauth.ms"
+_LIMITS: Final = (*_IGNORED_WITH_A_PREFIX, "sasl.oauthbearer.clock.skew.seconds")
+_TOKEN_CHECKS: Final = ("expected.audience", "expected.issuer", "jwks.endpoint.url", "sub.claim.name")
 
 
 def report_changes(keys: Keys, lookups: Sequence[Lookup]) -> None:
@@ -33,7 +40,9 @@ def report_changes(keys: Keys, lookups: Sequence[Lookup]) -> None:
             if form is None or keys.is_wrong(name):
                 continue
             if _was_ignored(keys, name, form):
-                keys.changed(name, f"'{name}' now applies; earlier releases ignored it")
+                keys.changed(
+                    name, f"'{name}' now applies; earlier releases ignored it", widens=_widens(keys, name, form)
+                )
             if form.key.name == _CIPHERS and any(each.startswith("TLS_") for each in lookup.value(_CIPHERS)):
                 text = "standard names now apply, also to TLS 1.3, which a list of them turns off unless it has a suite for it"
                 keys.changed(name, f"{name}: {text}")
@@ -52,13 +61,34 @@ def _was_ignored(keys: Keys, name: str, form: Form) -> bool:
     return bool(form.mechanism or (form.listener and key.name in _IGNORED_WITH_A_PREFIX))
 
 
+def _widens(keys: Keys, name: str, form: Form) -> bool:
+    """Whether a key that was ignored admits more than the shorter form, or the default, that applied in its place."""
+    key = form.key
+    if key.parse is None or not key.name.endswith((*_LIMITS, *_TOKEN_CHECKS)):
+        return False
+    shorter = [key.name] if key.name in _IGNORED_WITH_A_PREFIX else forms_read(key, form.listener)
+    if former := next((each for each in shorter if each in keys.found), None):
+        text = keys.found[former].value
+    else:
+        text = key.default
+    try:
+        before, now = key.parse(text), keys.parsed(name, key.parse)
+    except ValueError:
+        return False  # there is no default, or the earlier release did not start with this value
+    if key.name == _REAUTH:
+        before, now = before or math.inf, now or math.inf
+    return bool(now > before if key.name in _LIMITS else before and now != before)
+
+
 def _of_client_auth(keys: Keys, lookup: Lookup) -> None:
     """A warning at every start, as in Kafka: the file seems to demand certificates that the listener does not ask for."""
     plain = keys.found.get(_CLIENT_AUTH)
     is_sasl_ssl = lookup.protocol.encrypts and lookup.protocol.has_logins
     if is_sasl_ssl and plain is not None and plain.value.lower() != "none" and not lookup.given(_CLIENT_AUTH):
         own = forms_read(SECURITY_KEYS[_CLIENT_AUTH], lookup.listener)[0]
-        keys.warning(
+        # `requested` never kept a client out.
+        report = keys.dropped if plain.value.strip().lower() == "required" else keys.warning
+        report(
             _CLIENT_AUTH,
             f"{_CLIENT_AUTH} does not apply to the SASL_SSL listener {lookup.listener}, as in Kafka and unlike in earlier "
             f"releases; to ask for certificates there, set {own}={plain.value}",
