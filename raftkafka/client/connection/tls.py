@@ -29,6 +29,7 @@ from raftkafka.model.settings import cipher_suites
 from raftkafka.model.settings.tls import TLS_1_2, TLS_1_3, TlsSettings, conflicts, versions
 from raftkafka.security.store_entries import certificate_of
 from raftkafka.security.stores import Store
+from raftkafka.security.weak_certificates import weaknesses
 
 _VERSIONS: Final = {TLS_1_2: ssl.TLSVersion.TLSv1_2, TLS_1_3: ssl.TLSVersion.TLSv1_3}
 
@@ -93,7 +94,8 @@ def present(context: ssl.SSLContext, settings: TlsSettings, keys: Sequence[Store
             except ssl.SSLError as error:
                 source = source_of(settings.keystore, "ssl.keystore")
                 reason = (error.reason or str(error)).lower().replace("_", " ")
-                raise ConfigurationError(f"{source}: OpenSSL refuses the certificate: {reason}") from error
+                why = "; ".join(weaknesses(each.certificates)) or f"OpenSSL refuses the certificate: {reason}"
+                raise ConfigurationError(f"{source}: {why}") from error
 
 
 def in_use(keys: Sequence[Store]) -> list[Store]:
