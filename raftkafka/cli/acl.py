@@ -3,15 +3,17 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
+from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 import click
 
 from raftkafka.cli.admin import admin_of
-from raftkafka.cli.options import bootstrap_option, json_option, node_option, timeout_option
-from raftkafka.cli.output import as_json, line, table
+from raftkafka.cli.options import bootstrap_option, json_option, node_option, timeout_option, warn_of_principal
+from raftkafka.cli.output import as_json, line, say, table
 
 if TYPE_CHECKING:
+    from raftkafka.client.admin.admin import Admin
     from raftkafka.model.rights import AclBinding, AclFilter
 
 Command = TypeVar("Command", bound=Callable[..., Any])
@@ -32,14 +34,17 @@ _OPERATIONS: Final = (
 
 
 def _resources(command: Command) -> Command:
+    def repeatable(name: str, metavar: str, text: str) -> Callable[[Command], Command]:
+        return click.option(name, metavar=metavar, multiple=True, help=f"{text} May be repeated.")
+
     for option in (
         click.option("--cluster", is_flag=True, help="The cluster itself."),
-        click.option("--transactional-id", metavar="ID", help="A transactional id."),
-        click.option("--group", metavar="GROUP", help="A consumer group."),
-        click.option("--topic", metavar="TOPIC", help="A topic; * is every topic."),
-        click.option("--prefixed", is_flag=True, help="Treat the given names as prefixes."),
-        click.option("--host", metavar="ADDRESS", help="Only from this IP address, or this network in CIDR notation."),
-        click.option("--user", metavar="NAME", help="The user; * is every user, CN=NAME the owner of a certificate."),
+        repeatable("--transactional-id", "ID", "A transactional id."),
+        repeatable("--group", "GROUP", "A consumer group."),
+        repeatable("--topic", "TOPIC", "A topic; * is every topic."),
+        click.option("--prefixed", is_flag=True, help="Treat all given names as prefixes."),
+        repeatable("--host", "ADDRESS", "Only from this IP address, or this network in CIDR notation."),
+        repeatable("--user", "NAME", "NAME or User:NAME; * is every user, CN=NAME the owner of a certificate."),
     ):
         command = option(command)
     return command
@@ -86,25 +91,28 @@ def deny(operations: Sequence[str], **given: Any) -> None:
 
 def _add(operations: Sequence[str], permission: str, given: dict[str, Any]) -> None:
     from raftkafka.cli.session import run
-    from raftkafka.model.rights import ANYWHERE, USER_PREFIX, AclBinding, AclOperation, AclPermission, PatternType
+    from raftkafka.model.rights import ANYWHERE, AclBinding, AclPermission, PatternType
 
-    if given["user"] is None:
+    if not given["user"]:
         raise click.UsageError("name the --user; * is every user")
     resources = list(_named(given))
     if not resources:
         raise click.UsageError("name a resource with --topic, --group, --transactional-id or --cluster")
+    _warn_of_literal_names(given)
     acls = [
         AclBinding(
             resource_type=kind,
             resource_name=name,
             pattern_type=PatternType.PREFIXED if given["prefixed"] else PatternType.LITERAL,
-            principal=f"{USER_PREFIX}{given['user']}",
-            host=given["host"] or ANYWHERE,
-            operation=AclOperation[each.upper().replace("-", "_")],
+            principal=principal,
+            host=host,
+            operation=operation,
             permission_type=AclPermission[permission],
         )
         for kind, name in resources
-        for each in operations
+        for principal in _principals(given)
+        for host in dict.fromkeys(given["host"] or [ANYWHERE])
+        for operation in _operations(operations)
     ]
 
     async def ask() -> None:
@@ -116,6 +124,18 @@ def _add(operations: Sequence[str], permission: str, given: dict[str, Any]) -> N
     run(ask())
     for each in acls:
         line(sentence(each))
+
+
+def _warn_of_literal_names(given: dict[str, Any]) -> None:
+    """These names are valid, but an entry with one of them probably never matches. The broker refuses such topics."""
+    users = [each.partition(":")[2] for each in _principals(given)]
+    for user in users:
+        warn_of_principal(user)
+    for name in (*users, *given["group"], *given["transactional_id"]):
+        if "*" in name and (name != "*" or (given["prefixed"] and name not in users)):
+            say(f"the * in {name!r} is an ordinary character, not a wildcard")
+        elif "," in name and "=" not in name:
+            say(f"{name!r} is one name: repeat the option to give several")
 
 
 @acl.command("list")
@@ -132,32 +152,103 @@ def list_(json: bool, **given: Any) -> None:
         async with admin_of(
             given["bootstrap_server"], given["timeout_ms"], server_properties=given["server_properties"]
         ) as admin:
-            return [each for wanted in _filters(given) for each in await admin.describe_acls(wanted)]
+            return list({each for wanted in _filters(given) for each in await admin.describe_acls(wanted)})
 
     _show(run(ask()), json=json)
 
 
 @acl.command()
-@click.option("--all", "everything", is_flag=True, help="Remove all lists; required if no filter is given.")
+@click.argument("operations", metavar="[OPERATION]...", nargs=-1, type=click.Choice(_OPERATIONS))
+@click.option("--allow", "permission", flag_value="ALLOW", help="Only entries that allow.")
+@click.option("--deny", "permission", flag_value="DENY", help="Only entries that deny.")
+@click.option(
+    "--all",
+    "everything",
+    is_flag=True,
+    help="Remove all that match, even if a user gains access; required without a user, host or resource.",
+)
 @_resources
 @node_option
 @bootstrap_option
 @timeout_option
 @json_option
-def remove(everything: bool, json: bool, **given: Any) -> None:
-    """Remove the access control lists that match the options."""
-    from raftkafka.cli.session import run
+def remove(operations: Sequence[str], permission: str | None, everything: bool, json: bool, **given: Any) -> None:
+    """Remove the access control lists that match all of the options, and print them.
 
-    if not everything and given["user"] is None and given["host"] is None and not list(_named(given)):
+    A name matches the entries for exactly that name. With --prefixed, it matches those for exactly that prefix.
+    """
+    from raftkafka.cli.session import run
+    from raftkafka.model.rights import AclOperation, AclPermission, PatternType
+
+    is_named = any(_named(given))
+    if not (everything or given["user"] or given["host"] or is_named):
         raise click.UsageError("this would remove all access control lists: add a filter or --all")
+    similar = [
+        replace(each, operation=operation, permission_type=AclPermission[permission or "ANY"])
+        for each in _filters(given)
+        for operation in _operations(operations) or [AclOperation.ANY]
+    ]
+    is_literal = is_named and not given["prefixed"]
+    filters = [replace(each, pattern_type=PatternType.LITERAL) for each in similar] if is_literal else similar
 
     async def ask() -> list[AclBinding]:
         async with admin_of(
             given["bootstrap_server"], given["timeout_ms"], server_properties=given["server_properties"]
         ) as admin:
-            return await admin.delete_acls(_filters(given))
+            before = await _visible(admin)
+            matching = _matching(before, filters)
+            if not everything:
+                _refuse_to_widen(before, matching)
+            removed = await admin.delete_acls(filters)
+        for text in sorted(map(sentence, _matching(before, similar) - matching)):
+            say(f"this entry stays, because only --prefixed removes it: {text}")
+        return removed
 
-    _show(run(ask()), json=json)
+    removed = run(ask())
+    if removed or json:
+        _show(removed, json=json)
+    else:
+        line("There are no access control lists that match.")
+
+
+async def _visible(admin: Admin) -> list[AclBinding]:
+    """All entries, or none if the user may not list them: that right is not needed to remove them."""
+    from raftkafka.model.errors import ApiError, ErrorCode
+
+    try:
+        return await admin.describe_acls()
+    except ApiError as error:
+        if error.code is not ErrorCode.CLUSTER_AUTHORIZATION_FAILED:
+            raise
+        return []
+
+
+def _matching(acls: Sequence[AclBinding], filters: Sequence[AclFilter]) -> set[AclBinding]:
+    return {each for each in acls if any(wanted.matches(each) for wanted in filters)}
+
+
+def _refuse_to_widen(before: Sequence[AclBinding], removed: set[AclBinding]) -> None:
+    from raftkafka.cli.acl_removal import lifted_denial
+    from raftkafka.model.errors import RaftKafkaError
+
+    denial = lifted_denial(sorted(removed, key=sentence), [each for each in before if each not in removed])
+    if denial is not None:
+        raise RaftKafkaError(
+            f"nothing was removed, because a denial matches too and a user may gain access ({sentence(denial)}): "
+            "choose with --allow, --deny or --all"
+        )
+
+
+def _principals(given: dict[str, Any]) -> list[str]:
+    from raftkafka.model.rights import USER_PREFIX
+
+    return list(dict.fromkeys(USER_PREFIX + each.removeprefix(USER_PREFIX) for each in given["user"]))
+
+
+def _operations(words: Sequence[str]) -> list[int]:
+    from raftkafka.model.rights import AclOperation
+
+    return [AclOperation[each.upper().replace("-", "_")] for each in dict.fromkeys(words)]
 
 
 def _named(given: dict[str, Any]) -> Iterator[tuple[int, str]]:
@@ -168,21 +259,23 @@ def _named(given: dict[str, Any]) -> Iterator[tuple[int, str]]:
         ("group", AclResourceType.GROUP),
         ("transactional_id", AclResourceType.TRANSACTIONAL_ID),
     ):
-        if given[option] is not None:
-            yield kind, given[option]
+        for name in dict.fromkeys(given[option]):
+            yield kind, name
     if given["cluster"]:
         yield AclResourceType.CLUSTER, CLUSTER_NAME
 
 
 def _filters(given: dict[str, Any]) -> list[AclFilter]:
-    from raftkafka.model.rights import USER_PREFIX, AclFilter, AclResourceType, PatternType
+    from raftkafka.model.rights import AclFilter, AclResourceType, PatternType
 
-    who = None if given["user"] is None else f"{USER_PREFIX}{given['user']}"
+    principals: list[str | None] = [*_principals(given)]
     pattern = PatternType.PREFIXED if given["prefixed"] else PatternType.ANY
     resources: list[tuple[int, str | None]] = [*_named(given)]
     return [
-        AclFilter(resource_type=kind, resource_name=name, pattern_type=pattern, principal=who, host=given["host"])
+        AclFilter(resource_type=kind, resource_name=name, pattern_type=pattern, principal=who, host=host)
         for kind, name in resources or [(AclResourceType.ANY, None)]
+        for who in principals or [None]
+        for host in given["host"] or [None]
     ]
 
 

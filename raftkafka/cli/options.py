@@ -7,6 +7,8 @@ from typing import Any, Final, TypeVar
 
 import click
 
+from raftkafka.cli.output import say
+
 DEFAULT_BOOTSTRAP: Final = "localhost:9092"
 DEFAULT_TIMEOUT_MS: Final = 15_000
 CONNECT_TIMEOUT_MS_MAX: Final = 5_000
@@ -92,3 +94,10 @@ def topic_partition(text: str, hint: str) -> tuple[str, int]:
     if not dash or not topic or not (number.isascii() and number.isdigit() and len(number) <= 9):
         raise click.BadParameter(f"{text!r} is not TOPIC-PARTITION, such as orders-0", param_hint=hint)
     return topic, int(number)
+
+
+def warn_of_principal(user: str) -> None:
+    """Warn if a user name looks like a principal. It is still a valid name."""
+    kind, colon, name = user.partition(":")
+    if colon and kind.strip().lower() in ("user", "group"):
+        say(f"this applies only to a user who logs in as {user!r}, not as {name!r}")

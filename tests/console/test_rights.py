@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import AsyncIterator
+from dataclasses import replace
 from typing import TYPE_CHECKING
 
 import pytest
@@ -68,7 +69,7 @@ async def test_an_administrator_gives_a_user_rights(secured: Visitor) -> None:
     await secured.row("Users", "alice").wait_for()
 
     await secured.button("Allow or deny").click()
-    await secured.fill("User", "alice")
+    await secured.fill("User", "User:alice")
     await page.get_by_label("Operation", exact=True).select_option("READ")
     await secured.fill("Name", "ord")
     await page.get_by_label("Name match", exact=True).select_option("PREFIXED")
@@ -99,7 +100,16 @@ async def test_an_administrator_gives_a_user_rights(secured: Visitor) -> None:
     await secured.button("Log out").click()
     await log_in(secured, SUPER, PASSWORD)
     await secured.open("/rights")
-    await right.get_by_role("button", name="Remove").click()
-    await right.wait_for(state="detached")
     async with Admin(cluster.bootstrap, **cluster.options()) as admin:
-        assert await admin.describe_acls() == []
+        literal = replace(acl, pattern_type=PatternType.LITERAL)
+        await admin.create_acls([literal])
+        right = right.filter(has_text="ord…")
+        await right.get_by_role("button", name="Remove").click()
+        await page.get_by_role("dialog").get_by_text("User:alice").wait_for()
+        await page.keyboard.press("Enter")
+        await page.get_by_role("dialog").wait_for(state="detached")
+        assert set(await admin.describe_acls()) == {acl, literal}
+        await right.get_by_role("button", name="Remove").click()
+        await secured.dialog_button("Remove").click()
+        await right.wait_for(state="detached")
+        assert await admin.describe_acls() == [literal]

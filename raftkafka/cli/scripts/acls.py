@@ -6,7 +6,7 @@ import sys
 from collections.abc import Iterable, Iterator, Sequence
 from typing import TYPE_CHECKING, Final, NoReturn
 
-from raftkafka.cli.scripts.entry import BOOTSTRAP_SERVER, COMMAND_CONFIG, ZOOKEEPER, start, tool
+from raftkafka.cli.scripts.entry import BOOTSTRAP_SERVER, COMMAND_CONFIG, ZOOKEEPER, start, tool, warn
 from raftkafka.cli.scripts.options import Option, Parsed, UsageError
 from raftkafka.model.rights import (
     ANY_NAME,
@@ -107,6 +107,8 @@ def _check(parsed: Parsed) -> None:
     if parsed.has("list"):
         for name in ("producer", "consumer", "allow-host", "allow-principal", "deny-host", "deny-principal"):
             parsed.check_apart("list", (name,))
+    elif parsed.has("principal"):
+        raise UsageError("The --principal option is only available if --list is set")
     conveniences = parsed.has("producer") or parsed.has("consumer")
     if conveniences:
         for name in ("operation", "deny-principal", "deny-host"):
@@ -116,7 +118,8 @@ def _check(parsed: Parsed) -> None:
         raise UsageError("With --producer you must specify a --topic")
     if parsed.has("idempotent") and not parsed.has("producer"):
         raise UsageError("The --idempotent option is only available if --producer is set")
-    if parsed.has("consumer") and not (parsed.has("topic") and parsed.has("group")):
+    has_strays = not parsed.has("producer") and (parsed.has("cluster") or parsed.has("transactional-id"))
+    if parsed.has("consumer") and (has_strays or not (parsed.has("topic") and parsed.has("group"))):
         raise UsageError(
             "With --consumer you must specify a --topic and a --group and no --cluster or --transactional-id option should be specified."
         )
@@ -154,6 +157,10 @@ def _acls(parsed: Parsed) -> Iterator[tuple[_Resource, list[AclBinding]]]:
     who = list(_who(parsed))
     for resource in _resources(parsed):
         kind, name, pattern = resource
+        if who and not _operations(parsed, kind):
+            # An empty list would remove the entries of every principal.
+            warn(f"{_pattern(resource)} is ignored: the chosen role needs no right on it")
+            continue
         yield (
             resource,
             [

@@ -130,7 +130,8 @@ def _name(kind: type[Enum], number: int) -> str:
 
 
 def _numbers(right: Right) -> dict[str, Any]:
-    if right.operation not in AclOperation.__members__:
+    # In a filter, ANY would match the entries of every operation.
+    if right.operation not in AclOperation.__members__ or right.operation == AclOperation.ANY.name:
         raise refused_by(ErrorCode.INVALID_REQUEST, f"operation: there is no {right.operation!r}")
     return {
         "resource_type": AclResourceType[right.resource_type],

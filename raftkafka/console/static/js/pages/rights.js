@@ -6,7 +6,7 @@ import { h, put } from "../dom.js";
 import { Table } from "../components/table.js";
 import { confirmByName, openDialog } from "../components/dialog.js";
 import { keepFresh } from "../fresh.js";
-import { say, sayProblem } from "../components/notice.js";
+import { say } from "../components/notice.js";
 import { t } from "../i18n/texts.js";
 
 const OPERATIONS = ["READ", "WRITE", "CREATE", "DELETE", "ALTER", "DESCRIBE", "CLUSTER_ACTION", "DESCRIBE_CONFIGS", "ALTER_CONFIGS", "IDEMPOTENT_WRITE", "ALL"];
@@ -51,15 +51,29 @@ function rightColumns(again) {
     { name: "type", title: t("rights.resource"), width: "minmax(80px, 150px)", show: (row) => row.resource_type, sort: (row) => row.resource_type },
     { name: "resource", title: t("name"), width: "minmax(100px, 2fr)", show: (row) => (row.pattern_type === "PREFIXED" ? `${row.resource_name}…` : row.resource_name), sort: (row) => row.resource_name },
     { name: "host", title: t("rights.host"), late: true, width: "minmax(60px, 140px)", show: (row) => row.host, sort: (row) => row.host },
-    { name: "remove", title: "", width: "90px", show: (row) => button(t("remove"), async () => {
-      try {
-        await del("/rights", row);
-        again();
-      } catch (error) {
-        sayProblem(error);
-      }
-    }, { kind: "small" }) },
+    { name: "remove", title: "", width: "90px", show: (row) => button(t("remove"), () => removeRight(row, again), { kind: "small" }) },
   ];
+}
+
+function removeRight(row, again) {
+  const parts = [
+    [t("rights.principal"), row.principal], [t("rights.permission"), row.permission], [t("rights.operation"), row.operation],
+    [t("rights.resource"), row.resource_type], [t("name"), row.resource_name],
+    [t("rights.pattern"), row.pattern_type === "PREFIXED" ? t("rights.prefixed") : t("rights.literal")], [t("rights.host"), row.host],
+  ];
+  const { dialog } = openDialog({
+    title: t("rights.remove"),
+    body: [
+      h("p", {}, row.permission === "DENY" ? t("rights.remove.deny") : t("rights.remove.allow")),
+      h("div", {}, parts.map(([label, value]) => h("div", {}, h("span.muted", {}, `${label}: `), h("code", {}, value)))),
+    ],
+    actions: [{ label: t("remove"), kind: "danger primary", run: async () => {
+      await del("/rights", row);
+      again();
+    } }],
+  });
+  // Focus Cancel, so that a second Enter does not confirm.
+  dialog.querySelector("footer button").focus();
 }
 
 function setPassword(again) {
@@ -86,7 +100,7 @@ function addRight(again) {
   const host = field(t("rights.host"), { value: "*", required: true });
   openDialog({ title: t("rights.add"), body: [h("div.fields", {}, user, permission, operation), h("div.fields", {}, type, name, pattern), host], actions: [{ label: t("rights.add.action"), kind: "primary", run: async () => {
     await post("/rights", {
-      principal: `User:${user.input.value}`, permission: permission.input.value, operation: operation.input.value, resource_type: type.input.value,
+      principal: `User:${user.input.value.replace(/^User:/, "")}`, permission: permission.input.value, operation: operation.input.value, resource_type: type.input.value,
       resource_name: name.input.value, pattern_type: pattern.input.value, host: host.input.value,
     });
     again();

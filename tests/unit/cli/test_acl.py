@@ -1,0 +1,110 @@
+"""`rk acl`, `kafka-acls.sh` and the console change exactly the entries that were named."""
+
+from __future__ import annotations
+
+from contextlib import nullcontext
+from types import SimpleNamespace
+
+import pytest
+
+from raftkafka.cli import acl
+from raftkafka.cli.main import main
+from raftkafka.cli.scripts import acls as script
+from raftkafka.cli.scripts.entry import run_tool
+from raftkafka.console.api.rights import Right, remove_right
+
+
+class Stored:
+    """Stands in for the admin client."""
+
+    def __init__(self):
+        self.acls = set()
+
+    async def create_acls(self, acls):
+        self.acls.update(acls)
+
+    async def describe_acls(self, wanted=None):
+        return [each for each in self.acls if wanted is None or wanted.matches(each)]
+
+    async def delete_acls(self, filters):
+        found = [each for wanted in filters for each in await self.describe_acls(wanted)]
+        self.acls.difference_update(found)
+        return found
+
+    def after(self, *lines, code=0):
+        for line in lines:
+            assert main(["acl", *line.split()]) == code
+        return set(map(acl.sentence, self.acls))
+
+
+@pytest.fixture
+def stored(monkeypatch):
+    admin = Stored()
+    for module in ("raftkafka.cli.acl", "raftkafka.cli.scripts.admin"):
+        monkeypatch.setattr(f"{module}.admin_of", lambda *_, **__: nullcontext(admin))
+    return admin
+
+
+def test_repeated_options_give_every_combination(stored):
+    options = "--user a --user User:b --host ::1 --host ::2 --topic s --topic t --group g --group h --transactional-id x --transactional-id y"
+    assert stored.after(f"deny all {options}") == {
+        f"User:{user} may not all {resource}, from {host}"
+        for user in "ab"
+        for host in ("::1", "::2")
+        for resource in ("topic s", "topic t", "group g", "group h", "transactional-id x", "transactional-id y")
+    }
+    assert stored.after(f"remove {options}") == set()
+
+
+@pytest.mark.parametrize(
+    ("options", "removed"),
+    [
+        ("--topic hr", {"may write topic hr", "may create topic hr"}),
+        ("--topic hr --prefixed", {"may not read topic hr*"}),
+        ("write --topic hr", {"may write topic hr"}),
+        ("--topic *", {"may read topic *"}),
+        ("--deny", {"may not read topic hr*"}),
+        ("", {"may write topic hr", "may create topic hr", "may not read topic hr*", "may read topic *"}),
+    ],
+)
+def test_a_removal_takes_what_it_names(stored, capsys, options, removed):
+    before = stored.after(
+        "allow read --user a --topic *",
+        "deny read --user a --topic hr --prefixed",
+        "allow write create --user a --user b --topic hr",
+    )
+    assert before - stored.after(f"remove --user a {options}") == {f"User:a {each}" for each in removed}
+    assert ("this entry stays" in capsys.readouterr().err) == (options == "--topic hr")
+
+
+@pytest.mark.parametrize("grant", ["read --user a --topic *", "all --user * --topic h --prefixed"])
+@pytest.mark.parametrize(("choice", "left"), [("--allow", 2), ("--deny", 2), ("--all", 1)])
+def test_withdrawing_a_right_lifts_no_denial_unasked(stored, grant, choice, left):
+    before = stored.after(
+        f"allow {grant}", "deny read --user a --topic hr --host ::1", "allow write --user a --topic hr"
+    )
+    assert stored.after("remove --user a --topic hr", code=1) == before
+    assert len(stored.after(f"remove --user a --topic hr {choice}")) == left
+
+
+@pytest.mark.parametrize(
+    ("options", "code"),
+    [
+        ("--principal User:a --group g", 1),
+        ("--allow-principal User:a --consumer --topic t --group g --cluster", 1),
+        ("--allow-principal User:a --producer --topic t --group g", 0),
+    ],
+)
+def test_the_script_keeps_the_entries_of_other_users(stored, options, code):
+    before = stored.after("deny all --user b --group g --cluster")
+    assert run_tool(script.TOOL, script.main, f"--bootstrap-server unused --remove --force {options}".split()) == code
+    assert stored.after() == before
+
+
+async def test_the_console_takes_no_filter_for_an_entry(stored):
+    async def admin():
+        return stored
+
+    body = Right(principal="User:a", operation="ANY", resource_type="TOPIC", resource_name="t")
+    with pytest.raises(Exception, match="there is no 'ANY'"):
+        await remove_right(SimpleNamespace(context=SimpleNamespace(admin=admin), body=body))
