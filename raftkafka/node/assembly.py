@@ -297,6 +297,7 @@ def assemble(
             shares=lambda: share_statistics(shares, replicas),
             transactions=transaction_statistics,
             links=raft.links.described,
+            disks=lambda: raft.controller.disks.latest() if raft.controller.active else {},
             clock=clock,
             zookeeper=None if zookeeper is None else zookeeper[1].statistics,
             traces=None if tracing is None else tracing.statistics,
