@@ -1,0 +1,99 @@
+"""Brokers that name one ZooKeeper and no voters never found a cluster each, and a single one starts."""
+
+import sys
+
+import pytest
+
+from raftkafka.cli.container import zookeeper_claim
+from raftkafka.cli.container.zookeeper_claim import claim_zookeeper
+from raftkafka.model.errors import ConfigurationError
+from raftkafka.model.settings.load import load
+from raftkafka.node.lone_broker import as_only_broker
+from tests.clusters import _free_port
+
+pytestmark = pytest.mark.integration
+on_linux = pytest.mark.skipif(sys.platform != "linux", reason="needs abstract sockets")
+
+ONE_REPLICA = "offsets.topic.replication.factor=1"
+
+
+@pytest.fixture
+def zookeeper():
+    return f"127.0.0.1:{_free_port()}"
+
+
+@pytest.fixture
+def broker(tmp_path, zookeeper):
+    def settings(*lines):
+        return load("\n".join([f"log.dirs={tmp_path}", f"zookeeper.connect={zookeeper}", *lines]), source="f").settings
+
+    return settings
+
+
+@pytest.fixture
+def in_containers(monkeypatch):
+    monkeypatch.setattr(zookeeper_claim, "is_loopback", lambda host: False)
+    monkeypatch.setattr(zookeeper_claim, "PATIENCE_S", 0)
+
+
+@on_linux
+@pytest.mark.parametrize("ids", [("broker.id=1", "broker.id=2"), ("broker.id=1", "broker.id=0"), ("", "")])
+def test_only_one_broker_of_a_machine_starts(broker, zookeeper, ids):
+    first, second = (broker(each, ONE_REPLICA) for each in ids)
+    with (
+        as_only_broker(first),
+        as_only_broker(broker(ids[1], f"zookeeper.connect={zookeeper}/other")),
+        pytest.raises(ConfigurationError, match="KAFKA_CONTROLLER_QUORUM_VOTERS"),
+        as_only_broker(second),
+    ):
+        pass
+    with as_only_broker(second):
+        pass
+
+
+def test_copies_of_one_broker_run_side_by_side(broker):
+    with as_only_broker(broker("broker.id=1")), as_only_broker(broker("broker.id=1")):
+        pass
+
+
+@pytest.mark.parametrize("sign", ["offsets.topic.replication.factor=3", "zookeeper.connect=a, b, c"])
+def test_the_settings_of_a_second_machine_are_refused(broker, sign):
+    with pytest.raises(ConfigurationError, match="one of several"), as_only_broker(broker("broker.id=2", sign)):
+        pass
+
+
+@pytest.mark.usefixtures("in_containers")
+async def test_the_first_container_keeps_the_zookeeper(new_cluster, broker, zookeeper):
+    server = new_cluster(1, {"zookeeper.listener": zookeeper})
+    server.start()
+    await server.ready()
+    unnumbered = [f"advertised.listeners=PLAINTEXT://localhost:{port}" for port in (1, 2)]
+    for chroot, (first, second) in {"": ("broker.id=7", "broker.id=1"), "/a/b": unnumbered}.items():
+        connect = f"zookeeper.connect={zookeeper}{chroot}"
+        for _ in range(2):
+            claim_zookeeper(broker(first, connect))
+            with pytest.raises(ConfigurationError, match="names the same ZooKeeper"):
+                claim_zookeeper(broker(second, connect, ONE_REPLICA))
+
+
+@pytest.mark.usefixtures("in_containers")
+def test_without_a_zookeeper_the_settings_decide(broker):
+    for single in ([], ["broker.id=0"], ["broker.id=1"], ["broker.id=1001", ONE_REPLICA]):
+        claim_zookeeper(broker(*single))
+    with pytest.raises(ConfigurationError, match="one of several"):
+        claim_zookeeper(broker("broker.id=2"))
+
+
+@on_linux
+@pytest.mark.long
+async def test_a_node_is_refused_only_while_it_has_no_cluster(new_cluster, broker, zookeeper):
+    node = new_cluster(1, {"zookeeper.connect": zookeeper})
+    with as_only_broker(broker("broker.id=0")):
+        node.start()
+        assert await node.exit_code(1) == 78
+    node.start()
+    await node.ready()
+    await node.stop()
+    with as_only_broker(broker("broker.id=0")):
+        node.start()
+        await node.ready()
