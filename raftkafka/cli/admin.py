@@ -6,6 +6,7 @@ from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from typing import TYPE_CHECKING
 
+from raftkafka.cli.conflicts import was_typed
 from raftkafka.cli.options import CONNECT_TIMEOUT_MS_MAX
 
 if TYPE_CHECKING:
@@ -34,7 +35,8 @@ def client_of(bootstrap_server: str, timeout_ms: int, *, server_properties: str 
     if server_properties is not None:
         from raftkafka.cli.as_node import as_node
 
-        bootstrap_server, connect = as_node(server_properties)
+        typed = bootstrap_server if was_typed("bootstrap_server") else None
+        bootstrap_server, connect = as_node(server_properties, among=typed)
         options = {"connect": connect}
     return bootstrap_server, Admin(
         bootstrap_server,

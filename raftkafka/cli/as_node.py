@@ -5,12 +5,13 @@ from __future__ import annotations
 import ssl
 from typing import Final
 
+from raftkafka.client.connection.address import parse_bootstrap
 from raftkafka.client.connection.connection import Connection, NodeCredentials
 from raftkafka.client.connection.pool import Channel, Connect
 from raftkafka.model.context import ANONYMOUS
 from raftkafka.model.errors import ConfigurationError
 from raftkafka.model.rights import USER_PREFIX
-from raftkafka.model.settings.validate import is_every_interface
+from raftkafka.model.settings.validate import is_every_interface, is_loopback
 from raftkafka.model.settings.values import Listener, Settings
 from raftkafka.node.main import load_settings
 from raftkafka.wire.node_auth import Acting
@@ -19,10 +20,17 @@ _CONNECT_TIMEOUT_S: Final = 5.0
 
 
 def as_node(
-    server_properties: str, *, client_id: str = "rk-admin", checks_certificate: bool = True
+    server_properties: str, *, client_id: str = "rk-admin", checks_certificate: bool = True, among: str | None = None
 ) -> tuple[str, Connect]:
-    """Return the address of the node with these settings, and a function to connect. Raises ConfigurationError."""
+    """Return the address of the node with these settings, and a function to connect.
+
+    Raises ConfigurationError, also if the node is not `among` these bootstrap servers.
+    """
     settings = load_settings(server_properties)
+    if among is not None and not _is_among(settings, among):
+        raise ConfigurationError(
+            f"--server-properties connects to the node of {server_properties}, which --bootstrap-server does not name: choose one of them"
+        )
     if not settings.cluster_secret:
         raise ConfigurationError(f"{server_properties}: has no cluster.secret.file to log in with")
     supers = settings.authorizer.super_users
@@ -55,6 +63,15 @@ def as_node(
 
     host = f"[{listener.host}]" if ":" in listener.host else listener.host
     return f"{host}:{listener.port}", connect
+
+
+def _is_among(settings: Settings, servers: str) -> bool:
+    return any(
+        port == own.port
+        and (host == own.host or (is_loopback(host) and (is_loopback(own.host) or is_every_interface(own.host))))
+        for host, port in parse_bootstrap(servers)
+        for own in (*settings.listeners, *settings.advertised_listeners)
+    )
 
 
 def _reachable(settings: Settings) -> Listener:

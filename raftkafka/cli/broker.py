@@ -42,7 +42,7 @@ def _check(path: str) -> int:
         loaded = load_file(content, source=path)
     except UnusableSettingsError as error:
         for each in error.errors:
-            say(printable(each.sentence))
+            say(each.sentence)
         return FAILED
     for note in loaded.notes:
         line(printable(note))

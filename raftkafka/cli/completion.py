@@ -24,4 +24,5 @@ def completion(shell: str) -> None:
 
     kind = get_completion_class(shell)
     assert kind is not None, "click knows the shells of the choice above"
-    line(kind(root, {}, "rk", VARIABLE).source())
+    for each in kind(root, {}, "rk", VARIABLE).source().split("\n"):
+        line(each)

@@ -1,4 +1,4 @@
-"""Translates command lines in the style of Kafka's scripts or docker to `rk` syntax. Layer 5, pure.
+"""Translates command lines in the style of Kafka's scripts or docker to `rk` syntax. Layer 5.
 
 `rk topics --create --topic x` becomes `rk topic create x`. An unknown command is refused with suggestions.
 """
@@ -8,10 +8,12 @@ from __future__ import annotations
 import difflib
 import os
 import sys
-from collections.abc import Mapping, Sequence
+from collections.abc import Container, Iterator, Mapping, Sequence
 from typing import Final
 
 import click
+
+from raftkafka.cli.conflicts import Typed, check_options
 
 COMMANDS: Final[Mapping[str, Sequence[str]]] = {
     "cat": ("consume",),
@@ -79,7 +81,7 @@ def in_our_words(arguments: Sequence[str], root: click.Group) -> list[str]:
     """Translate a command line.
 
     Raises:
-        click.UsageError: the command is unknown; the message suggests similar ones.
+        click.UsageError: the command is unknown, or its options conflict.
     """
     rest = list(arguments)
     if rest[:1] == ["help"]:
@@ -89,6 +91,9 @@ def in_our_words(arguments: Sequence[str], root: click.Group) -> list[str]:
     context = click.Context(root, info_name="rk", **root.context_settings)
     while isinstance(command, click.Group) and rest:
         word = rest[0]
+        if word == "--":
+            del rest[0]
+            continue
         names = command.list_commands(context)
         action = word.removeprefix("--")
         if word not in names and action != "help":
@@ -126,34 +131,54 @@ def _options(words: Sequence[str], command: click.Command, context: click.Contex
     argument = next((each for each in command.params if isinstance(each, click.Argument)), None)
     metavar = "" if argument is None else argument.make_metavar(context).strip("[].")
     named: list[str] = []
+    plain: list[str] = []
     rest: list[str] = []
+    typed: list[Typed] = []
     left = iter(words)
     for word in left:
         if word == "--":
-            rest += [word, *left]
+            rest.append(word)
             break
-        given = word
-        name, equals, value = given.partition("=")
+        name, equals, value = word.partition("=")
         if name not in known and name in ARGUMENTS.get(metavar, ()):
-            named.append(value if equals else next(left, ""))
+            named.append(value if equals else _value_of(name, left, known, context))
+            if argument is not None and argument.nargs == 1 and len(named) > 1:
+                raise click.UsageError(f"{name} takes one value, but got {named[0]!r} and {named[1]!r}", context)
             continue
         if name not in known and OPTIONS.get(name) in known:
             name = OPTIONS[name]
-            given = name + equals + value
-        rest.append(given)
+        rest.append(name + equals + value)
         option = known.get(name)
         if not isinstance(option, click.Option):
-            if metavar in _NAMES:
-                _check_text(given, context)
-        elif not option.is_flag:
+            plain.append(word)
+        elif option.is_flag:
+            typed.append(Typed(option, name, None))
+        else:
             if not equals:
-                value = next(left, "")
+                value = _value_of(name, left, known, context)
                 rest.append(value)
             if not isinstance(option.type, click.Path):
                 _check_text(value, context)
-    for value in named:
+            typed.append(Typed(option, name, value))
+    last = list(left)
+    for value in [*named, *plain, *last] if metavar in _NAMES else ():
         _check_text(value, context)
-    return [*named, *rest]
+    check_options(typed, context)
+    if any(each.startswith("-") for each in named):
+        # Only `--` keeps click from reading such a name as an option. Unknown options stay in front, to be refused.
+        unknown = [each for each in plain if each.startswith("-")]
+        return [*map(str, typed), *unknown, "--", *named, *plain, *last]
+    return [*named, *rest, *last]
+
+
+def _value_of(name: str, left: Iterator[str], known: Container[str], context: click.Context) -> str:
+    """Take the next word. If a shell variable was empty, that is the next option, which must not pass for a value."""
+    value = next(left, None)
+    if value is None:
+        raise click.UsageError(f"{name} needs a value", context)
+    if value.startswith("--") and value.partition("=")[0] in known:
+        raise click.UsageError(f"{name} needs a value; if that is {value}, join the two with =", context)
+    return value
 
 
 def _check_text(value: str, context: click.Context) -> None:

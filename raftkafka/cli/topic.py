@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from raftkafka.cli.admin import admin_of
+from raftkafka.cli.conflicts import one_value_each
 from raftkafka.cli.options import bootstrap_option, json_option, timeout_option
 from raftkafka.cli.output import as_json, line, table
 
@@ -223,13 +224,13 @@ def delete_records(
 
 
 def _configs(pairs: Sequence[str]) -> dict[str, str | None]:
-    configs: dict[str, str | None] = {}
+    configs: list[tuple[str, str | None]] = []
     for pair in pairs:
         key, equals, value = pair.partition("=")
         if not equals or not key.strip():
             raise click.BadParameter(f"{pair!r} is not KEY=VALUE", param_hint="--config")
-        configs[key.strip()] = value.strip()
-    return configs
+        configs.append((key.strip(), value.strip()))
+    return one_value_each(configs, "--config")
 
 
 def _ids(nodes: Sequence[int]) -> str:

@@ -8,7 +8,7 @@ from pathlib import Path
 import click
 
 from raftkafka.cli.admin import admin_of
-from raftkafka.cli.options import bootstrap_option, json_option, node_option, timeout_option
+from raftkafka.cli.options import bootstrap_option, json_option, node_option, timeout_option, warn_of_principal
 from raftkafka.cli.output import as_json, line, table
 
 
@@ -33,6 +33,7 @@ def set_(
     """Create a user or change a user's password."""
     from raftkafka.cli.session import run
 
+    warn_of_principal(name)
     password = _password(password_file)
 
     async def ask() -> None:

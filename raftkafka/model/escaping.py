@@ -60,15 +60,10 @@ def shell_word(value: object) -> str:
 
 
 def _escape(character: str) -> str:
-    if _is_raw_byte(character):
-        return f"\\x{ord(character) & 0xFF:02x}"
     return character.encode("unicode_escape").decode()
 
 
 def _octal(character: str) -> str:
-    encoded = character.encode(errors="surrogateescape" if _is_raw_byte(character) else "surrogatepass")
+    is_raw_byte = "\udc80" <= character <= "\udcff"
+    encoded = character.encode(errors="surrogateescape" if is_raw_byte else "surrogatepass")
     return "".join([f"\\{byte:03o}" for byte in encoded])
-
-
-def _is_raw_byte(character: str) -> bool:
-    return "\udc80" <= character <= "\udcff"

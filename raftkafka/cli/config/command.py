@@ -69,6 +69,8 @@ def describe(everything: bool, bootstrap_server: str, timeout_ms: int, json: boo
 
     wanted = target_of(**target, needed=False)
     if wanted is None or wanted.is_client:
+        if everything:
+            say("--all has no effect on quotas")
         _show_quotas(run(_quotas(wanted, bootstrap_server, timeout_ms)), json=json)
         return
 

@@ -8,6 +8,8 @@ from typing import Any, Final
 
 import click
 
+from raftkafka.cli.conflicts import one_value_each
+from raftkafka.cli.options import warn_of_principal
 from raftkafka.client.admin.configs import ConfigResource
 from raftkafka.model.api.configs import AlterableConfig, AlterOperation, ResourceType
 from raftkafka.model.api.quotas import (
@@ -74,6 +76,7 @@ class Target:
     def settings(self, pairs: Sequence[str]) -> list[AlterableConfig] | list[QuotaOperation]:
         """Parse KEY=VALUE, KEY+=VALUE and KEY-=VALUE."""
         configs = [_config(pair) for pair in pairs]
+        one_value_each([(each.name, each) for each in configs], "KEY=VALUE")
         if not self.is_client:
             return configs
         quotas: list[QuotaOperation] = []
@@ -136,6 +139,7 @@ def target_of(
     ):
         if given is not None and default:
             raise click.BadParameter(f"choose one of --{name} and --default-{name}", param_hint=f"--{name}")
+    warn_of_principal(user or "")
     parts: list[QuotaEntityPart] = []
     if user is not None or default_user:
         parts.append(QuotaEntityPart(entity_type=USER, entity_name=user))

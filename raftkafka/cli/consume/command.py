@@ -75,8 +75,6 @@ def consume(
         raise click.BadParameter(
             "the group chooses partitions and offsets; see `rk group reset-offsets`", param_hint="--group"
         )
-    if template is not None and (json or format != "value"):
-        raise click.BadParameter("choose one of --template, --format and --json", param_hint="--template")
     from raftkafka.cli.consume import formats
     from raftkafka.cli.consume.group import GroupReading
     from raftkafka.cli.consume.partitions import Reading

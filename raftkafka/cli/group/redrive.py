@@ -8,7 +8,7 @@ import click
 
 from raftkafka.cli.admin import client_of
 from raftkafka.cli.options import bootstrap_option, json_option, timeout_option
-from raftkafka.cli.output import as_json, line, printable, say, table
+from raftkafka.cli.output import as_json, line, say, table
 
 if TYPE_CHECKING:
     from raftkafka.client.admin.redrive import Redriven
@@ -35,7 +35,7 @@ def redrive(name: str, topic: str | None, dry_run: bool, bootstrap_server: str, 
             with told_when_slow(servers, timeout_ms):  # the run itself may take any time
                 await admin.known_topics([])
             return await admin.redrive_dead_letters(
-                name, topic=topic, dry_run=dry_run, on_skipped=lambda skipped: say(printable(str(skipped)))
+                name, topic=topic, dry_run=dry_run, on_skipped=lambda skipped: say(str(skipped))
             )
 
     done = run(send())

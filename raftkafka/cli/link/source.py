@@ -62,6 +62,8 @@ class Source:
     """What a command line says about a link. Raises click.UsageError, ConfigurationError and OSError."""
 
     def __init__(self, *, servers: str | None, path: str | None, **fields: Any) -> None:
+        if any(isinstance(value, tuple) and "" in value and any(value) for value in fields.values()):
+            raise click.UsageError("'' empties a list of patterns, and cannot be combined with other patterns")
         self._changes: dict[str, Any] = {
             name: tuple(filter(None, value)) if isinstance(value, tuple) else value
             for name, value in fields.items()

@@ -70,11 +70,14 @@ def lint(
     from raftkafka.adapters.settings_files import lint_files
     from raftkafka.cli.lint.acls import lint_acls
     from raftkafka.cli.lint.stores import lint_stores
+    from raftkafka.model.settings.findings import Level
 
     contents = {path: _content(path) for path in files}
     found = lint_files(list(contents.items())) + lint_stores(contents)
     if not no_acls:
         found += lint_acls(contents)
+    if quiet:
+        found = [each for each in found if each.level is not Level.NOTE]
     if fix:
         from raftkafka.cli.lint.fix import Answers, fix_files
 
@@ -89,20 +92,19 @@ def lint(
     ):
         if given:
             raise click.BadParameter("it needs --fix", param_hint=option)
-    return _report(found, len(contents), strict=strict, quiet=quiet, json=json)
+    return _report(found, len(contents), strict=strict, json=json)
 
 
-def _report(found: Sequence[Finding], files: int, *, strict: bool, quiet: bool, json: bool) -> int:
+def _report(found: Sequence[Finding], files: int, *, strict: bool, json: bool) -> int:
     from raftkafka.cli.output import as_json, line, printable
     from raftkafka.model.settings.findings import Level
 
-    shown = [each for each in found if not (quiet and each.level is Level.NOTE)]
     errors = sum(each.level is Level.ERROR for each in found)
     warnings = sum(each.level is Level.WARNING for each in found)
     if json:
-        as_json({"findings": [each.as_document() for each in shown], "errors": errors, "warnings": warnings})
+        as_json({"findings": [each.as_document() for each in found], "errors": errors, "warnings": warnings})
     else:
-        for each in shown:
+        for each in found:
             line(printable(str(each)))
         line(f"{files} files: {errors} errors, {warnings} warnings")
     return int(bool(errors or (strict and warnings)))

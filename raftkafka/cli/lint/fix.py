@@ -15,6 +15,7 @@ from pathlib import Path
 import click
 
 from raftkafka.adapters.settings_files import lint_files
+from raftkafka.cli.conflicts import one_value_each
 from raftkafka.cli.output import as_json, line, printable, say
 from raftkafka.model.frozen import frozen
 from raftkafka.model.settings.findings import Finding, Level
@@ -55,6 +56,8 @@ def fix_files(
         repaired = repair(list(contents.items()), known)
     except ValueError as error:
         raise click.BadParameter(str(error), param_hint="SERVER.PROPERTIES") from error
+    if not repaired.questions:
+        _say_unused(answers, known, repaired)
     after = lint_files([(draft.name, draft.content) for draft in repaired.drafts])
     left = [each for each in after if each.level is Level.ERROR or (strict and each.level is Level.WARNING)]
     changed = [draft for draft in repaired.drafts if draft.text != draft.original]
@@ -73,7 +76,7 @@ def fix_files(
 
 
 def _addresses(answers: Answers) -> dict[int, str]:
-    found: dict[int, str] = {}
+    found: list[tuple[int, str]] = []
     for each in answers.addresses:
         number, _, host = each.partition("=")
         try:
@@ -81,10 +84,21 @@ def _addresses(answers: Answers) -> dict[int, str]:
             if not address:
                 raise ValueError("there is no host after '='")
             assert isinstance(node_id, int)
-            found[node_id] = address
+            found.append((node_id, address))
         except ValueError as error:
             raise click.BadParameter(f"{each!r} is not ID=HOST: {error}", param_hint="--address") from error
-    return found
+    return one_value_each(found, "--address")
+
+
+def _say_unused(answers: Answers, known: Known, repaired: Repair) -> None:
+    node_ids = {draft.value(key) for draft in repaired.drafts for key in ("node.id", "broker.id")}
+    for node_id in known.addresses:
+        if str(node_id) not in node_ids:
+            say(f"--address has no effect for node {node_id}: no file has this id")
+    if answers.secret_file is not None and not repaired.needs_secret:
+        say("--secret-file has no effect: no file lacks a secret that it needs")
+    if answers.certificates is not None and not repaired.certified:
+        say("--certs has no effect: no listener is left to protect")
 
 
 def _show(found: Sequence[Finding], repaired: Repair, left: Sequence[Finding]) -> None:
@@ -120,7 +134,7 @@ def _say_outcome(
         say(f"nothing was written: add {options}: {reasons}")
     elif left:
         others = f" (and {len(left) - 1} more)" if len(left) > 1 else ""
-        say(f"nothing was written, because only you can correct this: {printable(left[0].text)}{others}")
+        say(f"nothing was written, because only you can correct this: {left[0].text}{others}")
     elif not changed:
         line("nothing has to be changed")
     elif dry_run:

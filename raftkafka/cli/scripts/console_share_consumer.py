@@ -51,7 +51,7 @@ def main(parsed: Parsed) -> int:
 
     parsed.check_required("topic", "bootstrap-server")
     parsed.check_apart("reject", ("release",))
-    properties = {"client.id": _NAME, **read_file(parsed.either("command-config", "consumer-config"))}
+    properties = {"client.id": _NAME, **read_file(parsed.command_config("consumer-config"))}
     properties |= words((*parsed.many("consumer-property"), *parsed.many("command-property")))
     properties["group.id"] = chosen_group(parsed, properties) or _NAME
     arguments = arguments_for(ShareConsumer, properties, beside={"share.acknowledgement.mode"})

@@ -78,7 +78,7 @@ def main(parsed: Parsed) -> int:
         "group.id": parsed.text("group") or f"perf-consumer-{random.randrange(100_000)}",
         "auto.offset.reset": "latest" if parsed.has("from-latest") else "earliest",
         "max.partition.fetch.bytes": str(parsed.number("fetch-size") or 1_048_576),
-        **read_file(parsed.either("command-config", "consumer.config")),
+        **read_file(parsed.command_config("consumer.config")),
         **words(parsed.many("command-property")),
     }
     test = _Test(parsed)

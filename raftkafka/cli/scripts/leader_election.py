@@ -47,7 +47,7 @@ def main(parsed: Parsed) -> int:
     if name not in ElectionType.__members__:
         raise UsageError(f"Cannot parse argument '{parsed.text('election-type')}' of option election-type")
 
-    servers, config_file = parsed.needed("bootstrap-server"), parsed.either("command-config", "admin.config")
+    servers, config_file = parsed.needed("bootstrap-server"), parsed.command_config("admin.config")
 
     async def elect() -> int:
         async with admin_at(servers, config_file, patience_ms=_PATIENCE_MS) as admin:

@@ -1,6 +1,6 @@
 """Parses options as Kafka's tools do. Layer 5, pure.
 
-Kafka uses jopt-simple: options have two dashes and no abbreviations, and a value follows a space or `=`. The error
+Kafka uses jopt-simple: options have one or two dashes and no abbreviations, and a value follows a space or `=`. The error
 messages match jopt's. Unlike jopt, this parser refuses a value that looks like an option of the same tool.
 """
 
@@ -73,6 +73,13 @@ class Parsed:
         """The value of an option or of its older alias; the newer name takes precedence. Raises UsageError."""
         return self.text(name) if self.has(name) else self.text(older)
 
+    def command_config(self, older: str) -> str | None:
+        """The file of --command-config or of its older alias. Raises UsageError if they name two files."""
+        path = self.either("command-config", older)
+        if self.text(older) not in (None, path):
+            raise UsageError(f"Options --{older} and --command-config cannot be specified together.")
+        return path
+
     def needed(self, name: str) -> str:
         """The value of an option that `check_required` has verified is present."""
         value = self.text(name)
@@ -117,15 +124,16 @@ def parse(tool: Tool, arguments: Sequence[str]) -> Parsed:
             others.append(word)
             continue
         name, equals, value = word.lstrip("-").partition("=")
-        option = known.get(name) if word.startswith("--") else None
+        option = known.get(name)
         if option is None:
             raise UsageError(f"{name or word} is not a recognized option")
-        values.setdefault(name, []).append(_value(option, value if equals else None, words, known))
+        dashes = "--" if word.startswith("--") else "-"
+        values.setdefault(name, []).append(_value(option, value if equals else None, words, known, dashes))
         order.append(name)
     return Parsed(tool, values, others, order)
 
 
-def _value(option: Option, attached: str | None, words: list[str], known: Mapping[str, Option]) -> str:
+def _value(option: Option, attached: str | None, words: list[str], known: Mapping[str, Option], dashes: str) -> str:
     if option.argument is None:
         if attached is not None:
             raise UsageError(f"Option {option.name} does not take an argument")
@@ -135,7 +143,7 @@ def _value(option: Option, attached: str | None, words: list[str], known: Mappin
     following = words[-1] if words else None
     if option.implied is not None:
         return words.pop() if following is not None and not following.startswith("-") else option.implied
-    if following is None or (following.startswith("--") and following[2:].partition("=")[0] in known):
+    if following is None or (following.startswith(dashes) and following.lstrip("-").partition("=")[0] in known):
         raise UsageError(f"Option {option.name} requires an argument")
     return words.pop()
 

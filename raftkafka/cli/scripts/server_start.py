@@ -23,10 +23,10 @@ def main(arguments: Sequence[str]) -> int:
     """Run the node until SIGTERM or Ctrl-C, or start it in the background; the exit code."""
     daemon = arguments[:1] == ["-daemon"]
     words = arguments[1:] if daemon else arguments
-    if words == ["--help"]:
+    if words in (["--help"], ["-help"]):
         sys.stdout.write(USAGE + "\n")
         return 0
-    if words == ["--version"]:
+    if words in (["--version"], ["-version"]):
         from raftkafka import __version__
 
         sys.stdout.write(f"raftkafka {__version__}\n")
@@ -52,7 +52,7 @@ def overrides_of(words: Sequence[str]) -> dict[str, str] | None:
     left = list(reversed(words))
     while left:
         option, equals, pair = left.pop().partition("=")
-        if option != "--override" or not (equals or left):
+        if option not in ("--override", "-override") or not (equals or left):
             return None
         key, equals, value = (pair if equals else left.pop()).partition("=")
         if not equals or not key.strip():

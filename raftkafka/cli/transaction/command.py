@@ -139,6 +139,8 @@ def abort(
     if name is not None:
         if partition is not None or start_offset is not None:
             raise click.UsageError("give TRANSACTIONAL-ID, or --partition and --start-offset, not both")
+        if force:
+            say("--force has no effect with TRANSACTIONAL-ID")
         places = run(abort_by_id(name))
         if json:
             as_json({"transactional_id": name, "aborted": [report.place(each) for each in places]})

@@ -67,7 +67,7 @@ def main(parsed: Parsed) -> int:
     include = parsed.either("include", "whitelist")
     _check(parsed, include)
     formatter = chosen_formatter(parsed)
-    properties = read_file(parsed.either("command-config", "consumer.config"))
+    properties = read_file(parsed.command_config("consumer.config"))
     properties |= words((*parsed.many("consumer-property"), *parsed.many("command-property")))
     if parsed.has("from-beginning") and properties.get("auto.offset.reset", "earliest") != "earliest":
         raise UsageError(

@@ -88,7 +88,7 @@ def main(parsed: Parsed) -> int:
     for key in reader_properties:
         if key not in KEYS and key != "topic":
             warn(f"The property '{key}' was supplied but is not known to the line reader.")
-    properties = {"client.id": "console-producer", **read_file(parsed.either("command-config", "producer.config"))}
+    properties = {"client.id": "console-producer", **read_file(parsed.command_config("producer.config"))}
     properties |= words((*parsed.many("producer-property"), *parsed.many("command-property"))) | _of_options(parsed)
     sending = _Sending(parsed.needed("topic"), reader_of(reader_properties), sync=parsed.has("sync"))
     run_async(sending.run(Producer(servers, **arguments_for(Producer, properties))))

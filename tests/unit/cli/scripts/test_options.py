@@ -53,7 +53,8 @@ def test_words_that_are_no_option() -> None:
     [
         (["--frob"], "frob is not a recognized option"),
         (["--top", "a"], "top is not a recognized option"),
-        (["-list"], "list is not a recognized option"),
+        (["-frob"], "frob is not a recognized option"),
+        (["-topic", "-list"], "Option topic requires an argument"),
         (["--topic"], "Option topic requires an argument"),
         (["--topic", "--list"], "Option topic requires an argument"),
         (["--list=yes"], "Option list does not take an argument"),
@@ -88,3 +89,16 @@ def test_the_help_names_every_option() -> None:
     for option in TOOL.options:
         assert f"--{option.name}" in text
     assert max(map(len, text.splitlines())) <= 100
+
+
+def test_options_may_have_one_dash() -> None:
+    parsed = read("-list", "-topic", "a", "-partitions=-3", "-property", "x=1", "--property", "-list")
+    assert (parsed.has("list"), parsed.text("topic"), parsed.number("partitions")) == (True, "a", -3)
+    assert parsed.many("property") == ["x=1", "-list"]
+
+
+def test_two_files_of_client_settings_are_refused() -> None:
+    parsed = Parsed(TOOL, {"command-config": ["a"], "consumer.config": ["b"]}, (), ())
+    assert parsed.command_config("admin.config") == "a"
+    with pytest.raises(UsageError, match="cannot be specified together"):
+        parsed.command_config("consumer.config")
