@@ -139,7 +139,8 @@ class Brokers:
         return [header.compression for _, header in iter_headers(segment.read_bytes())]
 
     def capture(self, file, options, code=0):
-        command = [RK, "capture", "--bootstrap-server", self.bootstrap, *options.split(), str(file)]
+        servers = [] if "--bootstrap-server" in options else ["--bootstrap-server", self.bootstrap]
+        command = [RK, "capture", *servers, *options.split(), str(file)]
         done = subprocess.run(command, capture_output=True, text=True, check=False)
         assert done.returncode == code, done.stderr
         return done
