@@ -140,6 +140,21 @@ def encode(record: GroupLogRecord) -> tuple[bytes, bytes | None]:
     return key.done(), None if record.value is None else _encode_group(record.value)
 
 
+def encode_checked(record: GroupLogRecord) -> tuple[bytes, bytes | None]:
+    """As `encode`, but it also raises whatever the next coordinator would raise for the result. May pause as `encode`."""
+    key, value = encode(record)
+    if value is None or isinstance(record, OffsetRecord):
+        # These are the most frequent records, and `Writer` already refuses all in them that `Reader` would.
+        return key, value
+    if isinstance(record, ConsumerRecord):
+        codec.decode_value(record.kind, value)
+    elif isinstance(record, ShareRecord):
+        share_records.decode_value(record.kind, value)
+    else:
+        decode(key, value)
+    return key, value
+
+
 def decode(key: bytes, value: bytes | None) -> OffsetRecord | GroupRecord | None:
     """The record of an offset or a classic group; None for any other.
 

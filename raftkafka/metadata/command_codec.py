@@ -59,10 +59,11 @@ from raftkafka.metadata.znodes.commands import (
 )
 from raftkafka.model import cbor
 from raftkafka.model.api.broker_lifecycle import IsrMember
+from raftkafka.model.cbor_windows import decode_in_slices
 from raftkafka.model.errors import CorruptionError, ProtocolError, RaftKafkaError
 from raftkafka.model.fields import SessionId
 from raftkafka.model.ids import TimestampMs
-from raftkafka.model.shape import BOOL, BYTES, INT64, Field, Shape, array, field_of, nullable
+from raftkafka.model.shape import BOOL, BYTES, INT64, STRING_MAX_CHARS, Field, Shape, array, field_of, nullable
 from raftkafka.model.slices import sliced
 
 ENTRY_BYTES_MAX: Final = 1 << 20
@@ -71,7 +72,15 @@ ENTRY_BYTES_MAX: Final = 1 << 20
 ENTRY_COMMANDS_MAX: Final = 500
 """Maximum commands per new Raft entry. The listeners of the image take all its changes in one turn."""
 
+COMMAND_BYTES_MAX: Final = ENTRY_BYTES_MAX - 16
+"""The rest of an entry is for its header and its time."""
+
 _DECODED_BYTES_MAX: Final = 16 << 20
+_MALFORMED: Final = (ProtocolError, ValueError, TypeError, IndexError, KeyError, AttributeError)
+
+
+class UnstorableError(RaftKafkaError):
+    """A command that must not be proposed. The message quotes none of its values."""
 
 
 class UnknownCommandError(RaftKafkaError):
@@ -83,18 +92,46 @@ def encode(commands: Iterable[Command]) -> bytes:
     return b"".join(cbor.encode_in_pieces([_packed(command) for command in commands]))
 
 
-def encode_entries(commands: Iterable[Command], *, time_ms: TimestampMs | None = None) -> Iterator[bytes]:
-    """Encode the commands in order, split into Raft entries by ENTRY_BYTES_MAX and ENTRY_COMMANDS_MAX. Each entry
-    starts with the time.
+def encode_checked(command: Command) -> bytes:
+    """The bytes of a command for `entries_of`, once they have been read back. May pause.
 
-    Each command leaves the image consistent, so the list may be split anywhere. `decide` never returns a command larger
-    than an entry.
+    Raises:
+        UnstorableError: the command exceeds an entry, or a node of this or an earlier release would not read it as it is.
+    """
+    name = type(command).__name__
+    try:
+        item = _encoded(command)
+        if len(item) > COMMAND_BYTES_MAX:
+            raise UnstorableError(f"{name} takes {len(item)} bytes, and the limit is {COMMAND_BYTES_MAX}")
+        read = _unpacked(decode_in_slices(item, size_max=COMMAND_BYTES_MAX))
+    except (*_MALFORMED, OverflowError) as error:
+        raise UnstorableError(f"{name} has a value that its format cannot hold") from error
+    # The bytes decide, because a list and a tuple of the same items are not equal.
+    if read != command and _encoded(read) != item:
+        raise UnstorableError(
+            f"{name} has a number beyond 64 bits or a text of more than {STRING_MAX_CHARS} characters"
+        )
+    return item
+
+
+def _encoded(command: Command) -> bytes:
+    return b"".join(cbor.encode_in_pieces(_packed(command)))
+
+
+def encode_entries(commands: Iterable[Command], *, time_ms: TimestampMs | None = None) -> Iterator[bytes]:
+    """The Raft entries of these commands. Raises UnstorableError."""
+    return entries_of(map(encode_checked, commands), time_ms=time_ms)
+
+
+def entries_of(items: Iterable[bytes], *, time_ms: TimestampMs | None = None) -> Iterator[bytes]:
+    """Split encoded commands into Raft entries by ENTRY_BYTES_MAX and ENTRY_COMMANDS_MAX. Each entry starts with the time.
+
+    Each command leaves the image consistent, so the list may be split anywhere.
     """
     front = [] if time_ms is None else [cbor.encode(_packed(NoteTime(time_ms=time_ms)))]
     empty = sum(map(len, front))
     entry, size = [*front], empty
-    for command in sliced(commands):
-        item = b"".join(cbor.encode_in_pieces(_packed(command)))
+    for item in sliced(items):
         full = size + len(item) + _ARRAY_HEADER_BYTES > ENTRY_BYTES_MAX or len(entry) >= ENTRY_COMMANDS_MAX
         if full and len(entry) > len(front):
             yield _joined(entry)
@@ -128,7 +165,7 @@ def decode(entry: bytes | memoryview) -> tuple[Command, ...]:
     try:
         items = cbor.decode(entry, size_max=_DECODED_BYTES_MAX)
         return tuple([_unpacked(item) for item in sliced(items)])
-    except (ProtocolError, ValueError, TypeError, IndexError, KeyError, AttributeError) as error:
+    except _MALFORMED as error:
         raise CorruptionError(f"a metadata entry of {len(entry)} bytes is malformed: {error}") from error
 
 

@@ -10,6 +10,7 @@ from typing import Final
 from raftkafka.model.api.links import LinkSettings, LinkState, MirrorState
 from raftkafka.model.api.quotas import QuotaEntityPart
 from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.fields import INT64_MAX
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import NO_TOPIC_ID, Offset, ProducerId, TimestampMs, TopicId
 from raftkafka.model.rights import AclBinding
@@ -18,6 +19,9 @@ LINKS_MAX: Final = 100
 
 PRODUCER_ID_RANGE: Final = 1 << 40
 """Producer ids come from ranges of this size. Kafka counts from 0, so its ids stay in the first one."""
+
+NO_RANGE: Final = ProducerId(INT64_MAX)
+"""Stands for the range after the last one. A client may put any id into a batch, but this one is never allocated."""
 
 QuotaSubject = tuple[QuotaEntityPart, ...]
 """The parts of a quota's entity, sorted by their types."""
@@ -77,8 +81,8 @@ def read_only(topic: str, mirror: Mirror) -> ApiError:
 
 
 def range_above(producer_id: int) -> ProducerId:
-    """The first id of the range that follows the one of `producer_id`."""
-    return ProducerId((max(producer_id, 0) // PRODUCER_ID_RANGE + 1) * PRODUCER_ID_RANGE)
+    """The first id of the range that follows the one of `producer_id`, or NO_RANGE."""
+    return min(ProducerId((max(producer_id, 0) // PRODUCER_ID_RANGE + 1) * PRODUCER_ID_RANGE), NO_RANGE)
 
 
 def follows(config: str) -> bool:

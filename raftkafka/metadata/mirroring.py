@@ -13,7 +13,7 @@ from typing import TypeVar
 from raftkafka.metadata.commands import NoteCopiedRights, RemoveLink, SetLink, SetMirror, SkipProducerIds
 from raftkafka.metadata.draft import Draft
 from raftkafka.metadata.image import Topic
-from raftkafka.metadata.links import NOTHING_COPIED, CopiedRights, Mirror
+from raftkafka.metadata.links import NO_RANGE, NOTHING_COPIED, CopiedRights, Mirror
 from raftkafka.model.api.links import LinkState
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.ids import RaftIndex
@@ -84,6 +84,9 @@ def note_rights(draft: Draft, _: RaftIndex, command: NoteCopiedRights) -> ErrorC
 
 
 def skip_producer_ids(draft: Draft, _: RaftIndex, command: SkipProducerIds) -> ErrorCode:
+    if command.below >= NO_RANGE:
+        # No id would be left. Release 0.3.0 could commit this, but not read it, so no node has ever applied it.
+        return ErrorCode.INVALID_REQUEST
     draft.next_producer_id = max(draft.next_producer_id, command.below)
     return ErrorCode.NONE
 

@@ -22,6 +22,7 @@ LIST_CHARS_MAX: Final = 32_767
 """Maximum length of a throttled-replica list, so that a command with all such lists fits in a Raft entry."""
 _REPLICAS: Final = re.compile(r"\d{1,9}:\d{1,9}(,\d{1,9}:\d{1,9})*")
 
+_PLUS: Final = re.compile(r"^\+(?=[0-9])")
 _VERSION: Final = re.compile(r"\d+(\.\d+)+(-IV\d+)?", re.ASCII)
 
 Value = TypeVar("Value", str, str | None)
@@ -75,7 +76,7 @@ def _spelled(kind: ConfigType, value: str) -> str:
     if kind is ConfigType.LIST:
         return ",".join([each.strip() for each in value.split(",")])
     if kind in (ConfigType.INT, ConfigType.LONG):
-        return value.strip().removeprefix("+")
+        return _PLUS.sub("", value.strip())
     return value.strip()
 
 
@@ -93,7 +94,7 @@ def why_invalid(key: str, value: str) -> str | None:
 def why_not_together(configs: Mapping[str, str]) -> str | None:
     """Why these individually valid values conflict, or None."""
     least, most = configs.get("min.compaction.lag.ms"), configs.get("max.compaction.lag.ms")
-    if least is not None and most is not None and int(least) > int(most):
+    if least is not None and most is not None and int(least.strip()) > int(most.strip()):
         return (
             f"conflict topic config setting min.compaction.lag.ms ({least}) > max.compaction.lag.ms ({most}): "
             "no record could be compacted in time"

@@ -38,6 +38,11 @@ def _malformed(what: str) -> NoReturn:
     raise ProtocolError(f"malformed Kafka message: {what}")
 
 
+def fitted(text: str, max_bytes: int = STRING_MAX_BYTES) -> str:
+    """As much of the text as fits into `max_bytes` of UTF-8."""
+    return text[:max_bytes].encode(errors="replace")[:max_bytes].decode(errors="ignore")
+
+
 def copied(view: memoryview) -> bytes:
     """As `bytes(view)`, with a mark after each piece."""
     if len(view) <= PIECE_MAX_BYTES:

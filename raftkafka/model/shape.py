@@ -18,6 +18,7 @@ from raftkafka.model import fields
 from raftkafka.model.errors import ErrorCode, ProtocolError
 from raftkafka.model.fields import RANGES, Length, Range
 from raftkafka.model.ids import GroupId, MemberId
+from raftkafka.model.kafka_types import fitted
 from raftkafka.model.slices import sliced_rows
 
 T = TypeVar("T")
@@ -132,6 +133,28 @@ FLOAT64: Final = Field("float64", float, _decode_float)
 _ANY_FLOAT: Final = Field("float64", float, _decode_any_float)
 
 
+def _decode_stored_integer(value: object) -> int:
+    if type(value) is not int:
+        malformed("expected int64")
+    _, low, high = fields.INT64
+    return low if value < low else min(value, high)
+
+
+def _decode_stored_string(value: object) -> str:
+    if type(value) is not str:
+        malformed("expected string")
+    return value[:STRING_MAX_CHARS]
+
+
+_STORED_INTEGER: Final = Field("int64", int, _decode_stored_integer)
+_STORED: Final[dict[Field, Field]] = {FLOAT64: _ANY_FLOAT, STRING: Field("string", _same, _decode_stored_string)}
+
+
+def _message(field: Field) -> Field:
+    """An error message may quote the longest string of a request, so it is cut to fit."""
+    return Field(field.text, lambda text: text and fitted(text), field.decode)
+
+
 def nullable(field: Field) -> Field:
     return Field(
         f"{field.text} or null",
@@ -190,7 +213,11 @@ _PLAIN: Final[dict[Any, Field]] = {
 
 
 def field_of(hint: Any, *, any_number: bool = False) -> Field:
-    """How a field with this annotation is written and read. `any_number` disables range checks."""
+    """How a field with this annotation is written and read.
+
+    `any_number` is for stored metadata, where a refused value would stop every node for good. Only types are checked. An
+    integer beyond int64 reads as the nearest int64, and a string is cut at its limit: release 0.3.0 could commit both.
+    """
 
     def inner(part: Any) -> Field:
         return field_of(part, any_number=any_number)
@@ -203,7 +230,7 @@ def field_of(hint: Any, *, any_number: bool = False) -> Field:
     if hint in RANGES:
         return _of(RANGES[hint], any_number=any_number)
     if hint in _PLAIN:
-        return _ANY_FLOAT if any_number and hint is float else _PLAIN[hint]
+        return _STORED.get(_PLAIN[hint], _PLAIN[hint]) if any_number else _PLAIN[hint]
     parts = get_args(hint)
     if get_origin(hint) in {Union, UnionType}:
         [other] = [part for part in parts if part is not NoneType]
@@ -217,7 +244,7 @@ def field_of(hint: Any, *, any_number: bool = False) -> Field:
 
 def _of(limits: Range | Length, *, any_number: bool) -> Field:
     if isinstance(limits, Range):
-        return _integer(fields.INT64 if any_number else limits)
+        return _STORED_INTEGER if any_number else _integer(limits)
     return _fixed(limits)
 
 
@@ -238,6 +265,8 @@ class Shape(Generic[T]):
         self.fields = {
             name: by_hand.get(name) or field_of(hint, any_number=any_number) for name, hint in native_fields(of).items()
         }
+        if "error_message" in self.fields:
+            self.fields["error_message"] = _message(self.fields["error_message"])
         self.name = of.__name__
         self.of = of
         self._encoders = tuple([(name, field.encode) for name, field in self.fields.items()])

@@ -115,7 +115,7 @@ def add(
     client_version: int = 0,
 ) -> Decision:
     """AddPartitionsToTxn, or the first batch of a client that does not send it: the producer is about to write there."""
-    refusal = _why_not(known, producer_id, epoch)
+    refusal = _E.INVALID_REQUEST if client_version < 0 else _why_not(known, producer_id, epoch)
     if known is None or refusal is not _E.NONE:
         return Decision(error=refusal)
     if known.state is _S.ONGOING:

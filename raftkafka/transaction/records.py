@@ -37,6 +37,13 @@ def encode(record: TransactionRecord) -> tuple[bytes, bytes | None]:
     return key.done(), None if record.value is None else _encode_value(record.value)
 
 
+def encode_checked(record: TransactionRecord) -> tuple[bytes, bytes | None]:
+    """As `encode`, but it also raises whatever the next coordinator would raise for the result."""
+    key, value = encode(record)
+    decode(key, value)
+    return key, value
+
+
 def decode(key: bytes, value: bytes | None) -> TransactionRecord | None:
     """The record; None for one of a kind that is not known here.
 

@@ -17,7 +17,7 @@ from typing import Final
 from raftkafka.adapters.raft.core import Outcome, RaftCore
 from raftkafka.adapters.raft.library import COMMAND_VOTERS
 from raftkafka.adapters.raft.network import Network
-from raftkafka.adapters.raft.voters import VOTERS_MAX, Quorum, VoterSet, encode
+from raftkafka.adapters.raft.voters import VOTERS_MAX, Quorum, VoterSet, encode, why_unreadable
 from raftkafka.client.connection.names import connect, look_up
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import NodeId
@@ -58,6 +58,7 @@ class VoterChanges:
             )
         if len(self._book.current) >= VOTERS_MAX:
             raise ApiError(ErrorCode.INVALID_REQUEST, f"there are at most {VOTERS_MAX} voters")
+        _check_readable((voter,))
         await self._reached(voter)
         deadline = asyncio.get_running_loop().time() + timeout_s
         while (missing := self._missing(voter)) is not None:
@@ -131,6 +132,7 @@ class VoterChanges:
         if self._book.index > core.commit_index:
             raise ApiError(ErrorCode.REQUEST_TIMED_OUT, "another change of the voters is under way")
         _check_one_differs(self._book.current, voters)
+        _check_readable(voters)
         if not self._stays_able(core, voters):
             raise ApiError(
                 ErrorCode.INVALID_REQUEST,
@@ -166,7 +168,7 @@ class VoterChanges:
         if core is None or self._why_not(core) is not None or self._book.index > core.commit_index:
             return False
         known = tuple([replace(each, directory_id=each.directory_id or self._directory_of(each)) for each in voters])
-        if not all(each.directory_id and each.port for each in known) or known == voters:
+        if not all(each.directory_id and each.port for each in known) or known == voters or why_unreadable(known):
             return False
         _log.info("recording the Raft directories of the voters %s", [each.node_id for each in known])
         core.append_own(bytes([COMMAND_VOTERS]) + encode(known), lambda result, reason: None)
@@ -195,7 +197,7 @@ class VoterChanges:
                 for each in self._book.current
             ]
         )
-        if core is None or not self.may_move() or moved == self._book.current:
+        if core is None or not self.may_move() or moved == self._book.current or why_unreadable(moved):
             return False
         _log.info("voter %d has moved to %s:%d", voter.node_id, voter.host, voter.port)
         core.append_own(bytes([COMMAND_VOTERS]) + encode(moved), lambda result, reason: None)
@@ -205,6 +207,11 @@ class VoterChanges:
         if voter.node_id == self._quorum.node_id:
             return self._quorum.directory_id()
         return self._network.directory_of(voter.node_id)
+
+
+def _check_readable(voters: VoterSet) -> None:
+    if (why := why_unreadable(voters)) is not None:
+        raise ApiError(ErrorCode.INVALID_REQUEST, why)
 
 
 def _check_one_differs(before: VoterSet, after: VoterSet) -> None:

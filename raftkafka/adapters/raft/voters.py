@@ -19,8 +19,9 @@ from raftkafka.model.ids import NodeId
 from raftkafka.ports.consensus import RaftVoter
 
 VOTERS_MAX: Final = 15
-_BYTES_MAX: Final = 16 << 10
+_BYTES_MAX: Final = 1 << 20
 _HOST_CHARS_MAX: Final = 255
+"""Release 0.3.0 could write a longer host, but not read it."""
 
 
 VoterSet = tuple[RaftVoter, ...]
@@ -29,6 +30,17 @@ VoterSet = tuple[RaftVoter, ...]
 
 def encode(voters: VoterSet) -> bytes:
     return cbor.encode([[each.node_id, each.host, each.port, each.directory_id] for each in voters])
+
+
+def why_unreadable(voters: VoterSet) -> str | None:
+    """Why a node of this or an earlier release would refuse an entry with this set, or None."""
+    if any(len(each.host) > _HOST_CHARS_MAX for each in voters):
+        return f"the host of a voter has at most {_HOST_CHARS_MAX} characters"
+    try:
+        decode(encode(voters))
+    except (CorruptionError, ValueError):
+        return f"there are 1 to {VOTERS_MAX} voters, each with its own id of at least 0, a host and a port"
+    return None
 
 
 def decode(content: bytes) -> VoterSet:
@@ -51,7 +63,7 @@ def decode(content: bytes) -> VoterSet:
 def _voter(node_id: Any, host: Any, port: Any, directory_id: Any) -> RaftVoter:
     if [type(each) for each in (node_id, host, port, directory_id)] != [int, str, int, bytes]:
         raise ValueError("a voter is id, host, port, directory id")
-    if node_id < 0 or len(host) > _HOST_CHARS_MAX or not 0 < port < 1 << 16 or len(directory_id) not in (0, 16):
+    if node_id < 0 or not 0 < port < 1 << 16 or len(directory_id) not in (0, 16):
         raise ValueError(f"no voter: {node_id} at {host}:{port}")
     return RaftVoter(node_id=NodeId(node_id), host=host, port=port, directory_id=directory_id)
 

@@ -3,27 +3,33 @@
 Layer 3. Queued requests are decided in turn on a working image, their commands go through Raft together, and all are
 answered once the commands have been applied here. Nothing else proposes metadata. A stale decision is harmless:
 commands carry guards that `apply` checks. Deciding, encoding and responding run in slices.
+
+Invariant: a command is proposed only after it has been read back from its bytes and applied on trial. Whatever fails
+until then fails only its own request.
 """
 
 from __future__ import annotations
 
 import asyncio
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from dataclasses import dataclass
 from typing import Final
 
 from raftkafka.broker import background
 from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.broker.turns import in_reserved_slices
 from raftkafka.metadata.apply import apply_all
-from raftkafka.metadata.command_codec import encode_entries
-from raftkafka.metadata.commands import Command, level_of
+from raftkafka.metadata.command_codec import UnstorableError, encode_checked, entries_of
+from raftkafka.metadata.commands import Command, FenceBroker, NoteTime, level_of
 from raftkafka.metadata.decide import Decision
 from raftkafka.metadata.image import Image
+from raftkafka.metadata.size_limit import SizeLimit
 from raftkafka.model.api import Response
 from raftkafka.model.errors import ApiError, ErrorCode, RaftKafkaError
-from raftkafka.model.ids import RaftIndex, TimestampMs
+from raftkafka.model.ids import RaftIndex, Term, TimestampMs
 from raftkafka.model.slices import sliced
 from raftkafka.ports.consensus import Consensus, NotLeaderError, OutcomeUnknownError
 from raftkafka.ports.probe import Probe
@@ -42,10 +48,11 @@ class _Waiting:
 
 @dataclass(slots=True)
 class _Decided:
-    """`response` is from the image with this decision and without the later ones of its batch, if there are any."""
+    """`items` are the encoded commands. `response` is from their trial, without the later decisions of the batch."""
 
     waiting: _Waiting
     decision: Decision
+    items: list[bytes]
     response: Response | None = None
 
 
@@ -67,14 +74,17 @@ class ControllerQueue:
         self._timeout_s = timeout_s
         self._now_ms = now_ms
         self._waiting: deque[_Waiting] = deque()
-        self._task: asyncio.Task[None] | None = None
+        self._task = background.Single(TaskKind.CONTROLLER_QUEUE, self._run)
+        self._size_limit = SizeLimit()
+        self._term: Term | None = None
 
     async def submit(self, decide: Decide) -> Response:
         """The response of the decision once its commands are applied on this node.
 
         Raises:
             ApiError: NOT_CONTROLLER (nothing was changed), REQUEST_TIMED_OUT (proposed, outcome unknown),
-                THROTTLING_QUOTA_EXCEEDED (too many requests wait).
+                THROTTLING_QUOTA_EXCEEDED (too many requests wait), INVALID_REQUEST or POLICY_VIOLATION (the metadata
+                cannot hold the change), UNKNOWN_SERVER_ERROR (an unexpected exception, which is logged).
         """
         if len(self._waiting) >= WAITING_MAX:
             raise ApiError(
@@ -83,8 +93,7 @@ class ControllerQueue:
         loop = asyncio.get_running_loop()
         waiting = _Waiting(decide, loop.create_future())
         self._waiting.append(waiting)
-        if self._task is None:
-            self._task = background.start(self._run(), name="controller queue")
+        self._task.start()
         return await waiting.answer
 
     def fail_all(self, error: ApiError) -> None:
@@ -93,21 +102,21 @@ class ControllerQueue:
             _answer(self._waiting.popleft(), error)
 
     async def _run(self) -> None:
-        try:
-            while self._waiting:
-                batch = [self._waiting.popleft() for _ in range(min(BATCH_MAX, len(self._waiting)))]
-                try:
+        while self._waiting:
+            batch = [self._waiting.popleft() for _ in range(min(BATCH_MAX, len(self._waiting)))]
+            try:
+                with background.contained(TaskKind.CONTROLLER_QUEUE):
                     await self._decide_and_commit(batch)
-                finally:
-                    # Only a bug leaves a request unanswered here; fail it so that it does not hang.
-                    for waiting in batch:
-                        _answer(waiting, ApiError(ErrorCode.UNKNOWN_SERVER_ERROR, "the controller failed; see its log"))
-        finally:
-            self._task = None
+            finally:
+                # Only a bug leaves a request unanswered here; fail it so that it does not hang.
+                for waiting in batch:
+                    _answer(waiting, ApiError(ErrorCode.UNKNOWN_SERVER_ERROR, "the controller failed; see its log"))
 
     async def _decide_and_commit(self, batch: list[_Waiting]) -> None:
         expected_index = RaftIndex(self._store.applied_index + 1)
         term = self._consensus.term
+        if term != self._term:
+            self._term, self._size_limit = term, SizeLimit()
         entries, decided = await in_reserved_slices(self._decide, batch, self._store.image, expected_index)
         try:
             if self._consensus.term != term:
@@ -128,31 +137,30 @@ class ControllerQueue:
 
     def _decide(self, batch: list[_Waiting], working: Image, index: RaftIndex) -> tuple[list[bytes], list[_Decided]]:
         """Only the broker epoch of a registration depends on `index`. If that turns out wrong, the epoch is read back."""
-        undone: tuple[Command, ...] = ()
-        commands: list[Command] = []
+        time_ms = None if self._now_ms is None else self._now_ms()
+        dated = () if time_ms is None else (NoteTime(time_ms=time_ms),)
         decided: list[_Decided] = []
         for waiting in sliced(batch):
-            if undone:
-                # Apply only if another request follows: fencing changes thousands of partitions and is usually alone in
-                # its batch.
-                working, undone = apply_all(working, index, undone).image, ()
-                decided[-1].response = decided[-1].decision.respond(working)
-            try:
+            with _alone(waiting):
                 decision = waiting.decide(working)
-            except ApiError as refused:
-                _answer(waiting, refused)
-                continue
-            needed = max(map(level_of, sliced(decision.commands)), default=0)
-            if needed > working.feature_level and working.cluster_id:
-                text = f"this needs feature level {needed}, the cluster's metadata has {working.feature_level}"
-                _answer(waiting, ApiError(ErrorCode.UNSUPPORTED_VERSION, text))
-                continue
-            if decision.commands:
-                undone = tuple(decision.commands)
-                commands.extend(decision.commands)
-            decided.append(_Decided(waiting, decision))
-        time_ms = None if self._now_ms is None else self._now_ms()
-        return list(encode_entries(commands, time_ms=time_ms)), decided
+                commands = decision.commands
+                each = _Decided(waiting, decision, self._encoded(commands, working))
+                # Fencing holds no client's value, changes thousands of partitions, and a failover waits for it.
+                if commands and not (waiting is batch[-1] and all(type(one) is FenceBroker for one in commands)):
+                    after = apply_all(working, index, (*dated, *commands)).image
+                    each.response, working = decision.respond(after), after
+                decided.append(each)
+        return list(entries_of([item for each in decided for item in each.items], time_ms=time_ms)), decided
+
+    def _encoded(self, commands: tuple[Command, ...], image: Image) -> list[bytes]:
+        """Raises ApiError or UnstorableError unless every node can read the commands, and a snapshot of their result."""
+        needed = max(map(level_of, sliced(commands)), default=0)
+        if needed > image.feature_level and image.cluster_id:
+            text = f"this needs feature level {needed}, the cluster's metadata has {image.feature_level}"
+            raise ApiError(ErrorCode.UNSUPPORTED_VERSION, text)
+        items = [encode_checked(each) for each in sliced(commands)]
+        self._size_limit.admit(image, commands, sum(map(len, items)))
+        return items
 
     async def _commit(self, entries: list[bytes]) -> None:
         """Propose the entries in order.
@@ -178,7 +186,22 @@ class ControllerQueue:
 def _respond(decided: list[_Decided], image: Image, *, as_expected: bool) -> None:
     for each in sliced(decided):
         early = each.response if as_expected else None
-        _answer(each.waiting, each.decision.respond(image) if early is None else early)
+        with _alone(each.waiting):
+            _answer(each.waiting, each.decision.respond(image) if early is None else early)
+
+
+@contextmanager
+def _alone(waiting: _Waiting) -> Iterator[None]:
+    """An exception of the block fails this request and no other. The block must leave no state behind."""
+    try:
+        yield
+    except ApiError as refusal:
+        _answer(waiting, refusal)
+    except UnstorableError as error:
+        background.report(TaskKind.CONTROLLER_QUEUE, error)  # the decision should have refused the value
+        _answer(waiting, ApiError(ErrorCode.INVALID_REQUEST, f"the metadata cannot store this change: {error}"))
+    except Exception as error:  # noqa: BLE001 - reported
+        _answer(waiting, ApiError(ErrorCode.UNKNOWN_SERVER_ERROR, background.report(TaskKind.CONTROLLER_QUEUE, error)))
 
 
 def _answer(waiting: _Waiting, outcome: Response | RaftKafkaError) -> None:

@@ -3,17 +3,21 @@ then append, and wait for the commit.
 
 Layer 3. Records are appended as by a produce with acks=all. Invariants (I11): appends carry the leader epoch in which
 the state was loaded, so a coordinator that was deposed appends nothing; `settle` is called once per append, in the
-order of the log. Only a refusal may come before the outcomes of earlier appends.
+order of the log. Only a refusal may come before the outcomes of earlier appends. A record that cannot be encoded, or
+would not be read again, fails only its own append.
 """
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Callable, Iterable, Sequence
 from functools import partial
 from typing import Final, Generic, Protocol, TypeVar
 
+from raftkafka.broker import background
 from raftkafka.broker.backlog import Backlog
 from raftkafka.broker.partitions.partition import Partition
+from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode
 from raftkafka.model.ids import LeaderEpoch
@@ -30,6 +34,9 @@ LOAD_CHUNK_BYTES: Final = 64 << 10
 Settle = Callable[[ErrorCode], None]
 Encoded = list[RecordFields]
 """The records of one batch; empty if they do not fit."""
+
+_UNWRITABLE: Final[Encoded] = []
+"""This very list stands for records whose encoding has failed."""
 
 
 R = TypeVar("R")
@@ -49,7 +56,7 @@ class Loaded(Protocol):
 
 class CoordinatorLog(Generic[R]):
     """`epoch` is the leader epoch in which this broker is the coordinator. `encode` returns the key and value of a
-    record.
+    record, and raises if a reader would refuse them. `on_abandoned` replaces the shard after `abandon`.
     """
 
     def __init__(
@@ -60,7 +67,10 @@ class CoordinatorLog(Generic[R]):
         clock: Clock,
         has_lease: Callable[[], bool],
         encode: Callable[[R], tuple[bytes, bytes | None]],
+        on_abandoned: Callable[[], None] = lambda: None,
     ) -> None:
+        self._on_abandoned = on_abandoned
+        self.is_abandoned = False
         self._encode = encode
         self.partition = partition
         self.epoch = epoch
@@ -82,6 +92,11 @@ class CoordinatorLog(Generic[R]):
     @property
     def append_max_bytes(self) -> int:
         return min(self.batch_max_bytes, self.partition.log.config.segment_bytes)
+
+    def abandon(self) -> None:
+        """Append and confirm nothing more, because the state in memory cannot be stored. A new shard loads the log."""
+        self.is_abandoned, self._has_lease = True, lambda: False
+        asyncio.get_running_loop().call_soon(self._on_abandoned)
 
     def when_committed(self, settle: Settle) -> None:
         """Call `settle` when everything that is in the log now is committed, or this leadership is over."""
@@ -114,7 +129,7 @@ class CoordinatorLog(Generic[R]):
         return self._rows(sliced(records))
 
     def encoded_whole(self, records: Sequence[R]) -> Encoded:
-        """As `encoded`, for `append_whole`."""
+        """As `encoded`, for `append_whole`. Raises what `encode` raises."""
         now_ms = self._clock.now_ms()
         return [(*self._encode(each), now_ms, ()) for each in sliced(records)]
 
@@ -150,6 +165,8 @@ class CoordinatorLog(Generic[R]):
         try:
             rows = self._rows(records) if rows is None else rows
             self._check_lease()
+            if rows is _UNWRITABLE:
+                raise ApiError(ErrorCode.UNKNOWN_SERVER_ERROR, "the records cannot be encoded")
             if not rows:
                 raise ApiError(ErrorCode.MESSAGE_TOO_LARGE, "the records do not fit in one batch")
             now_ms = self._clock.now_ms()
@@ -178,7 +195,11 @@ class CoordinatorLog(Generic[R]):
         left = self.batch_max_bytes - HEADER_BYTES
         rows: list[RecordFields] = []
         for record in records:
-            key, value = self._encode(record)
+            try:
+                key, value = self._encode(record)
+            except Exception as error:  # noqa: BLE001 - reported
+                background.report(TaskKind.COORDINATOR_WRITE, error, of=self.partition)
+                return _UNWRITABLE
             left -= len(key) + (0 if value is None else len(value)) + RECORD_OVERHEAD_MAX
             if left < 0:
                 # Check before encoding the rest: a small request can repeat a long group id in many records.

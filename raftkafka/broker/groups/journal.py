@@ -2,7 +2,8 @@
 
 Layer 3. A consumer group changes in memory first, and is never rolled back. Invariants: records reach the log in the
 order of their changes, without gaps, so the log holds an earlier state of the memory. No response rests on a change
-before it is committed (G2). Records that the log refuses wait here until it takes them.
+before it is committed (G2). Records that the log refuses wait here until it takes them. A change that cannot be
+encoded would leave a gap, so the shard is loaded again from the log. That group's request fails, and the others retry.
 """
 
 from __future__ import annotations
@@ -11,14 +12,19 @@ import asyncio
 import logging
 from collections import deque
 from collections.abc import Callable, Sequence
+from contextlib import AbstractContextManager
 from functools import partial
 from typing import Final, TypeVar
 
+from raftkafka.broker import background
 from raftkafka.broker.backlog import Backlog
 from raftkafka.broker.coordinators.log import CoordinatorLog, Encoded, Settle, told_to_clients
 from raftkafka.broker.coordinators.timers import awaited
+from raftkafka.broker.task_kinds import TaskKind
+from raftkafka.group.group import Group
 from raftkafka.group.records import GroupLogRecord
 from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.ids import GroupId
 from raftkafka.model.slices import pause
 from raftkafka.record.build import RECORD_OVERHEAD_MAX
 
@@ -47,6 +53,7 @@ class Journal:
         self._waiting: deque[tuple[int, Settle]] = deque()
         self._backlog = Backlog()
         self._is_draining = self._closed = False
+        self._spoiled: GroupId | None = None
         self._retry: asyncio.TimerHandle | None = None
 
     def write(self, records: Sequence[GroupLogRecord]) -> int:
@@ -66,6 +73,16 @@ class Journal:
             append(self.refusal)
         else:
             self._queue.append(append)
+
+    def once_stored(self, group: Group, response: _T, failed: Callable[[ErrorCode], _T]) -> _T | asyncio.Future[_T]:
+        """`response` once the group's changes so far are committed. A change that cannot be encoded is not retriable."""
+
+        def respond(code: ErrorCode) -> _T:
+            if code is _NONE:
+                return response
+            return failed(ErrorCode.UNKNOWN_SERVER_ERROR if group.group_id == self._spoiled else code)
+
+        return self.once_committed(group.written, respond)
 
     def once_committed(self, position: int, respond: Callable[[ErrorCode], _T]) -> _T | asyncio.Future[_T]:
         """The response for the outcome of the records up to `position`."""
@@ -102,16 +119,26 @@ class Journal:
                     break
             elif callable(entry):
                 queue.popleft()
-                entry(_NONE)
+                with self._contained():
+                    entry(_NONE)
             elif entry is not None:
-                rows = self._log.encoded_whole(entry)
+                with self._contained(partial(self._abandon, entry)):
+                    self._add_to_batch(self._log.encoded_whole(entry))
                 queue.popleft()
-                self._batch += rows
-                self._batch_bytes += sum(
-                    [len(row[0] or b"") + len(row[1] or b"") + RECORD_OVERHEAD_MAX for row in rows]
-                )
             pause()
         self._is_draining = False
+
+    def _add_to_batch(self, rows: Encoded) -> None:
+        self._batch += rows
+        self._batch_bytes += sum([len(row[0] or b"") + len(row[1] or b"") + RECORD_OVERHEAD_MAX for row in rows])
+
+    def _contained(self, on_failure: background.OnFailure | None = None) -> AbstractContextManager[None]:
+        return background.contained(TaskKind.COORDINATOR_WRITE, of=self._log.partition, on_failure=on_failure)
+
+    def _abandon(self, records: Sequence[GroupLogRecord], _: str) -> None:
+        self._spoiled = records[0].group_id
+        self.close()
+        self._log.abandon()
 
     def _append(self) -> bool:
         try:

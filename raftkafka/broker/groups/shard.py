@@ -57,7 +57,7 @@ from raftkafka.model.api.member_software import MemberSoftware
 from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode, StorageError
 from raftkafka.model.features import CONSUMER_GROUPS
 from raftkafka.model.ids import NO_MEMBER, GroupId, MemberId
-from raftkafka.model.kafka_types import STRING_MAX_BYTES
+from raftkafka.model.kafka_types import STRING_MAX_BYTES, fitted
 from raftkafka.model.slices import sliced
 
 _log = logging.getLogger("raftkafka.groups")
@@ -219,7 +219,7 @@ class GroupShard:
         if is_vacant and isinstance(group.membership, ConsumerMembership):
             self.consumers.make_classic(group, group.membership)
         name = client.client_id if request.group_instance_id is None else request.group_instance_id
-        new_member_id = MemberId(f"{_fitting(name)}-{parts.node.new_uuid()}")
+        new_member_id = MemberId(f"{fitted(name, STRING_MAX_BYTES - MEMBER_SUFFIX_BYTES)}-{parts.node.new_uuid()}")
         if isinstance(membership := group.membership, ClassicMembership):
             return self.classic.join(group, membership, request, client, new_member_id)
         if isinstance(membership, ShareMembership):
@@ -366,8 +366,3 @@ class GroupShard:
                 for each in members
             ]
         )
-
-
-def _fitting(name: str) -> str:
-    """As much of the name as fits into a record's member id."""
-    return name.encode()[: STRING_MAX_BYTES - MEMBER_SUFFIX_BYTES].decode(errors="ignore")

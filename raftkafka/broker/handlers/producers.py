@@ -19,6 +19,7 @@ from raftkafka.model.api.producers import (
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import NO_PRODUCER_ID, LeaderEpoch, Offset, ProducerId, TimestampMs, TopicIdPartition
+from raftkafka.model.kafka_types import STRING_MAX_BYTES
 from raftkafka.model.slices import sliced
 
 
@@ -45,6 +46,8 @@ class ProducersHandler:
     async def _begin(self, transactional_id: str, request: InitProducerId) -> InitProducerIdResponse:
         if not transactional_id:
             raise ApiError(ErrorCode.INVALID_REQUEST, "the transactional id is empty")
+        if len(transactional_id.encode()) > STRING_MAX_BYTES:
+            raise ApiError(ErrorCode.INVALID_REQUEST, f"a transactional id has at most {STRING_MAX_BYTES} bytes")
         if not 0 < request.transaction_timeout_ms <= self._transactions.settings.max_timeout_ms:
             raise ApiError(
                 ErrorCode.INVALID_TRANSACTION_TIMEOUT,

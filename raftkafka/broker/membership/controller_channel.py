@@ -6,23 +6,48 @@ without a check of the client's rights.
 
 from __future__ import annotations
 
-from functools import partial
-from typing import Final
+from collections.abc import Callable
+from functools import cache, partial
+from typing import Any, Final
 
 from raftkafka.broker.controller.controller import Controller
 from raftkafka.broker.requests.pending import Pending
 from raftkafka.broker.turns import in_slices
+from raftkafka.model import cbor
 from raftkafka.model.api import Request, Response
 from raftkafka.model.api.envelope import EnvelopeResponse
 from raftkafka.model.context import RequestContext
-from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.errors import ApiError, ErrorCode, ProtocolError
 from raftkafka.model.ids import NodeId
+from raftkafka.model.shape import Shape
 from raftkafka.ports.consensus import Consensus
 from raftkafka.ports.envelopes import Envelopes
 from raftkafka.ports.peer import Peers, PeerUnavailableError
 
 _CANNOT_CHECK: Final = frozenset({ErrorCode.UNSUPPORTED_VERSION, ErrorCode.SECURITY_DISABLED})
 """What a controller of an earlier release, or one without an authorizer, answers to an envelope."""
+
+
+FORWARDED_BYTES_MAX: Final = (1 << 20) - 4_096
+"""The limit of a header in the native protocol, less the room for an envelope."""
+
+_shape_of: Final[Callable[[type], Shape[Any]]] = cache(Shape)
+
+
+def _check_forwardable(request: Request) -> None:
+    """Kafka's protocol carries values that the native one does not. The controller would close the connection, and so fail
+    the requests of all other clients on it. May pause. Raises ApiError.
+    """
+    shape = _shape_of(type(request))
+    fields = shape.encode(request)
+    if sum(map(len, cbor.encode_in_pieces(fields))) > FORWARDED_BYTES_MAX:
+        raise ApiError(ErrorCode.INVALID_REQUEST, f"The request has more than {FORWARDED_BYTES_MAX} bytes. Split it.")
+    try:
+        shape.decode(fields)
+    except ProtocolError as error:
+        raise ApiError(
+            ErrorCode.INVALID_REQUEST, f"A number is out of range or a text is too long ({error})."
+        ) from error
 
 
 class ControllerChannel:
@@ -54,6 +79,8 @@ class ControllerChannel:
         leader = self._consensus.leader_id
         if leader is None or leader == self._consensus.node_id:
             raise ApiError(ErrorCode.NOT_CONTROLLER, "no controller is elected at the moment")
+        if caller is not None and caller.kafka_version >= 0:
+            await in_slices(_check_forwardable, request)
         send = partial(self._send, leader, timeout_s=timeout_s, purpose=purpose)
         if caller is None or self._controller.guard is None:
             return await send(request)

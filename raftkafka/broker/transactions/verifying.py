@@ -17,7 +17,8 @@ from raftkafka.broker.turns import in_slices
 from raftkafka.model.api.transactions import AddPartitionsToTxn, AddPartitionsToTxnResponse, TxnTopic
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.features import EPOCH_PER_TRANSACTION
-from raftkafka.model.ids import NodeId, ProducerId
+from raftkafka.model.ids import NO_PRODUCER_ID, NodeId, ProducerId
+from raftkafka.model.shape import STRING_MAX_CHARS
 from raftkafka.model.slices import sliced, sliced_rows
 from raftkafka.ports.peer import Peers, PeerUnavailableError
 from raftkafka.transaction.transaction import Place, by_topic
@@ -77,6 +78,9 @@ class Verifier:
     async def _ask(
         self, partitions: Sequence[Partition], transactional_id: str, producer: tuple[int, int], *, adds: bool
     ) -> ErrorCode:
+        if producer[0] < NO_PRODUCER_ID or len(transactional_id) > STRING_MAX_CHARS:
+            # No producer has such an id, and the coordinator would close the connection that all verifications share.
+            return ErrorCode.INVALID_PRODUCER_ID_MAPPING
         key = self._transactions.topic.partition_of(transactional_id)
         state = None if key is None else self._store.image.partition(key)
         if state is None:

@@ -9,6 +9,7 @@ from __future__ import annotations
 import base64
 import hashlib
 
+from raftkafka.model.shape import STRING_MAX_CHARS
 from raftkafka.model.zookeeper.acl import Identity
 from raftkafka.model.zookeeper.requests import Auth
 
@@ -22,7 +23,7 @@ def by_address(host: str) -> Identity:
 
 
 def proved(request: Auth) -> Identity | None:
-    """The `digest` identity; None for other schemes, and for credentials that are not UTF-8."""
+    """The `digest` identity; None for other schemes, and for credentials that are not UTF-8 or too long to forward."""
     if request.scheme != "digest":
         return None
     try:
@@ -30,7 +31,8 @@ def proved(request: Auth) -> Identity | None:
     except UnicodeDecodeError:
         return None
     hashed = hashlib.sha1(request.auth, usedforsecurity=False).digest()
-    return Identity(scheme="digest", id=f"{user}:{base64.b64encode(hashed).decode()}")
+    name = f"{user}:{base64.b64encode(hashed).decode()}"
+    return Identity(scheme="digest", id=name) if len(name) <= STRING_MAX_CHARS else None
 
 
 def shown(identity: Identity) -> Identity:

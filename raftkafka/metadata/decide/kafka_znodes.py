@@ -30,7 +30,7 @@ from raftkafka.metadata.decide.reassignments import decide_reassign
 from raftkafka.metadata.decide.topics import decide_create_topics
 from raftkafka.metadata.image import ALL_BROKERS, NO_NAME, Image, PartitionState, QuotaEntity
 from raftkafka.metadata.placement import RandomSource
-from raftkafka.metadata.quotas import KEYS, why_not_value
+from raftkafka.metadata.quotas import KEYS, why_not_entity, why_not_value
 from raftkafka.metadata.topic_configs import spelled, why_not_yet
 from raftkafka.metadata.znodes import formats, permissions, view
 from raftkafka.metadata.znodes.apply import NOWHERE, as_zookeepers
@@ -283,6 +283,7 @@ def _quotas(image: Image, operation: Create | Delete | SetData) -> _Meaning | No
     changes.update({key: value for key, value in wanted.items() if before.get(key) != value})
     if not changes:
         return None
+    _check_configs(why_not_entity(entity))
     return _Meaning(
         effects=(AlterClientQuotas(user=entity.user, client_id=entity.client_id, quotas=changes),), stored=True
     )

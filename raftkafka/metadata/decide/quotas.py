@@ -14,7 +14,7 @@ from raftkafka.metadata.commands import SetIpRate
 from raftkafka.metadata.decide import Decision
 from raftkafka.metadata.image import ANY_NAME, NO_NAME, Image, QuotaEntity
 from raftkafka.metadata.ip_rates import ADDRESSES_MAX, EVERY_ADDRESS, KEY, why_not_rate
-from raftkafka.metadata.quotas import ENTITIES_MAX, why_not_entity, why_not_value
+from raftkafka.metadata.quotas import ENTITIES_MAX, KEYS, NAME_CHARS_MAX, why_not_entity, why_not_value
 from raftkafka.model.api.quotas import (
     CLIENT_ID,
     IP,
@@ -32,6 +32,7 @@ from raftkafka.model.api.quotas import (
     QuotaValue,
 )
 from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.shape import STRING_MAX_CHARS
 from raftkafka.model.slices import sliced
 
 ENTRIES_PER_REQUEST_MAX: Final = 1_000
@@ -101,6 +102,9 @@ def _ip_rate(entry: QuotaAlteration) -> SetIpRate | None:
             raise ApiError(ErrorCode.INVALID_REQUEST, f"Quota {KEY} is named twice.")
         return None
     (operation,) = entry.operations
+    # The scope of an IPv6 address can be any text. A long one that an earlier release has stored can be removed.
+    if len(address) > (STRING_MAX_CHARS if operation.remove else NAME_CHARS_MAX):
+        raise ApiError(ErrorCode.INVALID_REQUEST, f"An IP address has at most {NAME_CHARS_MAX} characters.")
     wrong = why_not_rate(address, 0.0 if operation.remove else operation.value)
     if wrong is not None:
         raise ApiError(ErrorCode.INVALID_REQUEST, wrong)
@@ -118,7 +122,8 @@ def _command(entry: QuotaAlteration) -> Alter:
         if wrong is not None:
             raise ApiError(ErrorCode.INVALID_REQUEST, wrong)
         quotas[each.key] = None if each.remove else each.value
-    return Alter(user=entity.user, client_id=entity.client_id, quotas=quotas)
+    known = {key: value for key, value in quotas.items() if key in KEYS}
+    return Alter(user=entity.user, client_id=entity.client_id, quotas=known)
 
 
 def entity_of(parts: Iterable[QuotaEntityPart]) -> QuotaEntity:

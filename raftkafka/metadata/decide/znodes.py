@@ -81,7 +81,9 @@ def _refused(code: ErrorCode) -> Decision:
 
 
 def decide_change_znodes(image: Image, request: ChangeZnodes, rules: Rules) -> Decision:
-    """Answers with MESSAGE_TOO_LARGE."""
+    """Answers with MESSAGE_TOO_LARGE and INVALID_REQUEST."""
+    if request.session_id < 0:
+        return Decision(respond=lambda _: ChangeZnodesResponse(error_code=ErrorCode.INVALID_REQUEST))
     change = commands.ChangeZnodes(
         session_id=request.session_id,
         cxid=request.cxid,

@@ -12,7 +12,7 @@ from typing import Any, Final, NamedTuple
 
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.frozen import frozen
-from raftkafka.model.kafka_types import FlexibleReader, FlexibleWriter, Reader, Writer
+from raftkafka.model.kafka_types import FlexibleReader, FlexibleWriter, Reader, Writer, fitted
 from raftkafka.model.shape import decode_error
 from raftkafka.model.slices import sliced
 
@@ -199,6 +199,13 @@ class Structure:
         if self.of is tuple:
             place = [each.name for each in self.fields].index(name)
             return lambda value: value[place]
+        if name == "error_message":
+            # It may quote the longest string of a request, so it is cut to fit.
+            def message(value: Any) -> str | None:
+                text = value.get(name, default) if type(value) is dict else getattr(value, name, default)
+                return None if text is None else fitted(text)
+
+            return message
         # An error response is a dict even if normal responses are value classes.
         return lambda value: value.get(name, default) if type(value) is dict else getattr(value, name, default)
 

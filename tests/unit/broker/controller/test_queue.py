@@ -3,12 +3,21 @@
 from __future__ import annotations
 
 import asyncio
+from dataclasses import replace
 
 import pytest
 
 from raftkafka.broker.controller import queue as controller_queue
+from raftkafka.metadata import apply, size_limit, snapshot
 from raftkafka.metadata.command_codec import decode
-from raftkafka.metadata.commands import CreateTopic, DeleteTopic, InitializeCluster
+from raftkafka.metadata.commands import (
+    AlterClientQuotas,
+    CreateTopic,
+    DeleteTopic,
+    FenceBroker,
+    InitializeCluster,
+    LeaveOffice,
+)
 from raftkafka.metadata.decide import Decision
 from raftkafka.model.api.broker_lifecycle import BrokerHeartbeatResponse
 from raftkafka.model.errors import ApiError, ErrorCode
@@ -41,6 +50,14 @@ def create(number: int, partitions: int = 1):
         )
 
     return decide
+
+
+def deciding(*commands, respond=lambda _: BrokerHeartbeatResponse()):
+    return lambda _: Decision(commands=commands, respond=respond)
+
+
+def broken(*_):
+    raise ZeroDivisionError
 
 
 async def submit(world, *decisions):
@@ -83,7 +100,7 @@ async def test_a_decision_sees_what_was_decided_before_it_in_the_same_entry(lead
     assert len(decode(leading.consensus.proposed[0])) == 1
 
 
-async def test_a_decision_is_worked_out_in_advance_only_for_who_comes_behind_it(leading, monkeypatch):
+async def test_a_fence_is_applied_on_trial_only_if_a_request_follows(leading, monkeypatch):
     """Fencing a broker changes thousands of partitions: compute that only once unless a later decision needs it."""
     worked_out = []
     real = controller_queue.apply_all
@@ -93,10 +110,11 @@ async def test_a_decision_is_worked_out_in_advance_only_for_who_comes_behind_it(
         return real(image, index, commands)
 
     monkeypatch.setattr(controller_queue, "apply_all", counted)
-    (alone,) = await submit(leading, create(1))
-    assert (alone.is_fenced, worked_out) == (False, [])
-    await submit(leading, create(2), create(2), create(3), create(4))
-    assert worked_out == [1, 1]
+    fence = deciding(FenceBroker(node_id=NodeId(7), epoch=1))
+    await submit(leading, fence)
+    assert worked_out == []
+    await submit(leading, fence, create(2), create(2), create(3))
+    assert worked_out == [1, 1, 1]
 
 
 async def test_a_refusal_alone_proposes_nothing(leading):
@@ -148,17 +166,45 @@ async def test_resigning_answers_what_was_not_proposed(leading):
     assert (await first)[0].is_fenced is False
 
 
-async def test_a_fault_in_a_decision_leaves_nobody_waiting(leading):
+FINE = AlterClientQuotas(user="u", client_id=None, quotas={"producer_byte_rate": 1.0})
+FAULTS = {
+    "decide": broken,
+    "apply": deciding(FINE, LeaveOffice(epoch=1)),
+    "respond": deciding(FINE, respond=broken),
+    "respond without commands": deciding(respond=broken),
+}
+UNSTORABLE = {
+    "64 bits": FenceBroker(node_id=1, epoch=1 << 63),
+    "more bits": FenceBroker(node_id=1, epoch=-(1 << 70)),
+    "long text": replace(FINE, user="x" * 32_768),
+    "surrogate": replace(FINE, user="\ud800"),
+    "short id": DeleteTopic(topic_id=b"short"),
+    "large": replace(FINE, quotas={f"{each:30000}": None for each in range(40)}),
+}
+
+
+@pytest.mark.parametrize("name", [*FAULTS, *UNSTORABLE])
+async def test_a_faulty_decision_fails_alone_and_changes_nothing(leading, monkeypatch, name):
     faults = []
     asyncio.get_running_loop().set_exception_handler(lambda loop, context: faults.append(context))
+    monkeypatch.setitem(apply._APPLIERS, LeaveOffice, broken)
+    faulty = FAULTS.get(name) or deciding(FINE, UNSTORABLE[name])
 
-    def broken(image):
-        raise ZeroDivisionError
+    before, failed, after, last = await submit(leading, create(1), faulty, create(2), faulty)
+    assert failed.code is last.code is (ErrorCode.UNKNOWN_SERVER_ERROR if name in FAULTS else ErrorCode.INVALID_REQUEST)
+    assert (before.is_fenced, after.is_fenced, len(faults)) == (False, False, 2)
+    assert [type(each) for entry in leading.consensus.proposed for each in decode(entry)] == [CreateTopic] * 2
 
-    answers = await submit(leading, create(1), broken)
-    assert [answer.code for answer in answers] == [ErrorCode.UNKNOWN_SERVER_ERROR] * 2
-    (later,) = await submit(leading, create(2))
-    assert later.is_fenced is False
+
+async def test_the_metadata_stops_growing_before_it_outgrows_a_snapshot(leading, monkeypatch):
+    limit = len(snapshot.encode(leading.store.image)) + 2_000
+    monkeypatch.setattr(size_limit, "IMAGE_BYTES_MAX", limit)
+    answers = await submit(leading, *[create(number) for number in range(1, 100)])
+    assert answers[-1].code is ErrorCode.POLICY_VIOLATION
+    assert abs(len(snapshot.encode(leading.store.image)) - limit) < 100
+
+    await submit(leading, deciding(*[DeleteTopic(topic_id=each) for each in leading.store.image.topics]))
+    assert (await submit(leading, create(100)))[0].is_fenced is False
 
 
 async def test_the_queue_is_bounded(leading, monkeypatch):
