@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Awaitable, Callable
 from random import Random
 
-from raftkafka.broker.controller import sizes
+from raftkafka.broker.controller import disk_watch
 from raftkafka.client import Admin, TopicPartition
 from raftkafka.model.errors import ApiError, ErrorCode, RaftKafkaError
 from tests.simulation.upkeep.cluster import Cluster
@@ -86,7 +86,7 @@ class Operator:
                 await admin.remove_brokers([node_id])
             except ApiError as error:
                 if error.code in (ErrorCode.BROKER_NOT_AVAILABLE, ErrorCode.REQUEST_TIMED_OUT):
-                    self.unsure_until = self.cluster.loop.now + sizes.TIMEOUT_S + 1
+                    self.unsure_until = self.cluster.loop.now + disk_watch.TIMEOUT_S + 1
                 raise
 
     async def _unregister(self, admin: Admin) -> None:

@@ -260,6 +260,14 @@ async def two(make_world, tmp_path, settings):
     return world, by_dir["a"], by_dir["b"]
 
 
+async def test_new_logs_avoid_a_directory_without_room(two, monkeypatch):
+    world, _, _ = two
+    monkeypatch.setattr(world.disk, "total_bytes", lambda _: 1 << 30)
+    monkeypatch.setattr(world.disk, "free_bytes", lambda path: 1 << (20 if Path(path).name == "a" else 29))
+    partitions = [await world.leading(name, 1) for name in ("third", "fourth")]
+    assert {Path(each.log.directory).parent.name for each in partitions} == {"b"}
+
+
 async def test_a_failed_directory_takes_its_partitions_and_no_others(two):
     world, first, second = two
     world.disk.sync_error = StorageError("EIO")
