@@ -54,11 +54,11 @@ def start(kind: TaskKind, work: Work, *, of: object = None, on_failure: OnFailur
 async def _supervise(kind: TaskKind, work: Work, of: object, on_failure: OnFailure | None) -> None:
     now, pause_s = asyncio.get_running_loop().time, 0.0
     while True:
-        began = now()
+        began, has_failed = now(), True
         with contained(kind, of=of, on_failure=on_failure):
             await attempt(kind, work)
-            return
-        if not kind.restarts:
+            has_failed = False
+        if not (has_failed and kind.restarts):
             return
         pause_s = min(2 * pause_s, RESTART_MAX_S) if pause_s and now() - began < RESTART_MAX_S else RESTART_MIN_S
         await sleep(pause_s)
