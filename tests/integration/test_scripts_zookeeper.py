@@ -182,9 +182,7 @@ async def test_configs_of_brokers_users_and_clients_over_zookeeper(topics) -> No
     assert await configs("--describe --entity-type clients") == (
         "Configs for client-id 'c1' are producer_byte_rate=1024\n"
     )
-    assert "SCRAM credentials need --bootstrap-server" in await configs(
-        f"--alter {user} --add-config SCRAM-SHA-256=[password=secret]", 1
-    )
+    assert "only to users" in await configs(f"--alter {client} --add-config SCRAM-SHA-256=[password=secret]", 1)
     assert await configs(f"--alter {user} --add-config frob=1", 1) == "Unknown Dynamic Configuration: Set(frob).\n"
     assert "KeeperErrorCode = BadArguments" in await configs(f"--alter {user} --add-config producer_byte_rate=x", 1)
 

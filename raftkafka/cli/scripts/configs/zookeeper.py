@@ -7,9 +7,11 @@ client names are encoded as by Kafka's Sanitizer; `<default>` is the default ent
 from __future__ import annotations
 
 import sys
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import Final, NamedTuple
 
+from raftkafka.cli.scripts.configs import scram
+from raftkafka.cli.scripts.entry import run_async
 from raftkafka.cli.scripts.options import Parsed
 from raftkafka.cli.scripts.zookeeper.client import connected, read_configs, write_configs
 from raftkafka.cli.scripts.zookeeper.cluster import live_brokers
@@ -17,6 +19,7 @@ from raftkafka.cli.scripts.zookeeper.session import Client, NoNodeError, Zookeep
 from raftkafka.client.admin.throttles import RATES
 from raftkafka.metadata.quotas import KEYS as QUOTAS
 from raftkafka.metadata.znodes.formats import DEFAULT, sanitized, unsanitized
+from raftkafka.model.errors import ApiError, ErrorCode
 
 _TITLES: Final = {"users": "user-principal", "clients": "client-id", "topics": "topic"}
 _QUOTAS: Final = frozenset({"users", "clients"})
@@ -66,10 +69,16 @@ def describe(parsed: Parsed, entity: Entity) -> None:
 def alter(parsed: Parsed, entity: Entity, changes: Mapping[str, str | None]) -> None:
     """Set configs, deleting those whose value is None. Raises ZookeeperError."""
     kind, name = entity[0]
+    credentials = {key: value for key, value in changes.items() if kind in _QUOTAS and scram.is_scram(key)}
+    if credentials and entity[-1].kind != "users":
+        raise ZookeeperError("SCRAM credentials apply only to users, not to client ids")
     with connected(parsed) as client:
         if kind == "brokers":
             _check_broker(client, name or DEFAULT, changes)
         there = read_configs(client, _path(entity))
+        # Kafka's own tool may have left a credential in the znode. It has no effect, and can be deleted from there.
+        changes = {key: value for key, value in changes.items() if key not in credentials}
+        changes |= {key: None for key in credentials if key in there}
         if missing := [key for key, value in changes.items() if value is None and key not in there]:
             raise ZookeeperError(f"Invalid config(s): {','.join(missing)}")
         if kind == "topics" and ("/" in (name or "") or not client.exists(f"/brokers/topics/{name}")):
@@ -78,8 +87,26 @@ def alter(parsed: Parsed, entity: Entity, changes: Mapping[str, str | None]) -> 
             _check_quotas(changes)
         merged = {**there, **changes}
         kept = {key: value for key, value in merged.items() if value is not None}
-        write_configs(client, _path(entity), kept, tell=True)
+        if changes or not credentials:
+            write_configs(client, _path(entity), kept, tell=True)
+        if credentials:
+            user = "" if name is None or name == DEFAULT else unsanitized(name)
+            run_async(_alter_credentials(client, user, credentials, in_znode=there.keys()))
     sys.stdout.write(f"Completed Updating config for entity: {_words(entity)}.\n")
+
+
+async def _alter_credentials(
+    client: Client, user: str, credentials: Mapping[str, str | None], *, in_znode: Collection[str]
+) -> None:
+    from raftkafka.cli.scripts.zookeeper.brokers import admin_behind
+
+    async with admin_behind(client) as admin:
+        for key, value in credentials.items():
+            try:
+                await scram.alter(admin, user, {key: value})
+            except ApiError as error:
+                if error.code is not ErrorCode.RESOURCE_NOT_FOUND or key not in in_znode:
+                    raise
 
 
 def _every(client: Client, entity: Entity) -> Iterator[Entity]:
@@ -113,8 +140,6 @@ def _check_broker(client: Client, name: str, changes: Mapping[str, str | None]) 
 
 def _check_quotas(changes: Mapping[str, str | None]) -> None:
     wanted = [key for key, value in changes.items() if value is not None]
-    if scram := [key for key in wanted if key.upper().startswith("SCRAM-")]:
-        raise ZookeeperError(f"SCRAM credentials need --bootstrap-server: {', '.join(scram)}")
     if unknown := [key for key in wanted if key not in QUOTAS]:
         raise ZookeeperError(f"Unknown Dynamic Configuration: Set({', '.join(unknown)}).")
 
