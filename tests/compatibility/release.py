@@ -16,6 +16,7 @@ ROOT: Final = Path(__file__).parents[2]
 CACHE: Final = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "raftkafka" / "releases"
 """Outside of the working tree, so that a fresh clone does not install the release again."""
 FIRST_RELEASE: Final = "9ab90b8e154069eab949b377b805d0eb5cb93d68"
+PREVIOUS_RELEASE: Final = "aa6e1b9203e7a8138e7c56471686008cc158bb68"
 
 
 class HistoryMissingError(Exception):

@@ -1,4 +1,4 @@
-"""A rolling upgrade from the first release, a downgrade, and a second upgrade, while clients of both versions run."""
+"""A rolling upgrade from an earlier release, a downgrade, and a second upgrade, while clients of both versions run."""
 
 from __future__ import annotations
 
@@ -21,12 +21,12 @@ from raftkafka.model.features import CONSUMER_GROUPS, LINKS, SHARE_GROUPS, SUPPO
 from raftkafka.testing import Cluster as LocalCluster
 from tests.cluster_fixtures import assert_no_traceback
 from tests.clusters import PATIENCE_S, ROOT, Cluster, eventually
-from tests.compatibility.release import FIRST_RELEASE, HistoryMissingError, Release, release
+from tests.compatibility.release import FIRST_RELEASE, PREVIOUS_RELEASE, HistoryMissingError, Release, release
 from tests.compatibility.traffic import PARTITIONS
 from tests.integration.test_scripts_cluster import run
 
-FIRST_LEVEL = 1
-"""The feature level of clusters that the first release has created."""
+LEVELS = {FIRST_RELEASE: 1, PREVIOUS_RELEASE: 8}
+"""The feature level of the clusters that each release creates."""
 PROPERTIES = {
     "min.insync.replicas": "2",
     "group.initial.rebalance.delay.ms": "0",
@@ -37,8 +37,8 @@ PROPERTIES = {
 
 
 @pytest.fixture
-def mixed(tmp_path: Path) -> Iterator[MixedCluster]:
-    made = MixedCluster(tmp_path / "cluster", release(FIRST_RELEASE))
+def mixed(tmp_path: Path, commit: str) -> Iterator[MixedCluster]:
+    made = MixedCluster(tmp_path / "cluster", release(commit))
     yield made
     made.close()
     assert_no_traceback([made])
@@ -204,7 +204,7 @@ async def check_share_groups_wait_for_their_level(cluster: Cluster) -> None:
 
 
 async def check_links_wait_for_their_level(cluster: Cluster) -> None:
-    """Raises the level from the one before theirs to the highest."""
+    """Raises the level from the one before theirs to theirs."""
     async with LocalCluster(topics={"moved": 1}) as source, Admin(cluster.bootstrap) as admin:
         settings = LinkSettings(bootstrap_servers=source.bootstrap)
         for attempt in (lambda: admin.check_link(settings), lambda: admin.create_link("move", settings)):
@@ -212,7 +212,7 @@ async def check_links_wait_for_their_level(cluster: Cluster) -> None:
                 await attempt()
             assert refused.value.code is ErrorCode.UNSUPPORTED_VERSION
         assert await admin.describe_links() == ()
-        await run(f"rk cluster upgrade {SUPPORTED.highest} S", cluster)
+        await run(f"rk cluster upgrade {LINKS} S", cluster)
         await admin.create_link("move", settings)
         promoted = await admin.promote_link("move", quiet_ms=0)
         assert [each.topic for each in promoted.partitions] == ["moved"]
@@ -226,7 +226,8 @@ def test_a_missing_commit_is_an_error_that_names_the_remedy() -> None:
 @pytest.mark.integration
 @pytest.mark.long
 @pytest.mark.timeout(900)
-async def test_nodes_are_upgraded_and_downgraded_one_by_one_under_load(mixed: MixedCluster) -> None:
+@pytest.mark.parametrize("commit", LEVELS, ids=["first", "previous"])
+async def test_nodes_are_upgraded_and_downgraded_one_by_one_under_load(mixed: MixedCluster, commit: str) -> None:
     mixed.start()
     await mixed.ready()
     old, new = "written-by-old", "written-by-new"
@@ -242,16 +243,23 @@ async def test_nodes_are_upgraded_and_downgraded_one_by_one_under_load(mixed: Mi
             await mixed.restart(node_id, old=back)
             await mixed.administer(step)
         async with Admin(mixed.bootstrap) as admin:
-            assert (await admin.describe_cluster()).feature_level == FIRST_LEVEL
-        await check_consumer_groups_wait_for_their_level(mixed, new)
-        await check_share_groups_wait_for_their_level(mixed)
-        await mixed.refuses_old_release(3)
-        await check_links_wait_for_their_level(mixed)
+            assert (await admin.describe_cluster()).feature_level == LEVELS[commit]
+        topics = [f"step-{len(steps) - 1}", new, old]
+        if commit == FIRST_RELEASE:
+            await check_consumer_groups_wait_for_their_level(mixed, new)
+            await check_share_groups_wait_for_their_level(mixed)
+            await mixed.refuses_old_release(3)
+            await check_links_wait_for_their_level(mixed)
+            topics += ["dlq.queue", "moved"]
+        elif LEVELS[commit] < SUPPORTED.highest:
+            await run(f"rk cluster upgrade {SUPPORTED.highest} S", mixed)
+            await asyncio.gather(first.more(), second.more())
+            await mixed.refuses_old_release(3)
         await asyncio.gather(first.more(), second.more())
         await asyncio.gather(first.end(), second.end())
 
     async with Admin(mixed.bootstrap) as admin:
-        assert await admin.list_topics() == ["dlq.queue", "moved", f"step-{len(steps) - 1}", new, old]
+        assert await admin.list_topics() == sorted(topics)
     await mixed.stop()
     for topic in (old, new):
         mixed.assert_replicas_equal(topic, PARTITIONS)
