@@ -33,6 +33,8 @@ IDLE_PARTITIONS: Final = 100
 SMALL_GROUP: Final = 10
 BUSY_INTERVAL_S: Final = 5.0
 """The longest interval until a member is idle. Members begin at random times within it, because bursts cost less."""
+_HELLO: Final = b"\0\x12\0\3\0\0\0\1\0\0\0" + b"\x0araftkafka\x020\0"
+"""ApiVersions 3 with the name of a library that gets the short intervals, which cost the node the most."""
 
 
 async def run(plan: Plan) -> list[Figure]:
@@ -125,6 +127,7 @@ async def _connected(node: NodeProcess, count: int) -> AsyncIterator[list[Link]]
     try:
         for _ in range(count):
             links.append(await KafkaLink.open(node.port, {}))
+            await links[-1].exchange([len(_HELLO).to_bytes(4) + _HELLO])
         yield links
     finally:
         for link in links:

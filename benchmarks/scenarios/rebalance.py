@@ -20,7 +20,7 @@ from confluent_kafka.admin import AdminClient, NewTopic
 from benchmarks.comparison import Broker, Run, both_brokers, compare, observed, quotient
 from benchmarks.figures import Figure
 from benchmarks.scenarios.plan import Plan
-from tests.conformance.members import CLIENTS, Ledger, Members
+from tests.conformance.members import CLIENTS, LIBRDKAFKA, Ledger, Members
 
 GROUPS: Final = 8
 """For each client."""
@@ -29,6 +29,8 @@ SPREAD_S: Final = 5.0
 """Apache Kafka's heartbeat interval, which is a multiple of raftkafka's. The members of a round start within this time."""
 PATIENCE_S: Final = 90.0
 TARGET: Final = 0.25
+LIBRDKAFKA_TARGET: Final = 1.1
+"""librdkafka gets Kafka's interval, because it also uses the interval as a timeout."""
 
 
 class _Groups:
@@ -96,8 +98,9 @@ def _measure(plan: Plan) -> Iterator[Figure]:
             both[-1].start()
         sides = compare([each.round for each in both], brokers, plan.runs)
     for client in CLIENTS:
+        target = LIBRDKAFKA_TARGET if client is LIBRDKAFKA else TARGET
         rounds = [each.waited_ms[client.name][-plan.runs :] for each in both]
         for name, summary in (("median", median), ("worst", max)):
             found = [[summary([ms for times in side for ms in times])] for side in rounds]
             title = f"rebalance: a new member has partitions, {client.name}, {name}"
-            yield quotient(title, "ms", found, target=TARGET, lower_is_better=True, sides=sides)
+            yield quotient(title, "ms", found, target=target, lower_is_better=True, sides=sides)

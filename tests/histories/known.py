@@ -49,7 +49,8 @@ KNOWN: Final = (
     ),
     Known(
         "consumer protocol: timing",
-        "Unless they are set, the heartbeat interval is 500 ms and grows to 5 s with the members on the node, and the assignor "
+        "Unless they are set, the heartbeat interval is 500 ms and grows to 5 s with the members on the node. It begins at "
+        "5 s for clients other than Java, franz-go and raftkafka's. The assignor "
         "runs at once. A regex resolves in the heartbeat that brings it, without an epoch of its own. Kafka's intervals are "
         "5 s and 1 s, and it resolves regexes later.",
         "A new member gets its partitions sooner.",

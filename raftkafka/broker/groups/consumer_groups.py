@@ -55,7 +55,7 @@ class ConsumerGroups:
     # The consumer protocol
 
     def renew(
-        self, request: ConsumerGroupHeartbeat, settings: ConsumerGroupSettings
+        self, request: ConsumerGroupHeartbeat, software_name: str, settings: ConsumerGroupSettings
     ) -> ConsumerGroupHeartbeatResponse | None:
         """The response to a heartbeat that only renews a session, as nearly all do. None for any other."""
         parts = self._parts
@@ -76,7 +76,7 @@ class ConsumerGroups:
         return ConsumerGroupHeartbeatResponse(
             member_id=request.member_id,
             member_epoch=request.member_epoch,
-            heartbeat_interval_ms=parts.node.pace.interval_ms(settings, is_idle=True),
+            heartbeat_interval_ms=parts.node.pace.interval_ms(settings, software_name, is_idle=True),
         )
 
     def heartbeat(
@@ -116,7 +116,7 @@ class ConsumerGroups:
         response = ConsumerGroupHeartbeatResponse(
             member_id=beat.member_id,
             member_epoch=holding.epoch,
-            heartbeat_interval_ms=parts.node.pace.interval_ms(settings),
+            heartbeat_interval_ms=parts.node.pace.interval_ms(settings, client.software[0]),
             assignment=to_rows(holding.assigned) if has_assignment else None,
         )
         return self.once_committed(group, response, _failed)
@@ -293,8 +293,7 @@ class ConsumerGroups:
             raise ApiError(journal.refusal, "the coordinator cannot write at the moment")
 
     def once_committed(self, group: Group, response: _T, failed: Callable[[ErrorCode], _T]) -> Soon[_T]:
-        journal = self._parts.journal
-        return journal.once_committed(group.written, lambda code: response if code is _E.NONE else failed(code))
+        return self._parts.journal.once_stored(group, response, failed)
 
 
 def _regex_after(request: ConsumerGroupHeartbeat, member: Member | None) -> str:

@@ -76,7 +76,7 @@ class ShareGroups:
         return group, membership
 
     def once_committed(self, group: Group, response: _T, failed: Callable[[ErrorCode], _T]) -> _T | asyncio.Future[_T]:
-        return self._parts.journal.once_committed(group.written, lambda code: failed(code) if code else response)
+        return self._parts.journal.once_stored(group, response, failed)
 
     def heartbeat(
         self, request: ShareGroupHeartbeat, client: Client
@@ -119,7 +119,7 @@ class ShareGroups:
         response = ShareGroupHeartbeatResponse(
             member_id=member.member_id,
             member_epoch=member.epoch,
-            heartbeat_interval_ms=parts.node.pace.interval_ms(settings, is_idle=is_told),
+            heartbeat_interval_ms=parts.node.pace.interval_ms(settings, client.software[0], is_idle=is_told),
         )
         if not is_told:
             rows = assignor.assignment(team.member_ids.index(member.member_id), len(team.member_ids), team.topics)

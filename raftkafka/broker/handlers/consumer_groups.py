@@ -39,7 +39,8 @@ class ConsumerGroupsHandler:
             self._check_supported()
             settings = self._node.configs.of(self._node.catalog.image, request.group_id)
             shard = self._coordinator.serving(request.group_id)
-            if shard is not None and (renewed := shard.consumers.renew(request, settings)) is not None:
+            renewed = None if shard is None else shard.consumers.renew(request, context.software[0], settings)
+            if renewed is not None:
                 return renewed
             check_fields(request, settings, makes_own_id=context.kafka_version != 0)
             shard = self._coordinator.shard_of(request.group_id)

@@ -58,8 +58,8 @@ ROWS: Final = (
     *_with_bounds(
         "heartbeat.interval.ms",
         integer(1),
-        "interval between the heartbeats of a member of a share group; default: 500 ms, growing to 5 s with the number "
-        "of members on the node",
+        "interval between the heartbeats of a member of a share group; default: 500 ms to 5 s, by the client library "
+        "and the number of members on the node",
     ),
     _row("max.size", integer(1, MEMBERS_MAX), "maximum number of members in a share group"),
     _row("max.share.sessions", integer(1), "maximum number of share group members that fetch from this broker"),

@@ -87,7 +87,7 @@ class StandIn:
                     connection = BlockingConnection(
                         post.coordinator,
                         client_id="raftkafka-heartbeats",
-                        timeout_s=self._settings.heartbeat_interval_ms / 1000,
+                        timeout_s=self._settings.session_timeout_ms / 1000,
                         security=self._settings.security,
                     )
                 idle_since = blocked_at if post.polled_at is None else post.polled_at

@@ -1,9 +1,9 @@
-"""The heartbeat interval follows the number of members on the node."""
+"""The heartbeat interval follows the client library and the number of members on the node."""
 
 import pytest
 
 from raftkafka.broker.groups.pace import HeartbeatPace
-from raftkafka.model.settings.values import ConsumerGroupSettings
+from raftkafka.model.settings.values import ConsumerGroupSettings, ShareGroupSettings
 
 
 @pytest.mark.parametrize(
@@ -20,4 +20,12 @@ from raftkafka.model.settings.values import ConsumerGroupSettings
 def test_only_idle_members_of_a_crowded_node_wait_longer_than_in_kafka(members, settings, busy_ms, idle_ms):
     pace, chosen = HeartbeatPace(), ConsumerGroupSettings(**settings)
     pace.members = members
-    assert (pace.interval_ms(chosen), pace.interval_ms(chosen, is_idle=True)) == (busy_ms, idle_ms)
+    assert (pace.interval_ms(chosen, "kgo"), pace.interval_ms(chosen, "kgo", is_idle=True)) == (busy_ms, idle_ms)
+
+
+@pytest.mark.parametrize("settings", [ConsumerGroupSettings, ShareGroupSettings])
+@pytest.mark.parametrize("software", ["librdkafka", "confluent-kafka-python", "renamed-by-a-wrapper", ""])
+def test_a_client_that_may_use_the_interval_as_a_timeout_gets_kafkas(settings, software):
+    pace = HeartbeatPace()
+    assert {pace.interval_ms(settings(), software, is_idle=each) for each in (False, True)} == {5_000}
+    assert pace.interval_ms(settings(heartbeat_interval_ms=100), software) == 100
