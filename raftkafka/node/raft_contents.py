@@ -42,10 +42,9 @@ def read(disk: Disk, path: str) -> RaftContents:
     snapshot = SnapshotStore(disk, path).load()
     loaded = load(disk, path)
     _check_joint(path, snapshot, loaded)
-    machine = MetadataStore()
+    commands: list[tuple[RaftIndex, bytes]] = []
     book = VoterBook(())
     if snapshot is not None:
-        machine.restore(RaftIndex(snapshot.index), snapshot.state)
         book.restored(snapshot.index, snapshot.voters)
     newest = snapshot.last if snapshot is not None else loaded.entries[0]
     for entry in loaded.entries:
@@ -55,12 +54,12 @@ def read(disk: Disk, path: str) -> RaftContents:
         newest = entry
         book.appended(entry)
         if command[0] == COMMAND_REGULAR:
-            machine.apply(RaftIndex(index), command[1:])
+            commands.append((RaftIndex(index), command[1:]))
     entries = loaded.entries
     if snapshot is not None and snapshot.last not in entries:
         entries = [snapshot.previous, snapshot.last]  # the next start discards this journal
     return RaftContents(
-        image=machine.image,
+        image=MetadataStore().replayed(None if snapshot is None else snapshot.state, commands),
         last_term=newest[2],
         last_index=newest[1],
         term=loaded.term,

@@ -14,7 +14,7 @@ from typing import Final
 
 from raftkafka.adapters.raft.core import RaftCore
 from raftkafka.adapters.raft.journal import Journal
-from raftkafka.adapters.raft.library import COMMAND_NO_OP
+from raftkafka.adapters.raft.library import COMMAND_NO_OP, COMMAND_VOTERS
 from raftkafka.adapters.raft.messages import AppendEntries, HistoryReport, Message, SnapshotChunk
 from raftkafka.adapters.raft.network import Network
 from raftkafka.adapters.raft.snapshot import Snapshot
@@ -140,12 +140,28 @@ class HistoryGuard:
         """Judge a leader that sends no reports by its entries."""
         if isinstance(message, SnapshotChunk):
             return True
+        if self._leads_with_a_new_disk(node_id, message):
+            if not self._has_majority_left():
+                self._call_foreign(node_id)
+            return False
         own, index, term = self.history.lineage, message.previous_index, message.previous_term
         if index >= own.last_index and term == own.last_term:
             return True
         claimed = lineage_of([(b"", index, term), *message.entries])
         self._judge(node_id, claimed.up_to(message.commit_index), claimed)
         return not self.is_foreign(node_id) and not own.contradicts(claimed)
+
+    def _leads_with_a_new_disk(self, node_id: NodeId, message: AppendEntries) -> bool:
+        """Whether the entries continue this log into the leader's term without giving the leader's disk a vote."""
+        quorum, terms = self._quorum, [message.previous_term, *(each[2] for each in message.entries[-1:])]
+        return (
+            node_id in quorum.others
+            and not quorum.counts(node_id)
+            and quorum.book.index <= message.previous_index
+            and self._core.term_at(message.previous_index) == message.previous_term
+            and message.term in terms
+            and not any(command[0] == COMMAND_VOTERS and term < message.term for command, _, term in message.entries)
+        )
 
     def facts_of(self, snapshot: Snapshot) -> Lineage:
         return lineage_of([snapshot.previous, snapshot.last]).joined(self._landmarks_in(snapshot.state))
@@ -161,9 +177,13 @@ class HistoryGuard:
         return True
 
     def _judge(self, node_id: NodeId, committed: Lineage, log: Lineage) -> None:
-        peer, own, own_log = self._peers[node_id], self.history.lineage, lineage_of(self._journal.entries)
-        if not peer.is_foreign and (own.contradicts(committed) or own_log.repeats_a_term_of(committed.joined(log))):
-            peer.is_foreign = True
+        own, own_log = self.history.lineage, lineage_of(self._journal.entries)
+        if own.contradicts(committed) or own_log.repeats_a_term_of(committed.joined(log)):
+            self._call_foreign(node_id)
+
+    def _call_foreign(self, node_id: NodeId) -> None:
+        if not self.is_foreign(node_id):
+            self._peers[node_id].is_foreign = True
             _log.error("node %d has another history of the cluster, so this node ignores it; see %s", node_id, RUNBOOK)
 
     # Verdicts
@@ -177,15 +197,20 @@ class HistoryGuard:
         peer = None if node_id is None else self._peers.get(node_id)
         return peer is not None and not peer.is_foreign and (peer.report is not None or not peer.sends_reports)
 
+    def _lost_voters(self) -> list[NodeId]:
+        linked = [each for each in self._quorum.others if each in self._peers]
+        return [each for each in linked if self.is_foreign(each) or not self._quorum.counts(each)]
+
+    def _has_majority_left(self) -> bool:
+        quorum = self._quorum
+        return quorum.is_majority({quorum.node_id, *quorum.others}.difference(self._lost_voters()))
+
     def check_majority(self) -> None:
         """Raises ForeignHistoryError if too few voters are left in this node's history to elect a leader."""
         quorum, leader = self._quorum, self._core.leader_id()
-        if self.is_cleared(leader) or not any(map(self.is_foreign, quorum.others)):
+        if self.is_cleared(leader) or not any(map(self.is_foreign, quorum.others)) or self._has_majority_left():
             return
-        linked = [each for each in quorum.others if each in self._peers]
-        lost = [each for each in linked if self.is_foreign(each) or not quorum.counts(each)]
-        if quorum.is_majority({quorum.node_id, *quorum.others}.difference(lost)):
-            return
+        lost = self._lost_voters()
         raise ForeignHistoryError(
             f"node {quorum.node_id} refuses to join: its voters ({', '.join(map(str, lost))}) have another history of "
             "the cluster, as after a start with empty directories or older copies. Nothing was deleted here, and this "

@@ -131,6 +131,15 @@ class MetadataStore:
                 listener(index, applied.outcomes)
         return applied.error
 
+    def replayed(self, state: bytes | None, entries: Iterable[tuple[RaftIndex, bytes]]) -> Image:
+        """The image after a snapshot and further entries, which need not be committed. The store does not change."""
+        image = Image.empty() if state is None else snapshot.decode(state)
+        self._check_level(image)
+        for index, command in entries:
+            image = _applied(image, index, command).image
+            self._check_level(image)
+        return image
+
     def snapshot(self) -> Iterator[bytes]:
         return snapshot.pieces(self.image)
 

@@ -1,0 +1,43 @@
+"""Containers without volumes are recreated in turn, and the cluster keeps its quorum and its records."""
+
+from __future__ import annotations
+
+import shutil
+from pathlib import Path
+
+import pytest
+
+from tests.clusters import Cluster
+
+pytestmark = [pytest.mark.integration, pytest.mark.long]
+
+
+class Containers(Cluster):
+    program = ("-c", "from raftkafka.cli.container.main import run; run()", "--config")
+
+    async def started(self, node_id: int, times: int) -> None:
+        async def has_said_so() -> bool:
+            return self.node_log(node_id).count("Kafka Server started") == times
+
+        await self.eventually(has_said_so, f"container {node_id} reports its start")
+
+
+async def test_each_container_has_its_vote_when_it_reports_its_start(
+    tmp_path: Path, request: pytest.FixtureRequest
+) -> None:
+    cluster = Containers(tmp_path, 3, {"initial.cluster.id": "shop"})
+    request.addfinalizer(cluster.close)
+    cluster.start()
+    await cluster.ready()
+    await cluster.create_topic("orders")
+    async with cluster.load("orders") as load:
+        await load.more(20)
+        await load.end()
+    for node_id in cluster.node_ids:
+        await cluster.started(node_id, 1)
+        cluster.kill(node_id)
+        shutil.rmtree(cluster.place(node_id).directory)
+        cluster.start(node_id)
+        await cluster.started(node_id, 2)
+        await cluster.wait_isr_full("orders")
+    await load.assert_nothing_lost(cluster)
