@@ -111,7 +111,7 @@ conformance-kazoo: $(VENV)/.installed-dev ## kazoo's own tests against the ZooKe
 bench: $(VENV)/.installed ## throughput and latency on this machine
 	@$(BIN)/python -m benchmarks
 
-sim: $(VENV)/.installed-dev ## the cluster in a simulator; SEED=n replays one, SEEDS=n JOBS=m run many, SCENARIO=transactions, upkeep, groups, shares or links, REPORT=file counts them
+sim: $(VENV)/.installed-dev ## the cluster in a simulator; SEED=n replays one, SEEDS=n JOBS=m run many, SCENARIO=transactions, upkeep, groups, shares, links or containment, REPORT=file counts them
 	@$(BIN)/python -m tests.simulation $(if $(SEED),--seed $(SEED),--seeds $(or $(SEEDS),20) --first $(or $(FIRST),1) --jobs $(or $(JOBS),1)) \
 		$(if $(SECONDS_OF_FAULTS),--seconds $(SECONDS_OF_FAULTS)) $(if $(FAULTS),--faults $(FAULTS)) $(if $(WITHOUT),--without $(WITHOUT)) \
 		$(if $(SCENARIO),--scenario $(SCENARIO)) $(if $(STORY),--story $(STORY)) $(if $(REPORT),--report $(REPORT))
@@ -128,6 +128,7 @@ sim-bugs-others: $(VENV)/.installed-dev
 	@$(BIN)/python -m tests.simulation.consumer_groups.mutations --jobs $(or $(JOBS),1)
 	@$(BIN)/python -m tests.simulation.shares.mutations --jobs $(or $(JOBS),1)
 	@$(BIN)/python -m tests.simulation.links.mutations --jobs $(or $(JOBS),1)
+	@$(BIN)/python -m tests.simulation.containment.mutations --jobs $(or $(JOBS),1)
 
 sim-raft: $(VENV)/.installed-dev ## Raft alone in a simulator; SEEDS=n, and half as many with voter changes; FIRST=n
 	@RAFTKAFKA_RAFT_SEEDS=$(or $(SEEDS),100) RAFTKAFKA_RAFT_FIRST_SEED=$(or $(FIRST),0) $(BIN)/python -m pytest -q -n auto tests/simulation/raft/test_faults.py

@@ -154,6 +154,10 @@ class SimDisk:
         self.steps_left = 0
         self.on_last_step: Callable[[], None] = lambda: None
         self.now_ms: Callable[[], int] = lambda: 0
+        self.on_write: Callable[[str, int], None] = lambda path, count: None
+        """Called before a write, also if it does not fit."""
+        self.on_delete: Callable[[str, bytes], None] = lambda path, deleted: None
+        """Called after a process has removed, shortened or replaced a file."""
         self.syncs = 0
         self.failed_syncs = 0
 
@@ -169,6 +173,15 @@ class SimDisk:
         for entries in (self.root.entries, self.root.durable):
             entries.pop(path.strip("/"), None)
         self.root.pending.clear()
+        self.used_bytes = _used(self.root)
+
+    def fill(self, *, left_bytes: int) -> None:
+        """Another program's file takes the free space, except for `left_bytes`."""
+        inode = Inode()
+        inode.content = bytearray(max(0, self.capacity_bytes - self.used_bytes - left_bytes))
+        inode.durable = inode.content.copy()
+        name = f"other-{len(self.root.entries)}"
+        self.root.entries[name] = self.root.durable[name] = inode
         self.used_bytes = _used(self.root)
 
     def lose_directory(self, path: str) -> None:
@@ -219,9 +232,14 @@ class SimDisk:
                 self.on_last_step()
 
     def reserve(self, count: int, path: str) -> None:
+        self.on_write(path, count)
         if self.used_bytes + count > self.capacity_bytes:
             raise DiskFullError(f"cannot write to {path}: no space left on device")
         self.used_bytes += count
+
+    def release(self, deleted: bytearray, path: str) -> None:
+        self.used_bytes -= len(deleted)
+        self.on_delete(path, bytes(deleted))
 
 
 class SimFile:
@@ -277,12 +295,13 @@ class SimFile:
 
     def truncate(self, size: int) -> None:
         self.check("truncate")
-        self.disk.host.used_bytes -= max(0, self.size - size)
         if size > self.size:
             self.append([bytes(size - self.size)])
         elif size < self.size:
+            deleted = self.inode.content[size:]
             del self.inode.content[size:]
             self.inode.pending.append(size)
+            self.disk.host.release(deleted, self._path)
 
     def preallocate(self, size: int) -> None: ...
 
@@ -370,8 +389,8 @@ class ProcessDisk(SyncsThen):
         if isinstance(node, Directory):
             raise StorageError(f"cannot remove {path}: it is a directory")
         if node is not None:
-            self.host.used_bytes -= len(node.content)
             parent.change({posixpath.basename(path): None})
+            self.host.release(node.content, path)
 
     def remove_tree(self, path: str) -> None:
         self.check()
@@ -390,7 +409,10 @@ class ProcessDisk(SyncsThen):
         node = parent.entries.get(posixpath.basename(source))
         if node is None:
             raise StorageError(f"cannot rename {source}: no such file")
+        old = parent.entries.get(posixpath.basename(target))
         parent.change({posixpath.basename(source): None, posixpath.basename(target): node})
+        if isinstance(old, Inode) and old is not node:
+            self.host.release(old.content, target)
 
     def file_size(self, path: str) -> int:
         return len(self.host.inode(path).content)
@@ -417,17 +439,17 @@ class ProcessDisk(SyncsThen):
 
     def write_atomic(self, path: str, data: Bytes) -> None:
         self.check("write_atomic", path)
+        self._fail_perhaps(path)
         self.host.reserve(len(data), path)
         parent, name = self.host.directory(posixpath.dirname(path)), posixpath.basename(path)
         old = parent.entries.get(name)
-        if isinstance(old, Inode):
-            self.host.used_bytes -= len(old.content)
-        self._fail_perhaps(path)
         inode = Inode()
         inode.content += data
         inode.durable += data
         parent.change({name: inode})
         parent.sync()
+        if isinstance(old, Inode):
+            self.host.release(old.content, path)
 
     async def replace(self, path: str, data: Bytes) -> None:
         self.check()

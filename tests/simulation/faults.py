@@ -12,6 +12,7 @@ from random import Random
 from typing import TYPE_CHECKING
 
 from tests.simulation.starvation import PERIODS_S, Starvation
+from tests.simulation.task_failures import TASK_FAILURE
 from tests.simulation.world import CLIENTS, SimNode
 
 if TYPE_CHECKING:
@@ -61,6 +62,7 @@ class Faults:
             "new_disk": self._new_disk,
             "lost_log": self._lost_log,
             "starve": self._starve,
+            TASK_FAILURE: self._task_failure,
         }
         if names is None:
             names = tuple(name for name in self._table if random.random() < FAULT_CHANCE)
@@ -106,11 +108,11 @@ class Faults:
         for node in world.nodes.values():
             node.disk.sync_failures = 0
             node.disk.steps_left = 0
-            node.disk.capacity_bytes = 1 << 40
             node.disk.sync_s = (0.0002, 0.003)
             node.clock.jumped_ms = 0
             world.resume(node.node_id)
             self._down_until.pop(node.node_id, None)
+        world.task_failures.heal()
         world.tell("everything is healed")
 
     def _later(self, undo: Undo, *, at_least_s: float = 0.0) -> None:
@@ -126,7 +128,7 @@ class Faults:
         self.world.loop.call_later(at_least_s + self.random.expovariate(1 / self.mean_repair_s), run)
 
     def _count(self, name: str) -> None:
-        self.world.faults_injected[name] = self.world.faults_injected.get(name, 0) + 1
+        self.world.note_fault(name)
 
     def _one(self) -> SimNode:
         """A random node, biased towards partition leaders."""
@@ -185,6 +187,11 @@ class Faults:
             self.world, self.random, [node.node_id for node in nodes], period_s, together=self.random.random() < 0.25
         )
         self._later(starvation.end, at_least_s=3 * period_s)
+
+    def _task_failure(self) -> None:
+        """The input that breaks a task on one node often reaches the others too."""
+        self._count(TASK_FAILURE)
+        self.world.task_failures.plant_some(self.world.nodes.values() if self.random.random() < 0.6 else [self._one()])
 
     def _crash_loop(self) -> None:
         """Crash a node repeatedly during startup."""

@@ -22,6 +22,7 @@ from pathlib import Path
 from typing import Any
 
 from tests.simulation.consumer_groups import scenario as groups
+from tests.simulation.containment import scenario as containment
 from tests.simulation.links import run as links
 from tests.simulation.run import FAULTS_S, Outcome, replay_command, report, simulate
 from tests.simulation.shares import scenario as shares
@@ -38,7 +39,9 @@ UPKEEP = "upkeep"
 GROUPS = "groups"
 SHARES = "shares"
 LINKS = "links"
-SCENARIOS = (ORDINARY, TRANSACTIONS, UPKEEP, GROUPS, SHARES, LINKS)
+CONTAINMENT = "containment"
+_MODULES = {UPKEEP: upkeep, GROUPS: groups, SHARES: shares, LINKS: links, CONTAINMENT: containment}
+SCENARIOS = (ORDINARY, TRANSACTIONS, *_MODULES)
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -116,14 +119,8 @@ def replay_of(plan: Plan, seed: int) -> str:
 def simulate_one(scenario: str, seed: int, *, faults_s: float | None = None, **chosen: Any) -> Outcome:
     if faults_s is not None:
         chosen["faults_s"] = faults_s
-    if scenario == UPKEEP:
-        return upkeep.simulate(seed, **chosen)
-    if scenario == GROUPS:
-        return groups.simulate(seed, **chosen)
-    if scenario == SHARES:
-        return shares.simulate(seed, **chosen)
-    if scenario == LINKS:
-        return links.simulate(seed, **chosen)
+    if scenario in _MODULES:
+        return _MODULES[scenario].simulate(seed, **chosen)
     if scenario == TRANSACTIONS:
         from tests.simulation.transactions.scenario import simulate as simulate_transactions
 
@@ -191,8 +188,7 @@ def _tell(totals: Totals, real_s: float) -> None:
 def _faults_s(plan: Plan) -> float:
     if plan.faults_s is not None:
         return plan.faults_s
-    own = {UPKEEP: upkeep.FAULTS_S, GROUPS: groups.FAULTS_S, SHARES: shares.FAULTS_S, LINKS: links.FAULTS_S}
-    return own.get(plan.scenario, FAULTS_S)
+    return _MODULES[plan.scenario].FAULTS_S if plan.scenario in _MODULES else FAULTS_S
 
 
 def as_report(plan: Plan, totals: Totals, real_s: float) -> dict[str, object]:

@@ -40,6 +40,7 @@ from tests.simulation.disk import ProcessDisk, SimDisk
 from tests.simulation.history import History, NodePartition
 from tests.simulation.loop import OWNER, Incarnation, SimLoop
 from tests.simulation.network import SimNetwork
+from tests.simulation.task_failures import TaskFailures, injecting
 
 EPOCH_MS = 1_700_000_000_000
 LOOKS_PER_LOAD = 7
@@ -87,6 +88,10 @@ class SimNode:
     @property
     def is_paused(self) -> bool:
         return self.process is not None and self.process.paused
+
+    @property
+    def is_ready(self) -> bool:
+        return self.is_up and self.node is not None and self.node._parts is not None and self.node.ready()[0]
 
     def partitions(self) -> Iterable[Partition]:
         if not self.is_up or self.node is None or self.node._parts is None:
@@ -172,6 +177,7 @@ class World:
         self.client_clock = SimClock(self.loop)
         self.bootstrap = ",".join(f"{voter.host}:9092" for voter in voters)
         self.faults_injected: dict[str, int] = {}
+        self.task_failures = TaskFailures(self)
         self.newest_index = 0
         self.newest_image = Image.empty()
         """The newest committed metadata that any node has ever applied."""
@@ -193,6 +199,9 @@ class World:
         self.trace(text)
         if self.readable:
             self.story.append(f"{self.loop.now - 1_000:10.4f}  {text}")
+
+    def note_fault(self, name: str) -> None:
+        self.faults_injected[name] = self.faults_injected.get(name, 0) + 1
 
     # Process lifecycle
 
@@ -229,11 +238,15 @@ class World:
             await running.failure()
         except RaftKafkaError as error:
             self.tell(f"{node.host} cannot go on: {error}")
-            if not (node.disk_suspect and isinstance(error, RaftKafkaError)):
+            if not self.excuses_exit(node, error):
                 self.history.unexpected.append(f"{node.host} stopped of its own at {self.loop.now:.3f}: {error!r}")
             with contextlib.suppress(RaftKafkaError):
                 await running.stop()
         self._end(node, power=False)
+
+    def excuses_exit(self, node: SimNode, error: RaftKafkaError) -> bool:
+        """Whether a fault explains that the node's process ends with this error."""
+        return node.disk_suspect or self.task_failures.may_end(node)
 
     def stop(self, node_id: int) -> None:
         """SIGTERM: an orderly stop."""
@@ -304,10 +317,7 @@ class World:
 
     def ready(self) -> bool:
         """Whether every node is up and ready."""
-        return all(
-            node.is_up and node.node is not None and node.node._parts is not None and node.node.ready()[0]
-            for node in self.nodes.values()
-        )
+        return all(node.is_ready for node in self.nodes.values())
 
     async def _look(self) -> None:
         looks = 0
@@ -329,7 +339,7 @@ class World:
             finally:
                 looking.cancel()
 
-        with observers.observing(self), _logging_to(self):
+        with observers.observing(self), injecting(self), _logging_to(self):
             self.loop.run(everything())
         for where, message, error in self.loop.errors:
             self.history.unexpected.append(f"nobody caught on {where}: {message}: {error!r}")

@@ -14,6 +14,7 @@ from dataclasses import replace
 from random import Random
 from typing import Any
 
+from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.model.errors import ProtocolError
 from raftkafka.model.settings.values import Listener, ZooKeeperSettings
 from raftkafka.model.zookeeper.acl import OPEN_ACL
@@ -31,6 +32,7 @@ from tests.simulation.world import World
 PORT = 2181
 TIMEOUT_S = 4.0
 FAULTS_S = 20.0
+FAULTS = ("kill", "pause", "isolate", "client cut", "client pause", "client dies", "reset", "task failure")
 CLIENTS = 4
 PATHS = tuple(f"/plain{number}" for number in range(3))
 NUMBERS = "/numbers"
@@ -314,6 +316,7 @@ class Scenario:
     async def _heal(self) -> None:
         world = self.world
         world.network.heal_all()
+        world.task_failures.heal()
         for client in self.clients:
             self._wake(client)
         for node_id, node in world.nodes.items():
@@ -331,7 +334,7 @@ class Scenario:
 
     async def _fault(self) -> None:
         world, random = self.world, self.random
-        fault = random.choice(("kill", "pause", "isolate", "client cut", "client pause", "client dies", "reset"))
+        fault = random.choice(FAULTS)
         node = world.nodes[random.choice(list(world.nodes))]
         client = random.choice(self.clients)
         host = client.process.host
@@ -353,6 +356,10 @@ class Scenario:
                 world.tell(f"{own} is cut off from {cut}")
                 world.network.sever(ways)
                 self._later(for_s, lambda: world.network.heal(ways))
+            case "task failure":
+                kind = random.choice([each for each in TaskKind if each.startswith("zookeeper")])
+                for each in world.nodes.values():
+                    world.task_failures.plant(each, kind, chance=0.3, failures=2)
             case "client pause":
                 world.tell(f"{host} is paused")
                 client.process.paused = True

@@ -68,8 +68,8 @@ class Applications(Workload):
             clock=self.world.client_clock,
         )
 
-    def _send(self, producer: Producer, partition: ClientPartition) -> asyncio.Future[object]:
-        value = b"%s-%06d" % (PRODUCER, self._number) + b"." * self.random.choice([10, 100, 1_000])
+    def _send(self, producer: Producer, partition: ClientPartition, *, padding: int = 0) -> asyncio.Future[object]:
+        value = b"%s-%06d" % (PRODUCER, self._number) + b"." * (padding or self.random.choice([10, 100, 1_000]))
         self._number += 1
         self.world.history.sent.add(value)
         future = producer.send(partition[0], value, partition=partition[1])

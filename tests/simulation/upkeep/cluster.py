@@ -20,6 +20,8 @@ class Cluster(World):
     """Voters, and observers of which some start later. Timers are slow, because idle nodes cost most of a run."""
 
     look_interval_s = 0.25
+    has_room_to_spread = True
+    """Without room, a balance may end with uneven shares, or with replicas that share a machine."""
 
     def __init__(self, seed: int, *, readable: bool = False) -> None:
         random = Random(seed ^ 0xBA1A)
@@ -84,6 +86,10 @@ class Cluster(World):
                 machine=f"machine{number}" if machines else None,
                 rack=f"rack{number % racks}" if racks else None,
             )
+
+    def note_action(self, name: str, detail: object) -> None:
+        self.upkeep.actions[name] += 1
+        self.tell(f"== {name}: {detail}")
 
     def machine_of(self, node_id: int) -> str:
         node = self.nodes[node_id]

@@ -33,7 +33,28 @@ def has_entry(directory: Directory | None, entry: Entry) -> bool:
 def has_records(disk: SimDisk, partition: ClientPartition, values: Iterable[bytes]) -> bool:
     """Whether the partition's segments contain all these values, which are unique and not compressed."""
     segments = b"".join(_synced(disk.find(f"{DATA}/{partition[0]}-{partition[1]}"), ".log"))
-    return all(value in segments for value in values)
+    return all(contains(segments, value) for value in values)
+
+
+def contains(segment: bytes | bytearray, value: bytes) -> bool:
+    """Like `in`, which is slow for values that consist mostly of padding."""
+    label, at = value[: value.find(b".")], -1
+    while (at := segment.find(label, at + 1)) >= 0:
+        if segment.startswith(value, at):
+            return True
+    return False
+
+
+def log_bytes(disk: SimDisk, partition: ClientPartition) -> int:
+    """The space that the partition's segments take, synced or not."""
+    found = disk.find(f"{DATA}/{partition[0]}-{partition[1]}")
+    files = found.entries.items() if isinstance(found, Directory) else ()
+    return sum(len(each.content) for name, each in files if name.endswith(".log") and isinstance(each, Inode))
+
+
+def partition_of(segment_path: str) -> ClientPartition:
+    topic, _, number = segment_path.split("/")[2].rpartition("-")
+    return topic, int(number)
 
 
 def _synced(directory: Directory | Inode | None, suffix: str) -> list[bytearray]:

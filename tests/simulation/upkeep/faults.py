@@ -31,14 +31,16 @@ AMBUSH_CHANCES = {
 class UpkeepFaults(Faults):
     """`names` chooses the faults; None lets the seed choose, from all but those in `without`."""
 
+    lasting_chances = LASTING
+
     def __init__(
         self, cluster: Cluster, random: Random, *, names: tuple[str, ...] | None, without: tuple[str, ...]
     ) -> None:
         if names is None:
-            chances = dict.fromkeys(SHORT, SHORT_CHANCE) | LASTING
+            chances = dict.fromkeys(SHORT, SHORT_CHANCE) | self.lasting_chances
             names = tuple(name for name, chance in chances.items() if random.random() < chance)
-        self.lasting = [name for name in names if name in LASTING and name not in without]
-        super().__init__(cluster, random, names=names, without=(*without, *LASTING))
+        self.lasting = [name for name in names if name in self.lasting_chances and name not in without]
+        super().__init__(cluster, random, names=names, without=(*without, *self.lasting_chances))
         self.cluster = cluster
         self.mean_pause_s = random.choice([1.5, 3.0, 6.0])
         self._table["no_majority"] = self._no_majority
@@ -48,13 +50,16 @@ class UpkeepFaults(Faults):
     async def strike(self, duration_s: float) -> None:
         """Inject faults and start the new nodes, until cancelled."""
         plans = [self.run(), *[self._join(each, duration_s) for each in self.cluster.newcomers]]
+        await asyncio.gather(*plans, *[self._last(name, duration_s) for name in self.lasting])
+
+    async def _last(self, name: str, duration_s: float) -> None:
         lasting = {
             "absence": self._absence,
             "gone": self._gone,
             "empty_disk": self._empty_disks,
             "ambush": self._ambush,
         }
-        await asyncio.gather(*plans, *[lasting[name](duration_s) for name in self.lasting])
+        await lasting[name](duration_s)
 
     def heal(self) -> None:
         """Revert all faults, except that a node that is gone stays away."""

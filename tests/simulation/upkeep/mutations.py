@@ -32,12 +32,12 @@ def repair_by_dropping_the_replica() -> Bug:
     """A plan takes the replica off a leaving broker, and finds it no successor."""
 
     def make(original: Any) -> Any:
-        def plan(image: Any, aim: moves.Aim, sizes: Any) -> list[moves.Move]:
+        def plan(image: Any, aim: moves.Aim, *rest: Any) -> list[moves.Move]:
             return [
                 each._replace(after=tuple(node for node in each.before if node not in aim.leaving) or each.after)
                 if aim.leaving.intersection(each.before)
                 else each
-                for each in original(image, aim, sizes)
+                for each in original(image, aim, *rest)
             ]
 
         return plan
@@ -79,8 +79,8 @@ def unregister_a_broker_with_replicas() -> Iterator[None]:
     """A removal does not wait until the broker is empty."""
 
     def survey(original: Any) -> Any:
-        def without_removed(image: Any, aim: moves.Aim, sizes: Any) -> moves.Survey:
-            found = original(image, aim, sizes)
+        def without_removed(image: Any, aim: moves.Aim, *rest: Any) -> moves.Survey:
+            found = original(image, aim, *rest)
             for node_id in image.upkeep.removing:
                 found.held[node_id] = 0
             return found

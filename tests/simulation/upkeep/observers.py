@@ -37,6 +37,7 @@ class Observer:
         self.cluster = cluster
         self.history = cluster.upkeep
         self.on_action: Callable[[str], None] = lambda name: None
+        self.on_commit: Callable[[Image, Image], None] = lambda before, after: None
         self._index = 0
         self._fenced_at: dict[int, float] = {}
         self._had_majority_at: dict[int, float] = {}
@@ -108,8 +109,7 @@ class Observer:
                 self._had_majority_at[node.node_id] = cluster.loop.now
 
     def _count(self, action: str, detail: object) -> None:
-        self.history.actions[action] += 1
-        self.cluster.tell(f"== {action}: {detail}")
+        self.cluster.note_action(action, detail)
         self.on_action(action)
 
     # Raft
@@ -154,6 +154,7 @@ class Observer:
     # Metadata
 
     def _compare(self, before: Image, after: Image, entry: bytes) -> None:
+        self.on_commit(before, after)
         self._compare_brokers(before, after)
         self._compare_goals(before, after)
         asked = [each for each in decode(entry) if isinstance(each, ReassignPartition)]
@@ -196,7 +197,7 @@ class Observer:
         elif by_operator:
             action, cluster.overruled_at = "move by hand", now
         elif before.adding or before.removing:
-            action = "move redirected"
+            action = "move withdrawn" if set(after.replicas) == before.origin else "move redirected"
         elif not given_up:
             action = "preferred leader changed"
         elif given_up & leaving:

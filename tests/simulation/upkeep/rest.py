@@ -34,8 +34,8 @@ def needs_absent_nodes(cluster: Cluster) -> bool:
     return is_misplaced or is_vote_kept or _is_removal_unsafe(cluster) or not has_majority(cluster)
 
 
-def repairs_left(cluster: Cluster) -> Iterator[str]:
-    """What must happen even while a node that the cluster needs is away."""
+def brokers_unsettled(cluster: Cluster) -> Iterator[str]:
+    """The nodes of which the metadata does not yet say whether they are there."""
     image = cluster.newest_image
     for node in cluster.present():
         broker = image.brokers.get(node.node_id)
@@ -48,6 +48,11 @@ def repairs_left(cluster: Cluster) -> Iterator[str]:
     for node_id in cluster.away & image.brokers.keys():
         if not image.brokers[node_id].fenced:
             yield f"node{node_id} is away and not fenced"
+
+
+def repairs_left(cluster: Cluster) -> Iterator[str]:
+    """What must happen even while a node that the cluster needs is away."""
+    yield from brokers_unsettled(cluster)
     able = takers(cluster)
     for partition, state in cluster.partitions().items():
         factor = len(state.replicas) - len(state.removing)
@@ -73,8 +78,9 @@ def work_left(cluster: Cluster) -> Iterator[str]:
         # As in Kafka, unregistering a stopped voter leaves its vote. A removal must take it.
         if node_id in cluster.removed or node_id not in cluster.away:
             yield f"node{node_id} is a voter and no broker"
-    yield from _machines_shared(cluster)
-    yield from _shares_missing(cluster)
+    if cluster.has_room_to_spread:
+        yield from _machines_shared(cluster)
+        yield from _shares_missing(cluster)
 
 
 def _votes_missing(cluster: Cluster) -> Iterator[str]:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import time
 from collections.abc import Callable, Iterable
+from contextlib import ExitStack
 from random import Random
 
 from tests.simulation import observers, run
@@ -21,41 +22,87 @@ REST_S = 60.0
 """U8: the controller finishes its work within this time after the faults."""
 
 
-async def scenario(
-    cluster: Cluster, observer: Observer, *, faults_s: float, faults: tuple[str, ...] | None, without: tuple[str, ...]
-) -> None:
-    random = Random(cluster.random.getrandbits(64))
-    applications = Applications(cluster, Random(random.getrandbits(64)))
-    operator = Operator(cluster, Random(random.getrandbits(64)))
-    storm = UpkeepFaults(cluster, Random(random.getrandbits(64)), names=faults, without=without)
-    cluster.network.delay_s = random.choice([0.0001, 0.0005, 0.005])
-    for node in cluster.present():
-        cluster.boot(node.node_id)
-    cluster.loop.create_task(observer.watch_majorities(), context=cluster.clients.context.copy())
-    if not await cluster.until(lambda: _has_formed(cluster), timeout_s=run.FORM_S):
-        cluster.history.not_healed = "the cluster did not form"
-        return
-    await cluster.as_client(applications.create_topics())
-    if not await cluster.as_client(applications.fill(random.choice([1, 10, 25]))):
-        cluster.history.not_healed = "the first records are not acknowledged"
-        return
-    clients = [cluster.as_client(applications.produce()), cluster.as_client(operator.work())]
-    cluster.tell(f"faults from here on: {', '.join([*storm.lasting, *storm.names])}, every {storm.mean_pause_s:g} s")
-    observer.on_action = storm.notice
-    striking = cluster.loop.create_task(storm.strike(faults_s))
-    supervising = cluster.loop.create_task(storm.supervise())
-    await asyncio.sleep(faults_s)
-    striking.cancel()
-    storm.heal()
-    applications.producing = operator.working = False
-    await asyncio.gather(*clients)
-    await asyncio.sleep(max(0.0, operator.unsure_until - cluster.loop.now))
-    if await _comes_to_rest(cluster, storm, operator):
-        await _read_everything(cluster, applications)
-    else:
-        cluster.history.not_healed = "the controller has work left"
-    supervising.cancel()
-    await run.read_replicas(cluster)
+class Scenario:
+    """The containment scenario replaces the two types, and extends the public methods."""
+
+    applications_type = Applications
+    faults_type = UpkeepFaults
+
+    def __init__(self, cluster: Cluster, *, faults: tuple[str, ...] | None, without: tuple[str, ...]) -> None:
+        self.cluster = cluster
+        self.history = cluster.history
+        self.random = random = Random(cluster.random.getrandbits(64))
+        self.observer = Observer(cluster)
+        self.applications = self.applications_type(cluster, Random(random.getrandbits(64)))
+        self.operator = Operator(cluster, Random(random.getrandbits(64)))
+        self.storm = self.faults_type(cluster, Random(random.getrandbits(64)), names=faults, without=without)
+        self._observing = ExitStack()
+
+    def outcome(self, faults_s: float) -> run.Outcome:
+        """Run the scenario and check everything."""
+        began, cluster, history = time.perf_counter(), self.cluster, self.history
+        with self._observing:
+            self._observing.enter_context(self.observer.observing())
+            cluster.run(self.run(faults_s))
+        return run.Outcome(
+            seed=cluster.seed,
+            violations=self.violations(),
+            hash=cluster.hash,
+            story=cluster.story,
+            faults=cluster.faults_injected,
+            acknowledged=len(history.acknowledged),
+            unacknowledged=len(history.unacknowledged),
+            read=len(history.reads),
+            stranded=False,
+            virtual_s=cluster.loop.now - 1_000,
+            real_s=time.perf_counter() - began,
+            actions=dict(cluster.upkeep.actions),
+        )
+
+    def violations(self) -> list[str]:
+        return checks.violations(self.cluster.upkeep) + violations(self.history)
+
+    async def run(self, faults_s: float) -> None:
+        cluster, applications, operator, storm = self.cluster, self.applications, self.operator, self.storm
+        cluster.network.delay_s = self.random.choice([0.0001, 0.0005, 0.005])
+        for node in cluster.present():
+            cluster.boot(node.node_id)
+        cluster.as_client(self.observer.watch_majorities())
+        if not await cluster.until(lambda: _has_formed(cluster), timeout_s=run.FORM_S):
+            cluster.history.not_healed = "the cluster did not form"
+            return
+        await cluster.as_client(applications.create_topics())
+        if not await self.fill():
+            cluster.history.not_healed = "the first records are not acknowledged"
+            return
+        clients = [cluster.as_client(applications.produce()), cluster.as_client(operator.work())]
+        cluster.tell(
+            f"faults from here on: {', '.join([*storm.lasting, *storm.names])}, every {storm.mean_pause_s:g} s"
+        )
+        self.observer.on_action = storm.notice
+        striking = cluster.loop.create_task(storm.strike(faults_s))
+        supervising = cluster.loop.create_task(storm.supervise())
+        await asyncio.sleep(faults_s)
+        striking.cancel()
+        storm.heal()
+        applications.producing = operator.working = False
+        await asyncio.gather(*clients)
+        await asyncio.sleep(max(0.0, operator.unsure_until - cluster.loop.now))
+        await self.after_faults()
+        if await _comes_to_rest(cluster, storm, operator):
+            await _read_everything(cluster, applications)
+        else:
+            cluster.history.not_healed = "the controller has work left"
+        supervising.cancel()
+        await run.read_replicas(cluster)
+        self._observing.close()
+
+    async def fill(self) -> bool:
+        """Write the first records; return whether all were acknowledged."""
+        return await self.cluster.as_client(self.applications.fill(self.random.choice([1, 10, 25])))
+
+    async def after_faults(self) -> None:
+        """Runs before the cluster has to come to rest."""
 
 
 def _has_formed(cluster: Cluster) -> bool:
@@ -133,22 +180,4 @@ def simulate(
     without: tuple[str, ...] = (),
 ) -> run.Outcome:
     """Run one seed and check everything."""
-    began = time.perf_counter()
-    cluster = Cluster(seed, readable=readable)
-    observer = Observer(cluster)
-    with observer.observing():
-        history = cluster.run(scenario(cluster, observer, faults_s=faults_s, faults=faults, without=without))
-    return run.Outcome(
-        seed=seed,
-        violations=checks.violations(cluster.upkeep) + violations(history),
-        hash=cluster.hash,
-        story=cluster.story,
-        faults=cluster.faults_injected,
-        acknowledged=len(history.acknowledged),
-        unacknowledged=len(history.unacknowledged),
-        read=len(history.reads),
-        stranded=False,
-        virtual_s=cluster.loop.now - 1_000,
-        real_s=time.perf_counter() - began,
-        actions=dict(cluster.upkeep.actions),
-    )
+    return Scenario(Cluster(seed, readable=readable), faults=faults, without=without).outcome(faults_s)

@@ -1,0 +1,1 @@
+"""The upkeep scenario with small disks, failing tasks and wiped majorities: `make sim SCENARIO=containment`."""
