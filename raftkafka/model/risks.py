@@ -112,10 +112,10 @@ _KINDS: Final = {
 REPLICATE_COMMAND: Final = "rk cluster replicate"
 
 _REMEDIES: Final = {
-    Action.START_NODES: "Start {all}. If a node is gone for good, replace it or use `rk cluster remove`.",
+    Action.START_NODES: "Start {all}. If a node is gone for good, follow the runbook replace-a-dead-node.",
     Action.CHECK_NETWORK: "Check the logs of the nodes and the network between them.",
-    Action.CATCH_UP: "Wait for {all} to catch up. `rk why partition` explains a replica that does not.",
-    Action.ELECT: "Ask `rk why partition` for the cause. `rk cluster elect-leaders --unclean` may lose records.",
+    Action.CATCH_UP: "Wait for {all} to catch up. `rk why partition TOPIC-N` explains a replica that does not.",
+    Action.ELECT: "Ask `rk why partition TOPIC-N` for the cause, and follow the runbook partitions-without-leader.",
     Action.REPLICATE: f"Run `{REPLICATE_COMMAND}`.",
     Action.ADD_BROKERS: f"Add brokers, or lower min.insync.replicas below their number. Then run `{REPLICATE_COMMAND}`.",
     Action.ADD_VOTERS: "Grow to three voters with `rk cluster add-voter`, or a local cluster with `rk up --nodes 3`.",

@@ -9,7 +9,7 @@ from itertools import count
 import pytest
 import pytest_asyncio
 
-from raftkafka.client import ConfigResource, Consumer, Producer, TopicPartition
+from raftkafka.client import Admin, ConfigResource, Consumer, Producer, TopicPartition
 from raftkafka.model.api.configs import AlterableConfig, ResourceType
 from raftkafka.model.rights import CLUSTER_NAME, AclBinding, AclFilter, AclOperation, AclResourceType
 from tests.clusters import eventually
@@ -135,7 +135,7 @@ async def test_risks_name_no_hidden_topic_and_do_not_pass_over_it(shop):
     [single] = [each for each in risks if (each["kind"], each["subject"]) == ("single_replica", "topics")]
     assert single["topics"] == ["orders"]
     assert single["topic_count"] > 1
-    async with shop.cluster.admin(browser.session["user"]) as admin:
+    async with Admin(shop.cluster.bootstrap, **shop.cluster.options(user=browser.session["user"])) as admin:
         found = await admin.describe_risks()
     assert "topics_unchecked" in [each.kind for each in found.if_stops(1)]
     assert not [each for each in (HIDDEN, "__consumer_offsets") if each in f"{risks} {found}"]

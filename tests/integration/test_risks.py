@@ -9,15 +9,21 @@ from urllib.request import urlopen
 
 import pytest
 
-from raftkafka.cli.up.growth import grow
+from raftkafka.cli.up.growth import _grow
 from raftkafka.cli.up.layout import HOST
 from raftkafka.client import Admin, Producer, TopicPartition
 from raftkafka.model.features import SUPPORTED
 from raftkafka.model.topics import INTERNAL_TOPICS, TRANSACTIONS_TOPIC
 from tests.clusters import eventually
-from tests.integration.test_upkeep_commands import rk
+from tests.integration.test_cli_errors import rk as run_rk
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(240)]
+
+
+async def rk(line, servers, code=0):
+    done = await run_rk(*line.split(), "--bootstrap-server", servers)
+    assert done.returncode == code, done
+    return done.stdout.decode()
 
 
 async def all_report(cluster, *kinds):
@@ -85,7 +91,7 @@ async def test_a_grown_cluster_protects_its_internal_topics(new_cluster, created
     if created == "before":
         await use_internal_topics(cluster)
     if way == "rk up":
-        await asyncio.to_thread(grow, cluster.places)
+        await _grow(cluster.places, {})
     else:
         for node_id in (2, 3):
             await rk(f"cluster add-voter {node_id} {raft[node_id]}", cluster.bootstrap)

@@ -22,3 +22,12 @@ tests:
       - expr: count by (alertname) (ALERTS{alertname="RaftKafkaBackgroundTaskFailing", alertstate="firing"})
         eval_time: 14m
         exp_samples: []
+  - name: a restart resets an old count
+    interval: 15s
+    input_series:
+      - series: 'raftkafka_background_failures_total{cluster="main", instance="n1:9644", job="raftkafka", task="retention", unit="task"}'
+        values: '3x8 0x80'
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertname="RaftKafkaBackgroundTaskFailing", alertstate="firing"})
+        eval_time: 5m
+        exp_samples: []
