@@ -96,8 +96,12 @@ nodeSelector: {}
 tolerations: []
 priorityClassName: ""
 
-# A restart takes seconds. After `kubectl scale`, a pod has this long to hand over its replicas.
-terminationGracePeriodSeconds: 1800
+# A restart takes seconds. A pod has this long to wait for missing nodes in a rollout, and to hand over its replicas
+# after `kubectl scale`. Then it stops, whatever stops with it.
+terminationGracePeriodSeconds: 86400
+
+# How long name servers and clients keep the previous address of a pod. A new pod is not ready sooner.
+dnsCacheSeconds: 30
 
 podAnnotations: {}
 podLabels: {}

@@ -24,11 +24,11 @@ PATIENCE_S: Final = 120.0
 _CONTROLLERS: Final = "statefulset,job,serviceaccount,root-ca-cert-publisher,pvc-protection,garbagecollector,disruption"
 
 
-def until(condition: Callable[[], Any], what: str) -> Any:
+def until(condition: Callable[[], Any], what: str, patience_s: float = PATIENCE_S) -> Any:
     """The first true value of `condition`."""
-    deadline = time.monotonic() + PATIENCE_S
+    deadline = time.monotonic() + patience_s
     while not (value := condition()):
-        assert time.monotonic() < deadline, f"not within {PATIENCE_S:g} s: {what}"
+        assert time.monotonic() < deadline, f"not within {patience_s:g} s: {what}"
         time.sleep(0.5)
     return value
 

@@ -60,7 +60,7 @@ class Installation:
                 and all(each.is_ready and each.uid not in (without or []) for each in pods)
             )
 
-        until(is_settled, f"{replicas} ready pods")
+        until(is_settled, f"{replicas} ready pods", PATIENCE_S * max(1, replicas))
         if replicas:
             until(lambda: f" {self.service}\n" in self.kubelet.network.hosts.read_text(), "the Service's endpoints")
 

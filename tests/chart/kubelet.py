@@ -10,6 +10,7 @@ import subprocess
 import threading
 import time
 import traceback
+from collections import deque
 from collections.abc import Callable
 from functools import partial
 from pathlib import Path
@@ -29,7 +30,8 @@ _RESTART_DELAY_S: Final = 3.0
 class Kubelet:
     """`pods` has every pod that has ever been seen, by uid. `faults` lists what a healthy release never causes.
 
-    Pods whose names are in `unscheduled` stay pending.
+    Pods whose names are in `unscheduled` stay pending, and so do those whose image has the tag `missing`. A pod's name
+    follows its address after `name_cache_s`. The delay of the readiness probe, which waits for that, is cut to it.
     """
 
     def __init__(self, api: Api, network: Network, image: Image, directory: Path) -> None:
@@ -37,6 +39,8 @@ class Kubelet:
         self.pods: dict[str, Pod] = {}
         self.faults: list[str] = []
         self.unscheduled: set[str] = set()
+        self.name_cache_s = 0.0
+        self._answers: deque[tuple[float, list[tuple[str, str]]]] = deque()
         self._services: list[dict[str, Any]] = []
         for number in range(6):
             labels = {"topology.kubernetes.io/zone": f"zone-{number % 3}"}
@@ -62,12 +66,22 @@ class Kubelet:
                 if uid not in listed or "deletionTimestamp" in listed[uid]["metadata"]:
                     pod.deleted.set()
             self._services = self.api.get("/api/v1/services")["items"]
-            self.network.publish([pair for each in self._services for pair in self._names(each)])
+            self._publish()
             for service in self._services:
                 for port in service["spec"]["ports"]:
                     if "nodePort" in port:
                         self.network.forward(port["nodePort"], partial(self._target, service, port["targetPort"]))
             time.sleep(_POLL_S)
+
+    def _publish(self) -> None:
+        """Only the names of headless Services lag, because the address of another Service never changes."""
+        names: dict[bool, list[tuple[str, str]]] = {True: [], False: []}
+        for each in self._services:
+            names[each["spec"]["clusterIP"] == "None"] += self._names(each)
+        self._answers.append((time.monotonic(), names[True]))
+        while len(self._answers) > 1 and self._answers[1][0] <= time.monotonic() - self.name_cache_s:
+            self._answers.popleft()
+        self.network.publish(self._answers[0][1] + names[False])
 
     def endpoints(self, service: dict[str, Any]) -> list[Pod]:
         spec = service["spec"]
@@ -108,7 +122,8 @@ class Pod:
         self.is_ready = False
 
     def live(self) -> None:
-        while not self._has_volumes() or self.name in self._kubelet.unscheduled:
+        lacks_image = self.manifest["spec"]["containers"][0]["image"].endswith(":missing")
+        while lacks_image or not self._has_volumes() or self.name in self._kubelet.unscheduled:
             if self.deleted.wait(_POLL_S):
                 return
         machine = f"machine-{self.manifest['metadata']['labels'].get('apps.kubernetes.io/pod-index', 0)}"
@@ -159,6 +174,8 @@ class Pod:
         """Probe the container until it exits or the pod is deleted."""
         probes = {kind: container.spec.get(f"{kind}Probe") for kind in ("startup", "liveness", "readiness")}
         due, failures = dict.fromkeys([*probes, "volumes"], 0.0), dict.fromkeys(probes, 0)
+        delay_s = (probes["readiness"] or {}).get("initialDelaySeconds", 0)
+        due["readiness"] = time.monotonic() + min(delay_s, self._kubelet.name_cache_s)
         has_started = False
         while container.process.poll() is None and not self.deleted.wait(0.2):
             if time.monotonic() >= due["volumes"]:

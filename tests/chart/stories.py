@@ -22,6 +22,7 @@ from tests.chart.installation import Installation
 from tests.chart.load import PARTITIONS, TOPIC, Load
 from tests.chart.manual import manual
 from tests.chart.network import HUB
+from tests.chart.troubles import TROUBLES
 
 
 def validation(it: Installation) -> None:
@@ -284,5 +285,5 @@ def _scrape(it: Installation) -> str:
 
 STORIES: Final[dict[str, Callable[[Installation], None]]] = {
     each.__name__.replace("_", "-"): each
-    for each in (validation, lifecycle, without_hooks, without_pod_0, voters, secure, manual)
+    for each in (validation, lifecycle, without_hooks, without_pod_0, voters, secure, manual, *TROUBLES)
 }

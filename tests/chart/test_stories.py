@@ -19,6 +19,15 @@ pytestmark = [pytest.mark.long, pytest.mark.timeout(1500)]
     "story", ["validation", "lifecycle", "without-hooks", "without-pod-0", "voters", "secure", "manual"]
 )
 def test_story(story):
+    tell(story)
+
+
+@pytest.mark.parametrize("story", ["pod-down", "by-hand", "from-0-3-0", "cached-names"])
+def test_trouble(story):
+    tell(story)
+
+
+def tell(story):
     if reason := missing() or next((f"{each} is not installed" for each in TOOLS if not shutil.which(each)), None):
         pytest.skip(reason)
     if subprocess.run(["unshare", "--net", "--pid", "--fork", "true"], check=False).returncode:

@@ -27,11 +27,14 @@
   "cluster.auto.balance.enable" true
   "default.replication.factor" $factor
   "min.insync.replicas" (ternary 2 1 (ge $factor 3))
-  "offsets.topic.replication.factor" (min 3 .Values.replicas)
-  "transaction.state.log.replication.factor" (min 3 .Values.replicas)
-  "transaction.state.log.min.isr" (ternary 2 1 (ge (int .Values.replicas) 3))
   "allow.insecure.listeners" (ne $protocol "SASL_SSL")
 -}}
+{{- /* Otherwise the nodes size the internal topics by the voters, which stays right after `kubectl scale`. */ -}}
+{{- if ge (int .Values.replicas) (min 3 .Values.voters) -}}
+  {{- $_ := set $settings "offsets.topic.replication.factor" (min 3 .Values.replicas) -}}
+  {{- $_ := set $settings "transaction.state.log.replication.factor" (min 3 .Values.replicas) -}}
+  {{- $_ := set $settings "transaction.state.log.min.isr" (ternary 2 1 (ge (int .Values.replicas) 3)) -}}
+{{- end -}}
 {{- if $tls -}}
   {{- $_ := set $settings "ssl.truststore.location" "/etc/raftkafka/tls/ca.crt" -}}
 {{- end -}}

@@ -7,5 +7,6 @@ data:
     {{- include "raftkafka.settings" . | trim | nindent 4 }}
   release.json: |
     {{- include "raftkafka.release" . | nindent 4 }}
+  guards-rollouts: "true"
   size.json: |
     {{- dict "replicas" (int .Values.replicas) | toJson | nindent 4 }}

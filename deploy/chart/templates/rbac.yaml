@@ -5,7 +5,7 @@ metadata:
   {{- include "raftkafka.metadata" (list . "") | nindent 2 }}
 ---
 # A stopping pod reads its StatefulSet to tell a scale-down from a restart. A new pod reads that and the claim of
-# pod 0 to tell an installation from a growing cluster.
+# pod 0 to tell an installation from a growing cluster. In a rollout, pods read each other and replace those that are down.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -13,6 +13,14 @@ metadata:
 rules:
   - {apiGroups: [apps], resources: [statefulsets], resourceNames: [{{ $name }}], verbs: [get]}
   - {apiGroups: [""], resources: [persistentvolumeclaims], resourceNames: [data-{{ $name }}-0], verbs: [get]}
+  - apiGroups: [""]
+    resources: [pods]
+    verbs: [get, delete]
+    # A role cannot select by label. The spare names are for `kubectl scale`.
+    resourceNames:
+      {{- range until (add .Values.replicas 32 | int) }}
+      - {{ $name }}-{{ . }}
+      {{- end }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding

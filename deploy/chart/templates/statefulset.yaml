@@ -1,4 +1,6 @@
 {{- $scheme := include "raftkafka.httpScheme" . -}}
+{{- /* With --reuse-values, an upgrade lacks the values that the installed chart did not have. */ -}}
+{{- $cached := ternary .Values.dnsCacheSeconds 30 (hasKey .Values "dnsCacheSeconds") | int -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -6,10 +8,13 @@ metadata:
 spec:
   replicas: {{ .Values.replicas }}
   serviceName: {{ include "raftkafka.name" . }}-pods
-  # No pod is ready before a majority of the voters runs. Updates still replace one pod at a time.
+  # No pod is ready before a majority of the voters runs. Updates still replace one pod at a time, but
+  # even if a lower one is down, so the preStop hook waits until the cluster can spare the node.
   podManagementPolicy: Parallel
   updateStrategy:
     type: RollingUpdate
+    # Without this key, a pod that is deleted ahead of its turn comes back with its old template.
+    rollingUpdate: {}
   selector:
     matchLabels:
       {{- include "raftkafka.selector" . | nindent 6 }}
@@ -50,6 +55,9 @@ spec:
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             - name: NODE_NAME
               valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
+            - name: POD_IP
+              valueFrom: {fieldRef: {fieldPath: status.podIP}}
+            - {name: DNS_CACHE_SECONDS, value: "{{ $cached }}"}
             {{- if .Values.external.enabled }}
             - name: HOST_IP
               valueFrom: {fieldRef: {fieldPath: status.hostIP}}
@@ -82,6 +90,10 @@ spec:
             terminationGracePeriodSeconds: 30
           readinessProbe:
             httpGet: {path: /health/ready, port: http, scheme: {{ $scheme }}}
+            {{- with $cached }}
+            # The next pod hands its partitions to this one, so clients must have forgotten its previous address.
+            initialDelaySeconds: {{ . }}
+            {{- end }}
             periodSeconds: 2
             timeoutSeconds: 2
             failureThreshold: 3

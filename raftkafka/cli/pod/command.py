@@ -48,12 +48,12 @@ def join(directory: Path) -> None:
 def leave(directory: Path) -> int:
     """Remove this node from the cluster if its StatefulSet has been scaled down.
 
-    This is the pod's preStop hook. It returns at once if the pod only restarts.
+    This is the pod's preStop hook. In a rollout, it waits until the cluster can spare the node.
     """
-    from raftkafka.cli.pod.leaving import leave_if_scaled_down
+    from raftkafka.cli.pod.leaving import prepare_stop
     from raftkafka.cli.pod.release import Release
 
-    return leave_if_scaled_down(Release.read(directory), os.environ)
+    return prepare_stop(Release.read(directory), os.environ)
 
 
 @pod.command()
@@ -65,11 +65,11 @@ def shrink(directory: Path, replicas: int) -> int:
     Helm runs this before each upgrade and rollback.
     """
     from raftkafka.cli.output import say
-    from raftkafka.cli.pod.leaving import shrink_to
     from raftkafka.cli.pod.release import DESCRIPTION, Release
+    from raftkafka.cli.pod.upgrading import prepare_upgrade
 
     if not (directory / DESCRIPTION).exists():
         # Deployment tools run upgrade hooks before the first installation too.
         say(f"{directory} has no {DESCRIPTION}, so there is no cluster to shrink")
         return 0
-    return shrink_to(Release.read(directory), replicas)
+    return prepare_upgrade(Release.read(directory), replicas, os.environ)

@@ -1,4 +1,4 @@
-"""Reads one object from the Kubernetes API, with the pod's service account. Layer 5."""
+"""Calls the Kubernetes API, with the pod's service account. Layer 5."""
 
 from __future__ import annotations
 
@@ -19,12 +19,18 @@ class KubernetesError(RaftKafkaError):
     """`status` is the HTTP status, or 0 if there was no response."""
 
     def __init__(self, path: str, reason: str, status: int = 0) -> None:
-        super().__init__(f"cannot read {path} from the Kubernetes API: {reason}")
+        super().__init__(f"the request for {path} to the Kubernetes API has failed: {reason}")
         self.status = status
 
 
 def read_object(path: str, environment: Mapping[str, str]) -> Any:
     """The JSON document at `path`. Raises KubernetesError."""
+    return call("GET", path, environment)
+
+
+def call(method: str, target: str, environment: Mapping[str, str], body: object = None, kind: str = "json") -> Any:
+    """The JSON response. `kind` is the media subtype of the body. Raises KubernetesError."""
+    path = target.partition("?")[0]
     host, port = environment.get("KUBERNETES_SERVICE_HOST"), environment.get("KUBERNETES_SERVICE_PORT", "443")
     if not host:
         raise KubernetesError(path, "KUBERNETES_SERVICE_HOST is not set")
@@ -35,12 +41,24 @@ def read_object(path: str, environment: Mapping[str, str]) -> Any:
         context.verify_flags &= ~ssl.VERIFY_X509_STRICT
         connection = http.client.HTTPSConnection(host, int(port), timeout=_TIMEOUT_S, context=context)
         try:
-            connection.request("GET", path, headers={"Authorization": f"Bearer {token}", "Accept": "application/json"})
+            headers = {
+                "Authorization": f"Bearer {token}",
+                "Accept": "application/json",
+                "Content-Type": f"application/{kind}",
+            }
+            connection.request(method, target, None if body is None else json.dumps(body), headers)
             response = connection.getresponse()
-            if response.status != http.client.OK:
-                raise KubernetesError(path, f"{response.status} {response.reason}", response.status)
+            if response.status not in (http.client.OK, http.client.ACCEPTED):
+                raise KubernetesError(path, f"{response.status} {_message(response)}", response.status)
             return json.load(response)
         finally:
             connection.close()
     except (OSError, ValueError, http.client.HTTPException) as error:
         raise KubernetesError(path, str(error)) from error
+
+
+def _message(response: http.client.HTTPResponse) -> str:
+    try:
+        return str(json.load(response)["message"])
+    except (ValueError, KeyError, TypeError):
+        return response.reason

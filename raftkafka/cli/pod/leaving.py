@@ -1,63 +1,112 @@
-"""Removes nodes from the cluster before Kubernetes takes their pods away. Layer 5."""
+"""What precedes the stop of a pod: its turn in a rollout, or the removal of its node after a scale-down. Layer 5."""
 
 from __future__ import annotations
 
+import os
 import socket
 import time
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
+from contextlib import ExitStack, contextmanager, redirect_stderr, suppress
 from typing import Final
 
 from raftkafka.cli.output import say
-from raftkafka.cli.pod.kubernetes_api import KubernetesError, read_object
+from raftkafka.cli.pod.kubernetes_api import KubernetesError
 from raftkafka.cli.pod.release import Release
+from raftkafka.cli.pod.restarting import ask_for_risks, explained, hold, is_rolled
+from raftkafka.cli.pod.stateful_set import Rollout, StatefulSet
 from raftkafka.model.errors import RaftKafkaError
+from raftkafka.model.risks import Assessment
 
-_GONE: Final = frozenset({401, 403, 404})
-"""The statuses after an uninstallation has deleted the service account, its role or the StatefulSet."""
+POLL_S: Final = 2.0
+BRIEF_HOLD_S: Final = 30.0
+"""Longer than an election or a change of the voters."""
 _ATTEMPTS: Final = 3
-_RETRY_S: Final = 1.0
 _CONTROLLER_WAIT_MS: Final = 60_000
 
 
-def leave_if_scaled_down(release: Release, environment: Mapping[str, str]) -> int:
+def prepare_stop(release: Release, environment: Mapping[str, str]) -> int:
     """Return the exit code of the preStop hook. Only the StatefulSet can tell a scale-down from a restart."""
     node_id = release.node_id(environment)
     if "KUBERNETES_SERVICE_HOST" not in environment:
         say("there is no Kubernetes API to ask, so this stop counts as a restart")
         return 0
-    replicas = _wanted_replicas(release, environment)
+    pods = StatefulSet(release, environment)
+    with _in_container_log(release):
+        rollout = _look(pods) or Rollout(replicas=max(release.replicas, node_id + 1), pods={})
+        # Without its settings, the node has not started.
+        if release.settings_file.exists() and is_rolled(node_id, rollout):
+            rollout = _wait_for_turn(release, node_id, pods, rollout)
     # Scaling to zero stops the cluster, with all its nodes.
-    if replicas == 0 or node_id < replicas:
+    if rollout.replicas == 0 or node_id < rollout.replicas:
         return 0
     release.leaving_mark.touch()
-    return shrink_to(release, replicas, asking=node_id)
+    return shrink_to(release, rollout.replicas, asking=node_id)
 
 
-def _wanted_replicas(release: Release, environment: Mapping[str, str], attempts: int = _ATTEMPTS) -> int:
-    try:
-        found = read_object(f"/apis/apps/v1/namespaces/{release.namespace}/statefulsets/{release.name}", environment)
-    except KubernetesError as error:
-        if error.status in _GONE:
-            return 0
-        if attempts == 1:
-            raise
-        time.sleep(_RETRY_S)
-        return _wanted_replicas(release, environment, attempts - 1)
-    return 0 if found["metadata"].get("deletionTimestamp") else int(found["spec"]["replicas"])
+def _look(pods: StatefulSet) -> Rollout | None:
+    for _ in range(_ATTEMPTS):
+        try:
+            return pods.rollout()
+        except KubernetesError as error:
+            say(f"cannot tell a restart from a scale-down: {error}")
+            time.sleep(POLL_S)
+    return None
 
 
-def shrink_to(release: Release, replicas: int, *, asking: int = 0) -> int:
+def _wait_for_turn(release: Release, node_id: int, pods: StatefulSet, rollout: Rollout) -> Rollout:
+    """Wait until the node may stop or the StatefulSet no longer wants the pod. Return the last state that was read."""
+    said, brief_since = "", None
+    while node_id < rollout.replicas and not release.stop_mark.exists():
+        answer = ask_for_risks(str(release.settings_file))
+        if (held := hold(node_id, rollout, answer, voters=release.voters)) is None:
+            if isinstance(answer, Assessment) and (risks := answer.if_stops(node_id)):
+                say(f"the rollout goes on, because waiting does not help. {explained(risks)}")
+            break
+        brief_since = (brief_since or time.monotonic()) if held.is_brief else None
+        if brief_since is not None and time.monotonic() - brief_since >= BRIEF_HOLD_S:
+            say(f"the rollout goes on, because waiting has not helped. {held.reason}")
+            break
+        if held.reason != said:
+            say(f"the rollout waits. {held.reason} To stop this node anyway, create {release.stop_mark}.")
+            said = held.reason
+        try:
+            if (broken := held.replace_first) is not None:
+                say(f"node {broken} is not ready, so the rollout replaces its pod first")
+                pods.replace(broken, rollout.pods[broken])
+        except KubernetesError as error:
+            say(str(error))
+        time.sleep(POLL_S)
+        rollout = _look(pods) or rollout
+    return rollout
+
+
+@contextmanager
+def _in_container_log(release: Release) -> Iterator[None]:
+    """Kubernetes discards the output of a hook that succeeds, so write where `kubectl logs` reads."""
+    with ExitStack() as stack:
+        with suppress(OSError):
+            log = open(release.log_link, "a", buffering=1, encoding="utf-8", opener=_open_existing)  # noqa: SIM115
+            stack.enter_context(redirect_stderr(stack.enter_context(log)))
+        yield
+
+
+def _open_existing(path: str, flags: int) -> int:
+    return os.open(path, flags & ~os.O_CREAT)
+
+
+def shrink_to(release: Release, replicas: int, *, asking: int = 0, installed: int = 0) -> int:
     """Remove all nodes with ids from `replicas` upward, and return the exit code. Raises RaftKafkaError.
 
     The pod `asking` is tried besides the remaining voters, which the same change of the manifests may be restarting.
+    `installed` is the present number of pods, if it is known.
     """
     from raftkafka.cli.main import main
     from raftkafka.cli.pod.peers import login_file
 
     try:
-        contact, registered = _members(release, {*range(min(replicas, release.voters)), asking})
+        contact, registered = members(release, {*range(min(replicas, release.voters)), asking})
     except (RaftKafkaError, OSError) as error:
-        if _has_address(release.host(replicas)):
+        if installed > replicas or _has_address(release.host(replicas)):
             raise RaftKafkaError(f"cannot shrink to {replicas} while the cluster is unreachable: {error}") from error
         # This upgrade may be the one that repairs the cluster.
         say(f"the cluster is unreachable, but there is no pod {release.name}-{replicas} to remove: {error}")
@@ -75,7 +124,7 @@ def shrink_to(release: Release, replicas: int, *, asking: int = 0) -> int:
     return main(["cluster", "remove", *options, *surplus])
 
 
-def _members(release: Release, node_ids: set[int]) -> tuple[int, set[int]]:
+def members(release: Release, node_ids: set[int]) -> tuple[int, set[int]]:
     """The first of these pods that answers, and the brokers that any of them knows: one alone may lag behind."""
     from raftkafka.cli.pod.peers import Peers
     from raftkafka.cli.session import run

@@ -17,6 +17,8 @@ RAFT_PORT: Final = 9093
 
 _SIZE: Final = "size.json"
 """A file of its own, because the checksum that restarts the pods must not cover the number of replicas."""
+_GUARDED: Final = "guards-rollouts"
+"""A file of its own, because the pods of release 0.3.0 read the new ConfigMap and refuse unknown keys in the others."""
 _SETTINGS: Final = "server.properties"
 
 
@@ -66,6 +68,25 @@ class Release:
     def founders(self) -> list[int]:
         """The voters of a new cluster of this size."""
         return list(range(min(self.voters, self.replicas)))
+
+    @property
+    def stateful_set_path(self) -> str:
+        return f"/apis/apps/v1/namespaces/{self.namespace}/statefulsets/{self.name}"
+
+    @property
+    def guards_rollouts(self) -> bool:
+        """Whether the pods of this chart wait for their turn before they stop."""
+        return (self.directory / _GUARDED).exists()
+
+    @property
+    def stop_mark(self) -> Path:
+        """An operator creates this file to end that wait."""
+        return Path(self.scratch, "stop-now")
+
+    @property
+    def log_link(self) -> Path:
+        """Leads to the standard error of the node's process."""
+        return Path(self.scratch, "stderr")
 
     @property
     def settings_file(self) -> Path:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import logging
+import os
 import subprocess
 import sys
 import threading
@@ -11,7 +12,11 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Final
 
+from raftkafka.cli.pod.own_name import wait_for_name
 from raftkafka.cli.pod.release import Release, secret_files, write_whole
+from raftkafka.cli.pod.replacing import follow_rollouts
+from raftkafka.cli.pod.stateful_set import StatefulSet
+from raftkafka.cli.session import run
 from raftkafka.model.errors import ConfigurationError, RaftKafkaError
 
 _log = logging.getLogger("raftkafka.node")
@@ -24,10 +29,20 @@ def run_pod(release: Release, environment: Mapping[str, str]) -> int:
     node_id = release.node_id(environment)
     release.renew_keystore()
     rack = rack_of(release, environment)
+    release.log_link.unlink(missing_ok=True)
+    release.log_link.symlink_to(f"/proc/{os.getpid()}/fd/2")
+    if "KUBERNETES_SERVICE_HOST" in environment:
+        pods = StatefulSet(release, environment)
+        threading.Thread(target=follow_rollouts, args=(release, node_id, pods), name="rollouts", daemon=True).start()
     try:
+        # A container that restarts keeps its address and its settings file.
+        if (cache_s := int(environment.get("DNS_CACHE_SECONDS", "0"))) and not release.settings_file.exists():
+            run(wait_for_name(release.host(node_id), environment["POD_IP"], cache_s))
         voters = _voters(release, node_id, environment)
     except KeyboardInterrupt:
         return 0
+    # `run` has configured the log for a command, and the node needs its own format.
+    logging.getLogger().handlers.clear()
     settings = release.settings(
         node_id, voters, host_ip=environment.get("HOST_IP", ""), machine=environment.get("NODE_NAME", ""), rack=rack
     )
@@ -75,11 +90,8 @@ def _voters(release: Release, node_id: int, environment: Mapping[str, str]) -> l
         return [int(each) for each in remembered.read_bytes().split()]
     from raftkafka.cli.pod.first_voters import first_voters
     from raftkafka.cli.pod.peers import Peers
-    from raftkafka.cli.session import run
 
     voters = run(first_voters(release, node_id, Peers(release, node_id), environment))
-    # `run` has configured the log for a command, and the node needs its own format.
-    logging.getLogger().handlers.clear()
     write_whole(remembered, " ".join(map(str, voters)).encode())
     return voters
 

@@ -9,7 +9,7 @@ import pytest
 
 from raftkafka.cli.main import main
 from raftkafka.cli.pod import first_voters as choosing
-from raftkafka.cli.pod import kubernetes_api, leaving
+from raftkafka.cli.pod import kubernetes_api, leaving, stateful_set
 from raftkafka.cli.pod.joining import credentials
 from raftkafka.cli.pod.kubernetes_api import KubernetesError
 from raftkafka.cli.pod.release import Release
@@ -97,15 +97,21 @@ def test_a_pod_never_runs_without_the_rack_that_was_asked_for(release, monkeypat
     ],
 )
 def test_a_pod_leaves_only_after_a_scale_down(release, monkeypatch, found, shrunk):
-    def read_object(*_):
+    def read_object(path, _):
         if isinstance(found, Exception):
             raise found
-        return found
+        if "/pods/" in path:
+            raise KubernetesError(path, "Not Found", 404)
+        return {
+            "metadata": {**found["metadata"], "generation": 1},
+            "spec": {**found["spec"], "updateStrategy": {"type": "RollingUpdate"}},
+            "status": {"replicas": 4},
+        }
 
     calls = []
-    monkeypatch.setattr(leaving, "read_object", read_object)
+    monkeypatch.setattr(stateful_set, "read_object", read_object)
     monkeypatch.setattr(leaving, "shrink_to", lambda _, replicas, asking: calls.append(replicas) or 0)
-    assert leaving.leave_if_scaled_down(release, {"POD_NAME": "k-3", "KUBERNETES_SERVICE_HOST": "api"}) == 0
+    assert leaving.prepare_stop(release, {"POD_NAME": "k-3", "KUBERNETES_SERVICE_HOST": "api"}) == 0
     assert calls == shrunk
     assert release.leaving_mark.exists() == bool(shrunk)
 
@@ -115,6 +121,9 @@ def test_an_unreachable_cluster_blocks_a_shrink_but_no_other_upgrade(release, mo
     assert leaving.shrink_to(release, 5) == 0
     with pytest.raises(RaftKafkaError, match="cannot shrink to 3"):
         leaving.shrink_to(release, 3)
+    # A pod that waits for a machine has no address.
+    with pytest.raises(RaftKafkaError, match="cannot shrink to 5"):
+        leaving.shrink_to(release, 5, installed=6)
 
 
 def test_every_pod_stores_the_same_credential():
