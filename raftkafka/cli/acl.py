@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any, Final, TypeVar
 import click
 
 from raftkafka.cli.admin import admin_of
+from raftkafka.cli.ending import FAILED
 from raftkafka.cli.options import bootstrap_option, json_option, node_option, timeout_option, warn_of_principal
 from raftkafka.cli.output import as_json, line, say, table
 
@@ -161,6 +162,7 @@ def list_(json: bool, **given: Any) -> None:
 @click.argument("operations", metavar="[OPERATION]...", nargs=-1, type=click.Choice(_OPERATIONS))
 @click.option("--allow", "permission", flag_value="ALLOW", help="Only entries that allow.")
 @click.option("--deny", "permission", flag_value="DENY", help="Only entries that deny.")
+@click.option("--literal", is_flag=True, help="Only entries for whole names: those for a prefix are meant to stay.")
 @click.option(
     "--all",
     "everything",
@@ -172,10 +174,13 @@ def list_(json: bool, **given: Any) -> None:
 @bootstrap_option
 @timeout_option
 @json_option
-def remove(operations: Sequence[str], permission: str | None, everything: bool, json: bool, **given: Any) -> None:
+def remove(
+    operations: Sequence[str], permission: str | None, literal: bool, everything: bool, json: bool, **given: Any
+) -> int:
     """Remove the access control lists that match all of the options, and print them.
 
     A name matches the entries for exactly that name. With --prefixed, it matches those for exactly that prefix.
+    Without --literal or --prefixed, the command fails if an entry for that prefix still allows access.
     """
     from raftkafka.cli.session import run
     from raftkafka.model.rights import AclOperation, AclPermission, PatternType
@@ -188,10 +193,10 @@ def remove(operations: Sequence[str], permission: str | None, everything: bool, 
         for each in _filters(given)
         for operation in _operations(operations) or [AclOperation.ANY]
     ]
-    is_literal = is_named and not given["prefixed"]
+    is_literal = literal or (is_named and not given["prefixed"])
     filters = [replace(each, pattern_type=PatternType.LITERAL) for each in similar] if is_literal else similar
 
-    async def ask() -> list[AclBinding]:
+    async def ask() -> tuple[list[AclBinding], set[AclBinding]]:
         async with admin_of(
             given["bootstrap_server"], given["timeout_ms"], server_properties=given["server_properties"]
         ) as admin:
@@ -199,16 +204,20 @@ def remove(operations: Sequence[str], permission: str | None, everything: bool, 
             matching = _matching(before, filters)
             if not everything:
                 _refuse_to_widen(before, matching)
-            removed = await admin.delete_acls(filters)
-        for text in sorted(map(sentence, _matching(before, similar) - matching)):
-            say(f"this entry stays, because only --prefixed removes it: {text}")
-        return removed
+            return await admin.delete_acls(filters), set() if literal else _matching(before, similar) - matching
 
-    removed = run(ask())
+    removed, left = run(ask())
     if removed or json:
         _show(removed, json=json)
     else:
         line("There are no access control lists that match.")
+    for text in sorted(map(sentence, left)):
+        say(f"this entry stays, because only --prefixed removes it: {text}")
+    if any(each.permission_type == AclPermission.ALLOW for each in left):
+        # Scripts for 0.3.0 withdraw such rights without --prefixed, and must not take them for withdrawn.
+        say("access is not withdrawn: repeat the command with --prefixed, or add --literal if that is intended")
+        return FAILED
+    return 0
 
 
 async def _visible(admin: Admin) -> list[AclBinding]:

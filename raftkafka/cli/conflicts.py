@@ -20,6 +20,7 @@ Pairs = Mapping[str, Sequence[tuple[str, str]]]
 
 EXCLUSIVE: Final[Pairs] = {
     "rk": [("--server-properties", "--command-config")],
+    "rk acl remove": [("--literal", "--prefixed")],
     "rk consume": [
         ("--json", "--format=value"),
         ("--json", "--format=offset"),

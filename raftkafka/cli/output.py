@@ -11,14 +11,17 @@ from collections.abc import Iterable, Sequence
 from raftkafka.cli.terminal import unguarded
 from raftkafka.model.escaping import printable
 
-__all__ = ["as_json", "line", "no_partition", "printable", "say", "sentence", "table"]
+__all__ = ["as_json", "line", "no_partition", "one_line", "printable", "say", "sentence", "table"]
 
 
 def line(text: str) -> None:
-    """One line of result. On a terminal, a line feed in a name does not begin another."""
-    if "\n" in text and sys.stdout.isatty():
-        text = printable(text)
-    sys.stdout.write(text + "\n")
+    """One line of result."""
+    sys.stdout.write(one_line(text) + "\n")
+
+
+def one_line(text: str) -> str:
+    """Prepare text for stdout. On a terminal, a line feed in a name does not begin another line."""
+    return printable(text) if "\n" in text and sys.stdout.isatty() else text
 
 
 def as_json(value: object) -> None:

@@ -6,6 +6,7 @@ import sys
 from collections.abc import Iterable, Iterator, Sequence
 from typing import TYPE_CHECKING, Final, NoReturn
 
+from raftkafka.cli.output import one_line
 from raftkafka.cli.scripts.entry import BOOTSTRAP_SERVER, COMMAND_CONFIG, ZOOKEEPER, start, tool, warn
 from raftkafka.cli.scripts.options import Option, Parsed, UsageError
 from raftkafka.model.rights import (
@@ -282,7 +283,7 @@ def _print(acls: Iterable[AclBinding]) -> None:
 
 def _pattern(resource: _Resource) -> str:
     kind, name, pattern = resource
-    return f"ResourcePattern(resourceType={AclResourceType(kind).name}, name={name or ANY_NAME}, patternType={PatternType(pattern).name})"
+    return f"ResourcePattern(resourceType={AclResourceType(kind).name}, name={one_line(name or ANY_NAME)}, patternType={PatternType(pattern).name})"
 
 
 def _lines(acls: Iterable[AclBinding]) -> str:
@@ -291,6 +292,6 @@ def _lines(acls: Iterable[AclBinding]) -> str:
 
 def _entry(acl: AclBinding) -> str:
     return (
-        f"(principal={acl.principal}, host={acl.host}, operation={AclOperation(acl.operation).name}, "
+        f"(principal={one_line(acl.principal)}, host={one_line(acl.host)}, operation={AclOperation(acl.operation).name}, "
         f"permissionType={AclPermission(acl.permission_type).name})"
     )

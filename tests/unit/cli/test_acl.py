@@ -77,6 +77,27 @@ def test_a_removal_takes_what_it_names(stored, capsys, options, removed):
     assert ("this entry stays" in capsys.readouterr().err) == (options == "--topic hr")
 
 
+@pytest.mark.parametrize("resource", ["--topic hr", "--group hr", "--transactional-id hr"])
+def test_a_removal_fails_while_the_prefix_still_allows_access(stored, resource):
+    options = f"--user a {resource}"
+    prefixed = stored.after(f"allow all {options} --prefixed")
+    assert stored.after(f"remove {options}", code=1) == prefixed
+    stored.after(f"allow all {options}")
+    assert stored.after(f"remove {options} --json", code=1) == prefixed
+    assert stored.after(f"allow all {options}", f"remove {options} --literal", "remove --user a --literal") == prefixed
+    assert stored.after(f"remove {options} --literal --prefixed", code=2) == prefixed
+    assert stored.after(f"remove {options} --prefixed", f"remove {options}") == set()
+
+
+@pytest.mark.parametrize(("is_terminal", "shown"), [(True, r"a\nb"), (False, "a\nb")])
+def test_a_name_begins_no_line_on_a_terminal(stored, capsys, monkeypatch, is_terminal, shown):
+    assert main(["acl", "allow", "read", "--user", "a\nb", "--group", "a\nb"]) == 0
+    capsys.readouterr()
+    monkeypatch.setattr("sys.stdout.isatty", lambda: is_terminal)
+    assert run_tool(script.TOOL, script.main, ["--bootstrap-server", "unused", "--list"]) == 0
+    assert capsys.readouterr().out.count(shown) == 2
+
+
 @pytest.mark.parametrize("grant", ["read --user a --topic *", "all --user * --topic h --prefixed"])
 @pytest.mark.parametrize(("choice", "left"), [("--allow", 2), ("--deny", 2), ("--all", 1)])
 def test_withdrawing_a_right_lifts_no_denial_unasked(stored, grant, choice, left):

@@ -6,6 +6,7 @@ import sys
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Final, NoReturn
 
+from raftkafka.cli.output import line, one_line
 from raftkafka.cli.scripts.entry import BOOTSTRAP_SERVER, COMMAND_CONFIG, start, tool
 from raftkafka.cli.scripts.options import Option, Parsed, UsageError
 from raftkafka.model.errors import ConfigurationError
@@ -245,11 +246,11 @@ async def _describe(admin: Admin, entity: _Entity, *, everything: bool) -> None:
         names = [*(str(each.node_id) for each in (await admin.describe_cluster()).brokers), ""]
     for name in names:
         if name:
-            sys.stdout.write(f"{'All' if everything else 'Dynamic'} configs for {kind[:-1]} {name} are:\n")
+            sys.stdout.write(f"{'All' if everything else 'Dynamic'} configs for {kind[:-1]} {one_line(name)} are:\n")
         else:
             sys.stdout.write(f"Default configs for {kind} in the cluster are:\n")
         for each in await _configs(admin, kind, name, everything=everything):
-            sys.stdout.write(_line(each) + "\n")
+            line(_line(each))
 
 
 async def _groups(admin: Admin) -> list[str]:
@@ -350,7 +351,7 @@ async def _describe_quotas(admin: Admin, entity: _Entity) -> None:
     for quota in await admin.describe_client_quotas(filters, strict=True):
         who = ", ".join(_title(each) for each in sorted(quota.entity, key=lambda each: each.entity_type != "user"))
         values = ", ".join(f"{each.key}={java_double(each.value)}" for each in quota.values)
-        sys.stdout.write(f"Quota configs for {who} are {values}\n")
+        sys.stdout.write(f"Quota configs for {one_line(who)} are {values}\n")
 
 
 def _title(part: QuotaEntityPart) -> str:

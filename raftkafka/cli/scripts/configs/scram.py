@@ -7,6 +7,7 @@ import sys
 from collections.abc import Iterable, Mapping
 from typing import TYPE_CHECKING, Final
 
+from raftkafka.cli.output import one_line
 from raftkafka.model.errors import ConfigurationError, ErrorCode
 from raftkafka.model.rights import ITERATIONS_MAX, ITERATIONS_MIN, SCRAM_MECHANISMS, ScramMechanism
 
@@ -66,4 +67,4 @@ async def describe(admin: Admin, users: Iterable[str]) -> None:
         told = ", ".join(
             f"{ScramMechanism(info.mechanism).sasl_name}=iterations={info.iterations}" for info in each.credential_infos
         )
-        sys.stdout.write(f"SCRAM credential configs for user-principal '{each.user}' are {told}\n")
+        sys.stdout.write(f"SCRAM credential configs for user-principal '{one_line(each.user)}' are {told}\n")

@@ -9,7 +9,7 @@ import sys
 from collections.abc import Awaitable, Callable, Sequence
 from typing import TYPE_CHECKING, Any, Final, NoReturn
 
-from raftkafka.cli.output import printable
+from raftkafka.cli.output import line, one_line, printable
 from raftkafka.cli.scripts.entry import BOOTSTRAP_SERVER, COMMAND_CONFIG, ZOOKEEPER, start, tool
 from raftkafka.cli.scripts.options import Option, Parsed, UsageError
 
@@ -119,7 +119,7 @@ def _validate(regex: str) -> int:
 
 
 def print_error(text: str) -> int:
-    sys.stdout.write(f"\nError: {text}\n")
+    sys.stdout.write(f"\nError: {one_line(text)}\n")
     return 1
 
 
@@ -245,13 +245,13 @@ async def delete_each(groups: Sequence[str], delete: Callable[[str], Awaitable[N
             failed[group] = error
         else:
             deleted.append(group)
-    names = ", ".join(f"'{group}'" for group in deleted)
+    names = ", ".join(f"'{one_line(group)}'" for group in deleted)
     if not failed:
         sys.stdout.write(f"Deletion of requested {kind} groups ({names}) was successful.\n")
         return 0
     print_error(f"Deletion of some {kind} groups failed:")
     for group, reason in failed.items():
-        sys.stdout.write(f"* Group '{group}' could not be deleted due to: {reason}\n")
+        line(f"* Group '{group}' could not be deleted due to: {reason}")
     if deleted:
         sys.stdout.write(f"\nThese {kind} groups were deleted successfully: {names}\n")
     return 1

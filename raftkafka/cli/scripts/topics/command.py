@@ -6,6 +6,7 @@ import sys
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Final, NoReturn
 
+from raftkafka.cli.output import one_line
 from raftkafka.cli.scripts.entry import BOOTSTRAP_SERVER, COMMAND_CONFIG, start, tool
 from raftkafka.cli.scripts.options import Option, Parsed, UsageError
 from raftkafka.cli.scripts.topic_filter import matching
@@ -256,7 +257,7 @@ async def _describe(admin: Admin, parsed: Parsed) -> None:
     )
     for topic in topics:
         for line in describe(topic, configs[resources[topic.name]], ongoing, report):
-            sys.stdout.write(line + "\n")
+            sys.stdout.write(one_line(line) + "\n")
 
 
 async def _topics(admin: Admin, parsed: Parsed) -> list[str]:

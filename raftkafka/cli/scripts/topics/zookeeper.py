@@ -6,6 +6,7 @@ import sys
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, Final
 
+from raftkafka.cli.output import one_line
 from raftkafka.cli.scripts.options import Parsed, UsageError
 from raftkafka.cli.scripts.zookeeper.client import connected, decoded, encoded, not_kafkas, read_configs, write_configs
 from raftkafka.cli.scripts.zookeeper.cluster import TOPICS, Assignment, live_brokers, partitions_of, placed, racks
@@ -168,7 +169,7 @@ def _describe(client: Client, parsed: Parsed, topics: Sequence[str]) -> None:
     live = set(live_brokers(client))
     for topic in topics:
         for line in _lines(client, parsed, topic, live):
-            sys.stdout.write(line + "\n")
+            sys.stdout.write(one_line(line) + "\n")
 
 
 def _lines(client: Client, parsed: Parsed, topic: str, live: set[int]) -> list[str]:
