@@ -57,6 +57,9 @@ class TaskKind(StrEnum):
     PARTITION_EVENTS = "log of partition events", Unit.TASK
     RAFT_DIRECTORY = "Raft's directory", Unit.TASK, _RESTARTS
     VOTER_ADDRESSES = "addresses of voters", Unit.TASK, _RESTARTS
+    RAFT_DIAL = "Raft connections", Unit.TASK, _RESTARTS
+    METADATA_WATCH = "watcher of the metadata", Unit.REQUEST
+    CONSOLE = "work for the console", Unit.TASK, _RESTARTS
     OTHER = "other", Unit.TASK
 
     # The controller

@@ -203,6 +203,8 @@ _STARTING = (
     "taking office",
     "cluster initialization",
     "addresses of voters",
+    "Raft connections",
+    "watcher of the metadata",
     "membership",
     "history checkpoint",
     "role changes",

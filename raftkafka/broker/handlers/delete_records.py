@@ -9,6 +9,8 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable, Iterable
+from functools import partial
+from operator import eq
 from typing import Final
 
 from raftkafka.broker.membership.metadata_store import MetadataStore
@@ -120,7 +122,12 @@ class DeleteRecordsHandler:
                 topic_id=wanted.topic_id, partition=wanted.partition, low_watermark=low_watermark
             )
         if asyncio.get_running_loop().time() >= deadline:
-            return _refusal(wanted, ApiError(ErrorCode.REQUEST_TIMED_OUT, "a replica has not confirmed it yet"))
+            awaited = [each for each in leader.replicas if each in electable or is_active(each)]
+            late = [str(each) for each in awaited if partition.low_watermark(partial(eq, each)) < offset]
+            text = (
+                f"the leader has deleted the records, but not yet broker {', '.join(late)}, which may be down or full"
+            )
+            return _refusal(wanted, ApiError(ErrorCode.REQUEST_TIMED_OUT, text))
         return None
 
 

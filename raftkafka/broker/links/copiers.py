@@ -9,6 +9,7 @@ import asyncio
 from collections import Counter
 from contextlib import suppress
 
+from raftkafka.broker import background
 from raftkafka.broker.links.copier import LinkCopier
 from raftkafka.broker.links.copy import Copy
 from raftkafka.broker.links.log_ends import LogEnd, log_ends
@@ -17,6 +18,7 @@ from raftkafka.broker.membership.metadata_store import MetadataStore
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.partitions.replicas import ReplicaTable
 from raftkafka.broker.replication.log_starts import SaveStarts
+from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.broker.turns import in_slices
 from raftkafka.metadata.changes import Changes
 from raftkafka.metadata.image import Image
@@ -84,7 +86,8 @@ class Copiers:
         if not changes.links:
             return
         for name in [name for name, each in self._copiers.items() if image.links.get(name) != each.remote.link]:
-            self._copiers.pop(name).stop()
+            with background.contained(TaskKind.LINK_COPIER, of=name):
+                self._copiers.pop(name).stop()
         if self._copies:
             in_slices(self._renew_idle_copies).add_done_callback(asyncio.Future.result)
 
@@ -94,9 +97,10 @@ class Copiers:
                 continue
             copier = self._copiers.get(copy.mirror.link)
             if copier is None or copier.copies.get(copy.place) is not copy:
-                again = Copy(copy.partition, copy.mirror, self._clock.now_ms)
-                again.source_end = copy.source_end
-                self._start(again)
+                with background.contained(TaskKind.LINK_COPY, of=copy.partition):
+                    again = Copy(copy.partition, copy.mirror, self._clock.now_ms)
+                    again.source_end = copy.source_end
+                    self._start(again)
 
     # Reports
 

@@ -83,6 +83,7 @@ class LeaderFetcher:
 
     def report(self, key: TopicIdPartition) -> None:
         """Tell the leader the position of this partition, at once."""
+        self._followed.pausing.end(key)
         self._followed.touched[key] = None
         self._hurry()
 

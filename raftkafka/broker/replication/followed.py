@@ -127,7 +127,9 @@ class Followed:
             self.pausing.begin(key, until=now + min(pause_s, THROTTLED_PAUSE_MAX_S))
             session.forget(key)
             return False
-        if self.is_moving_in(partition) and partition.space.holds_up_copies():
+        # Without a session, the leader would answer each fetch at once with the log start that is not saved yet.
+        awaits_save = session.refused and self._durable_start(partition) < partition.log.log_start_offset
+        if awaits_save or (self.is_moving_in(partition) and partition.space.holds_up_copies()):
             self.pausing.begin(key, until=now + LOOK_S)
             session.forget(key)
             return False

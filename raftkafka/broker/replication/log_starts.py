@@ -12,6 +12,7 @@ from collections.abc import Awaitable, Callable, Iterable
 from typing import Final
 
 from raftkafka.broker import background
+from raftkafka.broker.logs.disk_space import DiskSpace
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.broker.turns import in_slices
@@ -27,12 +28,13 @@ SaveStarts = Callable[[Iterable[Partition]], Awaitable[None]]
 
 
 class LogStarts:
-    """The log starts of all followers on this node. One write saves all that have moved since the last one."""
+    """The log starts of all followers on this node. One write saves all that have moved in a log directory."""
 
     def __init__(self, save: SaveStarts, *, on_saved: Callable[[Partition], None]) -> None:
         self._save = save
         self._on_saved = on_saved
         self._unsaved: dict[Partition, Offset] = {}
+        self._failing: set[DiskSpace] = set()
         self._task = background.Single(TaskKind.LOG_STARTS, self._run)
 
     def durable(self, partition: Partition) -> Offset:
@@ -49,17 +51,32 @@ class LogStarts:
         self._task.cancel()
 
     async def _run(self) -> None:
-        said = ""
-        while starts := {each: start for each, start in self._unsaved.items() if each.offline is None}:
-            try:
-                await self._save(starts)
-            except StorageError as error:
-                if said != (said := str(error)):
-                    _log.warning("the log starts of %d followers cannot be saved yet: %s", len(starts), error)
+        while self._unsaved:
+            unsaved = await in_slices(self._by_directory)
+            # A full directory must not keep the replicas of the others out of their ISRs.
+            if not any([await self._try_to_save(*each) for each in unsaved.items()]):
                 await sleep(RETRY_S)
+
+    def _by_directory(self) -> dict[DiskSpace, dict[Partition, Offset]]:
+        found: dict[DiskSpace, dict[Partition, Offset]] = {}
+        for partition, start in sliced(list(self._unsaved.items())):
+            if partition.offline is None:
+                found.setdefault(partition.space, {})[partition] = start
             else:
-                await in_slices(self._note_saved, starts)
-        self._unsaved.clear()
+                del self._unsaved[partition]
+        return found
+
+    async def _try_to_save(self, directory: DiskSpace, starts: dict[Partition, Offset]) -> bool:
+        try:
+            await self._save(starts)
+        except StorageError as error:
+            if directory not in self._failing:
+                self._failing.add(directory)
+                _log.warning("the log starts of %d followers cannot be saved yet: %s", len(starts), error)
+            return False
+        self._failing.discard(directory)
+        await in_slices(self._note_saved, starts)
+        return True
 
     def _note_saved(self, starts: dict[Partition, Offset]) -> None:
         for partition, start in sliced(starts.items()):

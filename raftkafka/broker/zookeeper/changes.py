@@ -10,6 +10,7 @@ from collections.abc import Callable
 from functools import partial
 from typing import Final
 
+from raftkafka.broker import background
 from raftkafka.broker.background import Tasks
 from raftkafka.broker.membership.controller_channel import ControllerChannel
 from raftkafka.broker.task_kinds import TaskKind
@@ -109,5 +110,7 @@ class ChangeQueue:
                 continue  # from another node or a closed connection
             _, reply, answered = client.pending
             if not answered.done():
-                reply(outcome.result)
+                with background.contained(TaskKind.ZOOKEEPER_CLIENT, on_failure=partial(self._sessions.end, client)):
+                    reply(outcome.result)
+            if not answered.done():
                 answered.set_result(None)
