@@ -96,7 +96,10 @@ class MetadataStore:
         self._restoring = _Ahead(_restored)
 
     def subscribe(self, listener: Listener) -> None:
-        """Call `listener` with the new image and what changed, after every command that changed something."""
+        """Call `listener` with the new image and what changed, after every command that changed something.
+
+        An exception ends the node, whose rights or roles would be stale. A listener contains the work of smaller units.
+        """
         self._listeners.append(listener)
 
     def subscribe_outcomes(self, listener: OutcomeListener) -> None:
@@ -222,5 +225,8 @@ class MetadataStore:
         for listener in self._listeners:
             listener(self.image, changes)
         for waiter, condition in self._waiters.items():
-            if not waiter.done() and condition(self.image):
-                waiter.set_result(None)
+            try:
+                if not waiter.done() and condition(self.image):
+                    waiter.set_result(None)
+            except Exception as error:  # noqa: BLE001 - it fails the caller that waits, and not Raft
+                waiter.set_exception(error)
