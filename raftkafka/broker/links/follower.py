@@ -47,7 +47,7 @@ AWAY_S: Final = 15.0
 
 
 class Follower:
-    """`problems` are by the part of the work that has them. Raises ApiError if a pattern is invalid."""
+    """`problems` are by the part of the work that has them."""
 
     def __init__(self, site: Site, link: Link) -> None:
         self.site = site
