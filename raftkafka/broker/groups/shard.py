@@ -177,7 +177,8 @@ class GroupShard:
         self.is_loaded = True
         self.topics_deleted(self._deleted_meanwhile.union(gone))
         for group in sliced(table):
-            parts.changed(group)
+            with background.contained(TaskKind.GROUP_TIMER, of=group.group_id):
+                parts.changed(group)
 
     def topics_deleted(self, names: set[str]) -> None:
         if self.is_loaded:

@@ -315,11 +315,12 @@ class TransactionShard:
         stored, exhausted = [], []
         for name in sliced(names):
             if name not in self._underway and self.log.is_led and not self._closed:
-                decision = self._time_out(self._transactions.get(name), None)
-                if decision.needs_id:
-                    exhausted.append(name)
-                elif decision.store is not None:
-                    stored.append(self._store(decision.store))
+                with background.contained(TaskKind.TRANSACTION_TIMEOUTS, of=name):
+                    decision = self._time_out(self._transactions.get(name), None)
+                    if decision.needs_id:
+                        exhausted.append(name)
+                    elif decision.store is not None:
+                        stored.append(self._store(decision.store))
         return stored, exhausted
 
     async def _abort(self, name: str) -> None:
@@ -350,8 +351,9 @@ class TransactionShard:
             if self._closed or not self.is_loaded or not self.log.is_led:
                 return
             known = None if name in self._underway else self._transactions.get(name)
-            if known is not None and decide.is_expired(known, now_ms=now_ms, expiration_ms=expiration_ms):
-                self._expire(name)
+            with background.contained(TaskKind.TRANSACTION_EXPIRY, of=name):
+                if known is not None and decide.is_expired(known, now_ms=now_ms, expiration_ms=expiration_ms):
+                    self._expire(name)
 
     def _expire(self, name: str) -> None:
         self._underway.add(name)
