@@ -81,6 +81,9 @@ async def delete_records(
     Raises:
         ApiError: the request is refused, or REQUEST_TIMED_OUT.
     """
+    now = asyncio.get_running_loop().time
+    # The leaders give up shortly before this client does, so that they can say which replica is late.
+    deadline = now() + max(0.9 * timeout_s, timeout_s - 1)
 
     def request(rows: Sequence[Row[Offset]]) -> Request:
         return DeleteRecords(
@@ -88,11 +91,14 @@ async def delete_records(
                 DeleteRecordsPartition(topic_id=topic_id, partition=partition, offset=offset)
                 for topic_id, partition, _, offset in rows
             ),
-            timeout_ms=int(timeout_s * 1000),
+            timeout_ms=max(0, int((deadline - now()) * 1000)) + 1,
         )
 
     def answers(response: object) -> tuple[DeleteRecordsPartitionResponse, ...]:
         assert isinstance(response, DeleteRecordsResponse)
+        for each in response.partitions:
+            if each.error_code is ErrorCode.REQUEST_TIMED_OUT and now() >= deadline:
+                raise ApiError(each.error_code, f"partition {each.partition}: {each.error_message}")
         return response.partitions
 
     return await ask_leaders(router, targets, request, answers, timeout_s=timeout_s)

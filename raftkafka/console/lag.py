@@ -13,6 +13,8 @@ from dataclasses import replace
 from functools import partial
 from typing import Final
 
+from raftkafka.broker import background
+from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.broker.turns import in_slices
 from raftkafka.client.admin.admin import Admin
 from raftkafka.client.admin.group_descriptions import GroupDescription
@@ -60,7 +62,7 @@ class LagSamples:
         loop = asyncio.get_running_loop()
         self._until = loop.time() + UNTIL_S
         if self._sampling is None or self._sampling.done():
-            self._sampling = loop.create_task(self._sample_on())
+            self._sampling = background.start(TaskKind.CONSOLE, self._sample_on, of="lag")
 
     def of(self, group: str, since_ms: int) -> list[LagSample]:
         return [each for each in self._samples.get(group, ()) if each.time_ms >= since_ms]

@@ -11,6 +11,8 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Final
 
+from raftkafka.broker import background
+from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.console.api.schema import as_json
 from raftkafka.console.streams import Event
 from raftkafka.console.throughput import Throughput
@@ -62,7 +64,7 @@ class Live:
         queue: asyncio.Queue[Event] = asyncio.Queue(QUEUE_MAX)
         self._queues.append(queue)
         if self._measuring is None:
-            self._measuring = asyncio.get_running_loop().create_task(self._measure())
+            self._measuring = background.start(TaskKind.CONSOLE, self._measure, of="statistics")
         try:
             yield queue
         finally:

@@ -12,6 +12,8 @@ import logging
 from collections.abc import Collection, Iterable
 from typing import Final
 
+from raftkafka.broker import background
+from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.client.admin.configs import ConfigResource
 from raftkafka.client.admin.throttles import FOLLOWERS, LEADERS, RATES, clear_throttles
 from raftkafka.console.clients import Clients
@@ -73,7 +75,7 @@ class Throttle:
         self._topics.update(topics)
         self._brokers.update(brokers)
         if not self.is_waiting:
-            self._ending = asyncio.get_running_loop().create_task(self._end())
+            self._ending = background.start(TaskKind.CONSOLE, self._end, of="throttles")
 
     async def clear(self) -> None:
         """Remove the throttles of all brokers, and of the topics whose configs the caller may see. Raises RaftKafkaError."""
@@ -110,6 +112,8 @@ class Throttle:
                     _log.warning("the reassignment throttle stays, because the user may not remove it: %s", error)
                     continue
                 _log.warning("the reassignment throttle could not be removed yet: %s", error)
+            except Exception as error:  # noqa: BLE001 - a restart of the task would forget these throttles
+                background.report(TaskKind.CONSOLE, error, of="throttles")
             self._topics |= topics
             self._brokers |= brokers
             await asyncio.sleep(AGAIN_S)

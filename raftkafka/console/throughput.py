@@ -9,8 +9,11 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable, Callable, Mapping
 from contextlib import suppress
+from functools import partial
 from typing import Final, NamedTuple
 
+from raftkafka.broker import background
+from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.broker.turns import in_slices
 from raftkafka.client.types import TopicPartition
 from raftkafka.model.errors import RaftKafkaError
@@ -59,7 +62,7 @@ class Throughput:
         loop = asyncio.get_running_loop()
         self._until = loop.time() + UNTIL_S
         if self._measuring is None or self._measuring.done():
-            self._measuring = loop.create_task(self._measure(ask))
+            self._measuring = background.start(TaskKind.CONSOLE, partial(self._measure, ask), of="throughput")
 
     def stop(self) -> None:
         """Stop measuring and forget the rates."""

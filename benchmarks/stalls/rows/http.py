@@ -64,7 +64,7 @@ ROWS = [
     _route("/topics?limit=1000", _page(1_000)),
     _route("/partition-map?limit=1000", _page(1_000)),
     _route("/groups?limit=500", _page(500)),
-    _route("/groups/{group}", whole),
+    _route("/groups/{group}", whole, covers=("work for the console",)),
     _route("/transactions?limit=500", _page(500), needs=("transactions",)),
     _route("/transactions/hanging"),
     _route("/upkeep"),

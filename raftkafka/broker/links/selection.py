@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable
+from functools import cached_property
 from typing import Final
 
 from raftkafka.broker.groups.regexes import compile_plain_regex
@@ -22,16 +23,34 @@ _NAME: Final = re.compile(r"[\w.-]+", re.ASCII)
 
 
 class Selection:
-    """Raises ApiError (INVALID_REGULAR_EXPRESSION)."""
+    """The patterns of a link. They are compiled on first use, which raises ApiError (INVALID_REGULAR_EXPRESSION).
+
+    A stored pattern that this node cannot compile thus fails the link's tasks, and the link can still be altered.
+    """
 
     def __init__(self, settings: LinkSettings) -> None:
-        self._topics = _matcher(settings.topics, settings.excluded_topics)
-        self.has_group = _matcher(settings.groups, settings.excluded_groups)
-        self.named_topics = [
-            each for each in _names(settings.topics) if why_illegal(each) is None and self._topics(each)
-        ]
+        self._settings = settings
+
+    def check(self) -> None:
+        """Compile the patterns now."""
+        _ = self._topics, self.has_group
+
+    @cached_property
+    def _topics(self) -> Callable[[str], bool]:
+        return _matcher(self._settings.topics, self._settings.excluded_topics)
+
+    @cached_property
+    def has_group(self) -> Callable[[str], bool]:
+        return _matcher(self._settings.groups, self._settings.excluded_groups)
+
+    @property
+    def named_topics(self) -> list[str]:
         """The patterns that may be plain names."""
-        self.named_groups = [each for each in _names(settings.groups) if self.has_group(each)]
+        return [each for each in _names(self._settings.topics) if why_illegal(each) is None and self._topics(each)]
+
+    @property
+    def named_groups(self) -> list[str]:
+        return [each for each in _names(self._settings.groups) if self.has_group(each)]
 
     def has_topic(self, topic: SourceTopic) -> bool:
         return not topic.is_internal and topic.name not in _INTERNAL and self._topics(topic.name)

@@ -9,6 +9,7 @@ from contextlib import suppress
 from dataclasses import replace
 from typing import Any, Final, TypeVar
 
+from raftkafka.broker import background
 from raftkafka.broker.controller.queue import Decide
 from raftkafka.broker.links.description import described
 from raftkafka.broker.links.follower import Follower
@@ -16,6 +17,7 @@ from raftkafka.broker.links.promotion import Promotion
 from raftkafka.broker.links.selection import Selection
 from raftkafka.broker.links.site import Site
 from raftkafka.broker.links.survey import Survey
+from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.broker.turns import in_slices
 from raftkafka.metadata.changes import Changes
 from raftkafka.metadata.decide import links as decide
@@ -76,13 +78,15 @@ class Links:
     def _follow(self, image: Image) -> None:
         before = {name: each for name, each in self._followers.items() if image.links.get(name) != each.link}
         for name in before:
-            self._followers.pop(name).stop()
+            with background.contained(TaskKind.LINK_FOLLOWER, of=name):
+                self._followers.pop(name).stop()
         for name, link in image.links.items():
             if name not in self._followers:
-                follower = self._followers[name] = Follower(self._site, link)
-                if name in before:
-                    follower.succeed(before[name])
-                follower.start()
+                with background.contained(TaskKind.LINK_FOLLOWER, of=name):
+                    follower = self._followers[name] = Follower(self._site, link)
+                    if name in before:
+                        follower.succeed(before[name])
+                    follower.start()
 
     async def handle(self, request: LinkRequest, *, submit: Callable[[Decide], Awaitable[Response]]) -> Response:
         """`submit` checks the caller's rights when a change is decided.
@@ -148,6 +152,7 @@ class Links:
         await sleep(0)
         follower = Follower(self._site, link)
         try:
+            follower.selection.check()
             async with asyncio.timeout(SURVEY_S):
                 return await step(Survey(follower))
         except TimeoutError:
@@ -187,7 +192,7 @@ class Links:
         before = link = self._running(request.name).link
         if request.settings is not None:
             decide.check_settings(request.settings)
-            Selection(request.settings)
+            Selection(request.settings).check()
             link = replace(link, settings=request.settings)
         if request.access is not None:
             new = self._new_link(link.name, link.settings, request.access)

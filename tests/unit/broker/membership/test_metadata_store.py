@@ -127,3 +127,14 @@ async def test_waiting_for_many_rows_does_not_check_them_all_after_each_change(w
         world.create(name, 1)
     await asyncio.wait_for(waiting, 1)
     assert len(checked) <= 3 * len(names)
+
+
+async def test_a_condition_that_raises_fails_only_its_waiter(world):
+    world.start_brokers(1)
+    conditions = (lambda image: image.topics and 1 / 0, lambda image: image.topics)
+    bad, good = [asyncio.ensure_future(world.store.wait_for(each, timeout_s=5)) for each in conditions]
+    await asyncio.sleep(0)
+    world.create("orders", 1)
+    assert await good
+    with pytest.raises(ZeroDivisionError):
+        await bad
