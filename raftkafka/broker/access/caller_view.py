@@ -13,6 +13,7 @@ from dataclasses import replace
 from functools import partial
 from typing import Final, Protocol
 
+from raftkafka.broker import background
 from raftkafka.broker.authorization.authorizer import Authorizer, Latched
 from raftkafka.broker.authorization.dispatch import NOT_READY, AuthorizedDispatch
 from raftkafka.broker.authorization.rules import Access
@@ -21,6 +22,7 @@ from raftkafka.broker.requests.dispatch import routing_table
 from raftkafka.broker.requests.pending import Outcome, Pending
 from raftkafka.broker.requests.services import Services
 from raftkafka.broker.risks import assess_image, own_quorum
+from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.broker.turns import in_slices
 from raftkafka.metadata.changes import Changes
 from raftkafka.metadata.election import Rules
@@ -102,7 +104,8 @@ class CallerViews:
 
     def _on_change(self, image: Image, changes: Changes) -> None:
         for each in list(self.watchers):
-            each(image, changes)
+            with background.contained(TaskKind.METADATA_WATCH):
+                each(image, changes)
 
 
 class View:
