@@ -19,7 +19,11 @@ from raftkafka.model.api.consumer_groups import (
 )
 from raftkafka.model.errors import ErrorCode
 
-_RETRIED: Final = (ErrorCode.COORDINATOR_LOAD_IN_PROGRESS, ErrorCode.COORDINATOR_NOT_AVAILABLE)
+_RETRIED: Final = (
+    ErrorCode.COORDINATOR_LOAD_IN_PROGRESS,
+    ErrorCode.COORDINATOR_NOT_AVAILABLE,
+    ErrorCode.NOT_COORDINATOR,
+)
 _RETRY_S: Final = 0.5
 
 

@@ -32,6 +32,8 @@ SETTINGS: Final = {
     "offsets.topic.num.partitions": "3",
     "group.consumer.min.session.timeout.ms": "15000",
     "group.consumer.session.timeout.ms": "15000",
+    # Also for librdkafka, so that the pauses of these tests make its heartbeats time out.
+    "group.consumer.heartbeat.interval.ms": "500",
 }
 """A killed member's partitions stay unread for the session timeout."""
 ROUND_S: Final = 0.1
