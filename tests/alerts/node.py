@@ -8,7 +8,7 @@ from pathlib import Path
 from unittest.mock import patch
 
 from raftkafka.broker.logs.log_dirs import LogDirs
-from raftkafka.node.__main__ import main
+from raftkafka.cli.main import main
 
 _delete_old_segments = LogDirs.delete_old_segments
 
