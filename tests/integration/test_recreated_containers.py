@@ -13,7 +13,10 @@ pytestmark = [pytest.mark.integration, pytest.mark.long]
 
 
 class Containers(Cluster):
-    program = ("-c", "from raftkafka.cli.container.main import run; run()", "--config")
+    program = (
+        "-c",
+        "import sys; from raftkafka.cli.container.main import main; sys.exit(main(['--config', sys.argv[-1]]))",
+    )
 
     async def started(self, node_id: int, times: int) -> None:
         async def has_said_so() -> bool:

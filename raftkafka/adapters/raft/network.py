@@ -16,6 +16,7 @@ import logging
 import secrets
 from asyncio.tasks import sleep
 from collections.abc import Callable, Collection, Iterable
+from functools import partial
 from random import Random
 from ssl import SSLContext, SSLError
 from typing import Final, cast
@@ -26,7 +27,9 @@ from raftkafka.adapters.raft.link import Link
 from raftkafka.adapters.raft.log_limit import LimitedLog
 from raftkafka.adapters.raft.messages import Answer, AppendEntries, Message, decode, encode
 from raftkafka.adapters.raft.patience import Patience
+from raftkafka.broker import background
 from raftkafka.broker.access.audit import Refusals, visitor
+from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.client.connection.names import connect
 from raftkafka.model.api.sasl import CLUSTER_SECRET
 from raftkafka.model.errors import StartupError
@@ -150,10 +153,10 @@ class Network:
                 task.cancel()
                 self._ending.add(task)
                 task.add_done_callback(self._ending.discard)
-        loop = asyncio.get_running_loop()
         for node_id, (addresses, patient) in self._wanted.items():
             if node_id not in self._dialling:
-                task = loop.create_task(self._dial(addresses, patient=patient))
+                dial = partial(self._dial, addresses, patient=patient)
+                task = background.start(TaskKind.RAFT_DIAL, dial, of=f"node {node_id}")
                 self._dialling[node_id] = (addresses, patient), task
 
     def halt(self) -> None:
@@ -161,6 +164,8 @@ class Network:
         self._open = False
         if self._keepalive is not None:
             self._keepalive.cancel()
+        for _, task in self._dialling.values():
+            task.cancel()
         for link in [*self._links.values(), *self._strangers]:
             link.abort()
 
@@ -326,7 +331,7 @@ class Network:
         try:
             async with asyncio.timeout(CONNECT_TIMEOUT_S + self._slack_s(voter.node_id)):
                 await connect(lambda: link, voter.host, voter.port, tls=self._client_tls(), in_a_hurry=True)
-        except (OSError, TimeoutError, UnicodeError, asyncio.CancelledError):
+        except (Exception, asyncio.CancelledError):
             link.abandon()
             raise
         return link

@@ -7,6 +7,8 @@ from struct import Struct
 from typing import Any, Final, get_args
 
 from raftkafka.adapters.raft import journal_records, messages, snapshot, voters
+from raftkafka.broker.logs import history_files
+from raftkafka.model import lineage
 from raftkafka.model.ids import NodeId
 from raftkafka.ports.consensus import RaftVoter
 from raftkafka.wire.node_auth import NodeAuthClient, NodeAuthServer, NodeIdentity
@@ -69,6 +71,10 @@ _VOTERS: Final = (
     RaftVoter(node_id=NodeId(3), host="one.example", port=40_001),
     RaftVoter(node_id=NodeId(70_004), host="10.0.0.2", port=40_002, directory_id=_DIRECTORY),
 )
+_LINEAGE: Final = lineage.Lineage(
+    spans=(lineage.Span(3, 40, 50), lineage.Span(5_000_000_001, 5_000_000_002, 5_000_000_003, 5_000_000_004)),
+    landmarks=(lineage.Landmark(0, 4, 1_700_000_000_000),),
+)
 
 
 def _snapshots() -> dict[str, Any]:
@@ -91,6 +97,7 @@ def _messages() -> dict[str, Any]:
             previous_term=5_000_000_001,
             entries=entries,
         ),
+        "HistoryReport": messages.HistoryReport(committed=_LINEAGE.up_to(45), log=_LINEAGE),
         "SnapshotChunk": messages.SnapshotChunk(
             term=5_000_000_001,
             commit_index=5_000_000_002,
@@ -156,7 +163,16 @@ FORMATS: Final = (
         more=_messages,
         write=messages.encode,
         read=lambda frame, _: messages.decode(frame),
-        names=vars(messages),
+        names=vars(messages) | vars(lineage),
+    ),
+    Format(
+        name="cluster-history",
+        head="History file of a log directory: cluster id and lineage",
+        effect="a node refuses its own cluster, or follows another history",
+        more=lambda: {"History": ("cluster-1", _LINEAGE)},
+        write=lambda content: history_files.encode(*content),
+        read=lambda content, _: history_files.decode(content),
+        names=vars(lineage),
     ),
     Format(
         name="raft-journal",
