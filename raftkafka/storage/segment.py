@@ -9,7 +9,8 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Final
 
-from raftkafka.model.errors import CorruptionError
+from raftkafka.model.disk_room import DiskRoom
+from raftkafka.model.errors import CorruptionError, StorageError
 from raftkafka.model.ids import NO_TIMESTAMP
 from raftkafka.ports.disk import Bytes, Disk, File
 from raftkafka.record.header import HEADER_BYTES
@@ -26,6 +27,10 @@ DELETED_SUFFIX: Final = ".deleted"
 ASIDE_SUFFIX: Final = ".aside"
 PREALLOCATE_FROM_BYTES: Final = 1 << 20
 """Smaller segments are not preallocated, so that ten thousand quiet partitions do not fill a disk."""
+PREALLOCATE_SHARE: Final = 256
+"""A segment takes at most 1 / PREALLOCATE_SHARE of the disk's room ahead. Other logs cannot use that space, and the
+controller, which plans with the sizes of logs, does not expect it to go.
+"""
 
 
 def file_name(base_offset: int, suffix: str = LOG_SUFFIX) -> str:
@@ -144,8 +149,15 @@ class Segment:
         file, end = self.opened(), self.size + count
         if end > self._reserved:
             self._reserved = end + min(end, ahead_max_bytes)
-            file.preallocate(self._reserved)
+            if (self._reserved - end) * PREALLOCATE_SHARE <= self._room_bytes():
+                file.preallocate(self._reserved)
         return self._reserved
+
+    def _room_bytes(self) -> int:
+        try:
+            return DiskRoom(self._disk.total_bytes(self.path), self._disk.free_bytes(self.path), 0).room_bytes
+        except StorageError:
+            return 0  # the write reports it
 
     def note(self, batch: StoredBatch, position: int) -> None:
         """Account for the batch at `position`, the current end, during an append or an index rebuild."""
