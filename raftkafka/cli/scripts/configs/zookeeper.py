@@ -10,6 +10,7 @@ import sys
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import Final, NamedTuple
 
+from raftkafka.cli.output import line
 from raftkafka.cli.scripts.configs import scram
 from raftkafka.cli.scripts.entry import run_async
 from raftkafka.cli.scripts.options import Parsed
@@ -63,7 +64,7 @@ def describe(parsed: Parsed, entity: Entity) -> None:
             if configs or not everybody:
                 # A user without quotas may have client ids with quotas.
                 pairs = ",".join(f"{key}={value}" for key, value in configs.items())
-                sys.stdout.write(f"Configs for {_words(each)} are {pairs}\n")
+                line(f"Configs for {_words(each)} are {pairs}")
 
 
 def alter(parsed: Parsed, entity: Entity, changes: Mapping[str, str | None]) -> None:
