@@ -30,6 +30,8 @@ NOT_FROM_A_KEY = {
     "tls",
     "sasl",
     "given",
+    "dropped_guards",
+    "wider_access",
 }
 
 
