@@ -31,6 +31,7 @@ from raftkafka.model.ids import (
     TopicId,
     TopicIdPartition,
 )
+from raftkafka.model.slices import sliced
 from raftkafka.ports.disk import Disk, Lock
 from raftkafka.storage import checkpoint
 from raftkafka.storage.inventory import INVENTORY_FILE, Inventory, ListedLog, LogName
@@ -293,6 +294,15 @@ class LogDirectory:
         self._strike(path)
         await self.inventory.sync()
         return target
+
+    def finish_deletions(self) -> None:
+        """Remove what failed deletions have left. No deletion may be in progress. Has marks."""
+        for name in sliced(self._disk.list_dir(self.path)):
+            if deleted := _DELETED.fullmatch(name):
+                self._disk.sync_dir(self.path)  # a crash must not bring back a part of the log under its old name
+                if not self._disk.exists(origin := f"{self.path}/{deleted['name']}"):
+                    self._strike(origin)
+                self.remove(f"{self.path}/{name}")
 
     def remove(self, path: str) -> None:
         """Remove a partition directory. For a symbolic link, remove both the link and its target. Has marks."""
