@@ -223,7 +223,7 @@ ROWS = [
     ordered("garbage collection", "collect"),
     ordered("garbage collection of frozen objects", "collect_frozen"),
     job("clients leave", _clients_leave),
-    job("members time out", _sessions_end, "timeouts of a group"),
+    job("members time out", _sessions_end, "timeouts of a group", "write of a coordinator"),
     job("transactions time out", _transactions_time_out, "timeouts of transactions", "end of a transaction"),
     ordered("expiry of committed offsets", before=_age, check=_no_offsets, spends=("groups",)),
     ordered("expiry of transactional ids", before=_age, check=_no_ids, needs=_IDS, spends=_IDS),
