@@ -58,7 +58,7 @@ class OpenLogDir:
     unopened: dict[str, _Offsets]
     """For each checkpoint file, the offsets that were read from it, without those of logs that have been opened since."""
     unfinished: dict[TopicIdPartition, str] = field(default_factory=dict)
-    """New logs that could not be created as a whole, on a full disk for example, with the names of their topics."""
+    """Logs that could not be created or deleted as a whole, on a full disk for example, with the names of their topics."""
     writing: asyncio.Lock = field(default_factory=asyncio.Lock)
     partitions: dict[TopicIdPartition, Partition] = field(default_factory=dict)
     opening: int = 0
