@@ -320,14 +320,16 @@ class LogDirs:
 
         Raises:
             StorageError: the deletion failed; the directory is offline, and its next start removes what is left.
+                After any other exception, `delete_strays` removes it.
         """
         opened = self._let_go(partition)
+        opened.unfinished[partition.topic_partition] = partition.topic
         await opened.flusher.next_sync()
         path = opened.directory.partition_path(partition.topic, partition.topic_partition.partition)
         partition.log.close(to_be_deleted=True)
         with opened.taking_offline(StorageError, unless=DiskFullError):
             await self._delete_directory(opened, path)
-        del self._dir_of[partition.topic_partition]
+        del self._dir_of[partition.topic_partition], opened.unfinished[partition.topic_partition]
         _log.debug("%s: deleted", partition)
 
     async def _delete_directory(self, opened: OpenLogDir, path: str) -> None:
@@ -361,13 +363,23 @@ class LogDirs:
             for start in range(0, len(strays), STRAYS_AT_ONCE):
                 if opened.failed is None:
                     some = strays[start : start + STRAYS_AT_ONCE]
-                    await asyncio.gather(*[self._delete_stray(opened, key, topic) for key, topic in some])
+                    deletions = [self._delete_stray(opened, key, topic) for key, topic in some]
+                    # Wait for all of them, or a retry would meet a deletion in progress.
+                    for error in filter(None, await asyncio.gather(*deletions, return_exceptions=True)):
+                        raise error
+            if opened.failed is None:
+                with suppress(StorageError), opened.taking_offline(StorageError, unless=DiskFullError):
+                    await in_slices(opened.directory.finish_deletions)
             self.history.settle(opened)
 
     async def _delete_stray(self, opened: OpenLogDir, key: TopicIdPartition, topic: str) -> None:
         opened.found.pop(key, None)
-        opened.unfinished.pop(key, None)
+        opened.unfinished[key] = topic
+        await self._clear_away(opened, key, topic)
+        del opened.unfinished[key]
         self._dir_of.pop(key, None)
+
+    async def _clear_away(self, opened: OpenLogDir, key: TopicIdPartition, topic: str) -> None:
         if opened.directory.has(topic, key):
             opened.drop_offsets([(topic, int(key.partition))])
             if not self.history.is_proven(opened, key):

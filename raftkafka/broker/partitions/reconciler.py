@@ -316,8 +316,9 @@ class Reconciler:
         loop = asyncio.get_running_loop()
         pause_s = RETRY_MIN_S
         retry_at: float | None = None
+        has_strays_left = False
         while True:
-            if not self.failed:
+            if not self.failed and not has_strays_left:
                 pause_s, retry_at = RETRY_MIN_S, None
             elif retry_at is None:
                 retry_at = loop.time() + pause_s
@@ -327,6 +328,7 @@ class Reconciler:
             except TimeoutError:
                 # Retry periodically: no event signals that a full disk has space again.
                 self._dirty.update(dict.fromkeys(self.failed))
+                self._strays_wanted = self._may_lead
                 pause_s, retry_at = min(2 * pause_s, RETRY_MAX_S), None
             self._work.clear()
             while self._dirty:
@@ -334,9 +336,10 @@ class Reconciler:
                 await asyncio.gather(*map(self._reconcile, self._next_to_do()))
                 self._progress.set()
             if self._strays_wanted:
-                self._strays_wanted = False
+                self._strays_wanted, has_strays_left = False, True
                 with background.contained(TaskKind.REPLICA_LOG):
                     await self._logs.delete_strays(self._store.image)
+                    has_strays_left = False
 
     def _next_to_do(self) -> list[TopicIdPartition]:
         """The next run of dirty partitions that all need their logs opened, or all need them deleted."""
