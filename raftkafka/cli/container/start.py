@@ -37,10 +37,11 @@ def run_node(path: str | None, overrides: Mapping[str, str]) -> int:
     configure_logging()
     try:
         wanted = configuration.read(os.environ, path, overrides)
-        claim_zookeeper(wanted.settings)
+        claim = claim_zookeeper(wanted.settings)
     except (ConfigurationError, StorageError) as error:
         return refuse(error)
-    return run_settings(wanted.settings, alongside=partial(_finish_start, wanted))
+    with claim:
+        return run_settings(wanted.settings, alongside=partial(_finish_start, wanted))
 
 
 async def _finish_start(wanted: Configuration, node: Node) -> None:
