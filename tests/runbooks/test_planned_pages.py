@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import re
 import shutil
+import sys
 import urllib.request
 from collections.abc import Mapping, Sequence
 from pathlib import Path
@@ -180,6 +181,7 @@ class VersionedCluster(Cluster):
         self.versions = directory / "opt" / "versions"
         for version in (self.OLD, self.NEW):
             (self.versions / version / "bin").mkdir(parents=True)
+        (self.versions / self.NEW / "bin" / "rk").symlink_to(Path(sys.executable).with_name("rk"))
         old, new = (self.versions / version / "raftkafka" for version in (self.OLD, self.NEW))
         for copy in (old, new):
             shutil.copytree(ROOT / "raftkafka", copy, ignore=shutil.ignore_patterns("__pycache__"))

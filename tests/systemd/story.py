@@ -154,7 +154,8 @@ class Story:
 
     def rolling_restart(self) -> None:
         self._page.say(
-            "## Rolling restart\n\nEach node hands over leadership before it stops, so the producer keeps running."
+            "## Rolling restart\n\nEach node hands over leadership before it stops, so the producer keeps running.\n"
+            "`may-stop` first waits until the cluster [can spare the node](health.md#before-you-stop-a-node)."
         )
         first, count = self._records + 1, 30_000
         self.run(f"seq -f 'record %08.0f' {first} {first + count - 1} > /root/more; cat /root/more >> /root/records")
@@ -165,7 +166,7 @@ class Story:
         try:
             for node in NODES:
                 led = self.led_by(node)
-                self.run(f"systemctl restart raftkafka@{node}")
+                self.run(f"rk cluster may-stop {node} --wait 600 && systemctl restart raftkafka@{node}")
                 self.until(lambda node=node: self.serves(node), f"node {node} serves")
                 self.wait_in_sync()
                 for partition in led:
