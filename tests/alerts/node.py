@@ -3,12 +3,11 @@
 from __future__ import annotations
 
 import os
-import sys
 from pathlib import Path
 from unittest.mock import patch
 
 from raftkafka.broker.logs.log_dirs import LogDirs
-from raftkafka.cli.main import main
+from raftkafka.cli.main import run
 
 _delete_old_segments = LogDirs.delete_old_segments
 
@@ -21,4 +20,4 @@ def _with_bug(self: LogDirs) -> object:
 
 if __name__ == "__main__":
     with patch.object(LogDirs, "delete_old_segments", _with_bug):
-        sys.exit(main())
+        run()
