@@ -30,6 +30,7 @@ if TYPE_CHECKING:
 TASK_FAILURE: Final = "task_failure"
 STEPS: Final = (
     (TaskKind.REPLICA_LOG, LogDirs, "open"),
+    (TaskKind.REPLICA_LOG, LogDirs, "_delete_directory"),
     (TaskKind.REPLICA_ROLE, Reconciler, "_take_role"),
     (TaskKind.REPLICA_APPEND, Answers, "_append"),
     (TaskKind.LINK_COPY, Copy, "take"),

@@ -242,6 +242,8 @@ class World:
                 self.history.unexpected.append(f"{node.host} stopped of its own at {self.loop.now:.3f}: {error!r}")
             with contextlib.suppress(RaftKafkaError):
                 await running.stop()
+        except Exception as error:  # noqa: BLE001 - a real process ends with a traceback
+            self.history.unexpected.append(f"{node.host} crashed at {self.loop.now:.3f}: {error!r}")
         self._end(node, power=False)
 
     def excuses_exit(self, node: SimNode, error: RaftKafkaError) -> bool:

@@ -62,11 +62,14 @@ class Connection(asyncio.Protocol):
         found, consumed = self._session.receive(memoryview(bytes(self._buffer)))
         del self._buffer[:consumed]
         for each in found:
-            if isinstance(each, WatchedEvent):
-                self._arrived(each)
-            else:
+            if not isinstance(each, WatchedEvent):
                 self._found.append(each)
-        self._wake()
+                self._wake()
+            elif self._found:
+                # The reply came first, and may have set this watch.
+                asyncio.get_running_loop().call_soon(self._arrived, each)
+            else:
+                self._arrived(each)
 
     def connection_lost(self, exc: Exception | None) -> None:
         self._over = True

@@ -49,8 +49,12 @@ def ignore_the_disks() -> Iterator[None]:
 @contextmanager
 def trust_the_cluster_id() -> Iterator[None]:
     """A node follows any leader that has its cluster id."""
+
+    def admits(original: Any) -> Any:
+        return lambda self, peer, message: original(self, peer, message) or not isinstance(message, HistoryReport)
+
     with (
-        _replaced(HistoryGuard, "admits", lambda _: lambda self, peer, message: not isinstance(message, HistoryReport)),
+        _replaced(HistoryGuard, "admits", admits),
         _returning(Lineage, "contradicts", False),
         _returning(Lineage, "repeats_a_term_of", False),
     ):

@@ -13,7 +13,7 @@ from tests.simulation.containment.faults import ContainmentFaults
 from tests.simulation.containment.space import Space
 from tests.simulation.containment.wipe import WIPED_MAJORITY, Wipe
 from tests.simulation.history import ClientPartition
-from tests.simulation.run import Outcome
+from tests.simulation.run import Outcome, left_over
 from tests.simulation.upkeep import rest
 from tests.simulation.upkeep.scenario import REST_S, Scenario
 
@@ -71,6 +71,8 @@ class Containment(Scenario):
         if self._can_work():
             if waiting := list(rest.repairs_left(cluster)):
                 cluster.note_action("repair or drain waits for space", waiting)
+            for node in cluster.present():
+                self._spaces[node.node_id].check_reserve()
             sizes = dict(self._owed_writes())
             cluster.note_action("owed space written", sizes)
             for partition in await cluster.as_client(self.applications.write(sizes)):
@@ -85,7 +87,7 @@ class Containment(Scenario):
         if any(rest.brokers_unsettled(cluster)):
             self._changed_at = cluster.loop.now
             return False
-        if not any(rest.work_left(cluster)):
+        if not any(rest.work_left(cluster)) and not left_over(cluster.present()):
             return True
         last_at = max(self._changed_at, *(each.copied_at for each in self._spaces.values()))
         return cluster.loop.now - last_at > max(STILL_S, cluster.upkeep.absence_s + 1 if cluster.away else 0)
@@ -93,8 +95,7 @@ class Containment(Scenario):
     def _owed_writes(self) -> Iterator[tuple[ClientPartition, int]]:
         """Every partition with enough replicas gets a record. Together they take up to a tenth of each disk."""
         left = {
-            node_id: min(each.owed_bytes(has_controller=True), self.cluster.nodes[node_id].disk.capacity_bytes // 10)
-            - SLACK_BYTES
+            node_id: min(each.owed_bytes(), self.cluster.nodes[node_id].disk.capacity_bytes // 10) - SLACK_BYTES
             for node_id, each in self._spaces.items()
         }
         for partition, state in self.cluster.partitions().items():

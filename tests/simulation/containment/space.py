@@ -43,18 +43,23 @@ class Space:
     def in_sync(self, partition: ClientPartition) -> None:
         self._unfinished.discard(partition)
 
-    def owed_bytes(self, *, has_controller: bool = False) -> int:
-        """What the disk must still take: its free space, and the part of the promised shares that copies occupy."""
+    def owed_bytes(self) -> int:
+        """What the disk must still take: its free space, and the part of the margin that copies occupy."""
         size = self._disk.capacity_bytes
         free = size - self._needed_bytes()
         margin_left = int(size * MARGIN) - INDEX_BYTES - max(0, self._needed_bytes() - self._needed_after_copy)
-        owed = max(free, min(free + self._bytes_of(self._moved_here), margin_left))
-        if not has_controller:
-            return owed
+        return max(free, min(free + self._bytes_of(self._moved_here), margin_left))
+
+    def check_reserve(self) -> None:
+        """Call it when a controller has had time to act. A copy of a partition without a leader may be the best one."""
+        disk, states = self._disk, self._cluster.partitions()
         by_hand = {partition for partition, _ in self._cluster.wishes}
-        states = self._cluster.partitions()
-        own = [each for each in self._unfinished - by_hand if states[each].leader >= 0]
-        return max(owed, min(free + self._bytes_of(own), int(size * RESERVE)))
+        held = self._bytes_of(each for each in self._unfinished - by_hand if states[each].leader >= 0)
+        if held and (free := disk.capacity_bytes - disk.used_bytes) < disk.capacity_bytes * RESERVE:
+            self.violations.append(
+                f"C1: unfinished copies keep {held} bytes on {self._node.host} at {self._cluster.loop.now:.3f}, "
+                f"and leave clients {free} of {disk.capacity_bytes}"
+            )
 
     def _bytes_of(self, partitions: Iterable[ClientPartition]) -> int:
         return sum(disks.log_bytes(self._disk, each) for each in partitions)
