@@ -9,6 +9,7 @@ from __future__ import annotations
 import errno
 import hashlib
 import logging
+import re
 import socket
 import sys
 from collections.abc import Iterator
@@ -80,12 +81,17 @@ def as_only_broker(settings: Settings) -> Iterator[None]:
             signs += ["several ZooKeeper servers"] * (len(lone.servers) > 1)
             if settings.node_id > 1 and signs:
                 lone.found_others(f"broker {settings.node_id} with {signs[0]} seems to be one of several")
-            name = f"{','.join(lone.servers)}/{lone.chroot}"
+            name = f"{','.join(sorted(map(_spelled, lone.servers)))}/{lone.chroot}"
             # Two brokers with the same id were never one cluster. They are copies, as in tests that run side by side.
             is_copy = lone.has_id and _is_taken(f"{name} {settings.node_id}", held)
             if not is_copy and _is_taken(name, held):
                 lone.found_others("another broker on this machine names the same ZooKeeper")
         yield
+
+
+def _spelled(server: str) -> str:
+    """One spelling for the usual names of the same server."""
+    return re.sub(r"^(127\.0\.0\.1|\[::1\])(?=:|$)", "localhost", server).removesuffix(":2181")
 
 
 def _is_taken(name: str, held: ExitStack) -> bool:

@@ -147,6 +147,10 @@ class Client:
                 self.create(parent, b"", makepath=True)
             self._ask(request, path)
 
+    def create_ephemeral(self, path: str, data: bytes) -> None:
+        """The node ends with the session, which the caller keeps alive with requests. Raises as `create`."""
+        self._ask(Create(path=self._chroot + path, data=data, acl=OPEN_ACL, mode=CreateMode.EPHEMERAL), path)
+
     def _open(self, timeout_ms: int) -> None:
         """Raises OSError, ProtocolError, ZookeeperError."""
         self._connection.sendall(self._session.encode_connect(ConnectRequest(timeout_ms=timeout_ms)))
@@ -165,6 +169,10 @@ class Client:
             raise _error(ZkErrorCode.CONNECTIONLOSS, path) from None
         answer = outcome.reply.answer
         if isinstance(answer, ErrorResult):
+            if answer.code is ZkErrorCode.NOAUTH and isinstance(request, GetData | GetChildren | Exists):
+                raise ZookeeperError(
+                    f"KeeperErrorCode = NoAuth for {path}: the ACLs do not let anonymous users read it"
+                )
             raise _error(answer.code, path)
         return answer
 
