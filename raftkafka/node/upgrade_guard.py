@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Iterator
-from typing import Final
+from typing import Final, NoReturn
 
 from raftkafka.metadata.image import Image
 from raftkafka.model.errors import StartupError, StorageError, UnfitSettingsError
@@ -28,7 +28,7 @@ _LEVEL_OF_0_2_0: Final = 4
 
 def check_upgrade(settings: Settings, disk: Disk, raft_directory: str) -> None:
     """Check the stored metadata, before the node writes a file or opens a port. Raises UnfitSettingsError."""
-    wider = [] if settings.allow_wider_access else list(dict.fromkeys(_wider_access(settings)))
+    wider = _unaccepted(settings)
     if not wider and not settings.dropped_guards:
         return
     try:
@@ -38,15 +38,16 @@ def check_upgrade(settings: Settings, disk: Disk, raft_directory: str) -> None:
     _check_dropped_guards(settings, image)
     own = image.brokers.get(settings.node_id)
     if wider and own is not None and own.features.highest <= _LEVEL_OF_0_2_0:
-        raise UnfitSettingsError(
-            f"this node last ran release 0.2.0 or earlier, and its settings may admit more now: {'. '.join(wider)}. "
-            "Change them, or accept this with allow.wider.access.after.upgrade=true"
-        )
+        _refuse("this node last ran", wider)
 
 
 def check_cluster(settings: Settings, image: Image) -> None:
     """Check the current metadata, which is the first that a node with an empty disk sees. Raises UnfitSettingsError."""
     _check_dropped_guards(settings, image)
+    # This node has replaced its own registration by now, so those of the others must tell.
+    old = [key for key, each in image.brokers.items() if not each.fenced and each.features.highest <= _LEVEL_OF_0_2_0]
+    if old and settings.node_id not in old and (wider := _unaccepted(settings)):
+        _refuse(f"node {min(old)} runs", wider)
     if image.feature_level > _LEVEL_OF_0_2_0 or not settings.authorizer.enabled:
         return
     # Stored data must open, so this is no reason to refuse.
@@ -56,6 +57,17 @@ def check_cluster(settings: Settings, image: Image) -> None:
             _log.warning(
                 "an ACL allows %s from %s; it had no effect in release 0.2.0, and applies now", principal, host
             )
+
+
+def _unaccepted(settings: Settings) -> list[str]:
+    return [] if settings.allow_wider_access else list(dict.fromkeys(_wider_access(settings)))
+
+
+def _refuse(evidence: str, wider: list[str]) -> NoReturn:
+    raise UnfitSettingsError(
+        f"{evidence} release 0.2.0 or earlier, and this node's settings may admit more now: {'. '.join(wider)}. "
+        "Change them, or accept this with allow.wider.access.after.upgrade=true"
+    )
 
 
 def _check_dropped_guards(settings: Settings, image: Image) -> None:

@@ -2,13 +2,16 @@
 
 import shutil
 from contextlib import closing
+from dataclasses import replace
 
 import pytest
 
 from raftkafka.adapters.disk import OsDisk
 from raftkafka.adapters.settings_files import load_file
 from raftkafka.model.errors import UnfitSettingsError
-from raftkafka.node.upgrade_guard import check_upgrade
+from raftkafka.model.features import SUPPORTED
+from raftkafka.node.raft_contents import read
+from raftkafka.node.upgrade_guard import check_cluster, check_upgrade
 from tests.compatibility.archives import FROZEN, Archive
 from tests.secure_cluster import AUTHORIZER, stranger
 
@@ -69,6 +72,23 @@ def test_wider_access_needs_consent(refusal, tmp_path, lines, said):
     assert said in refusal(lines)
     assert not refusal(f"{lines}\nallow.wider.access.after.upgrade=true")
     assert not refusal(lines, RELEASE_0_3_0)
+
+
+def test_a_node_with_an_empty_disk_needs_consent_while_another_runs_0_2_0(tmp_path):
+    Archive(FROZEN / RELEASE_0_2_0 / "overdue.tar.xz").unpack(tmp_path)
+    with closing(OsDisk()) as disk:
+        stored = read(disk, str(next(tmp_path.rglob("__cluster_metadata")))).image
+    text = b"node.id=9\nmax.connections.per.ip=5\nmax.connections.per.ip.overrides=127.0.0.1:6"
+    settings = load_file(text, source="f").settings
+
+    def image(**state):
+        return replace(stored, brokers={key: replace(each, **state) for key, each in stored.brokers.items()})
+
+    with pytest.raises(UnfitSettingsError, match=r"node 1 runs release 0\.2\.0.*overrides"):
+        check_cluster(settings, image(fenced=False))
+    check_cluster(replace(settings, allow_wider_access=True), image(fenced=False))
+    check_cluster(settings, image(fenced=True))
+    check_cluster(settings, image(fenced=False, features=SUPPORTED))
 
 
 def test_the_users_of_a_jaas_file_need_consent(refusal, tmp_path, monkeypatch):
