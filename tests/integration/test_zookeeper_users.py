@@ -8,13 +8,14 @@ import pytest
 from raftkafka.client import Admin
 from tests.clusters import PATIENCE_S
 from tests.integration.test_scripts_zookeeper import SCRIPTS
+from tests.secure_cluster import AUTHORIZER
 
 pytestmark = [pytest.mark.integration, pytest.mark.long]
 
 ADD = "--add-config SCRAM-SHA-512=[password=egret],SCRAM-SHA-256=[iterations=8192,password=egret]"
 
 
-async def started(new_cluster, first_protocol):
+async def started(new_cluster, first_protocol, extra=()):
     """The ZooKeeper port only reads, as in the image."""
     cluster = new_cluster(1, {})
     more = cluster.more_ports()
@@ -25,7 +26,7 @@ async def started(new_cluster, first_protocol):
         "zookeeper.listener": zookeeper,
         "zookeeper.writable": "false",
     }
-    cluster.configure(1, settings)
+    cluster.configure(1, settings | dict(extra))
     cluster.start()
     await cluster.logged(1, "is ready")
 
@@ -46,6 +47,14 @@ async def test_a_user_is_created_logs_in_and_loses_a_credential(new_cluster):
     async with Admin(secure, security_protocol="SASL_PLAINTEXT", **login) as admin:
         [user] = await admin.describe_user_scram_credentials(None)
     assert [each.iterations for each in user.credential_infos] == [8192]
+
+
+@pytest.mark.parametrize(("super_user", "said"), [("admin", "the ACLs do not let"), ("ANONYMOUS", "Completed")])
+async def test_acls_decide_whether_a_user_is_created(new_cluster, super_user, said):
+    acls = {"authorizer.class.name": AUTHORIZER, "super.users": f"User:{super_user}"}
+    _, alter = await started(new_cluster, "PLAINTEXT", acls)
+    done = await alter(ADD)
+    assert said in done.stdout + done.stderr
 
 
 async def test_no_user_is_created_where_every_listener_demands_a_login(new_cluster):
