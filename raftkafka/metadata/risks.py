@@ -105,11 +105,18 @@ class _Nodes:
         self.down = self.gone | facts.fenced
         # A voter that runs with other Raft files than the registered ones is also listed as an observer.
         self.replaced = self.voters & {each.node_id for each in quorum.observers}
-        self.voting = (self.voters & connected) - self.replaced
         self.broken = {node for node, rooms in disks.items() if None in rooms}
         online = {node: [each for each in rooms if each is not None] for node, rooms in disks.items()}
         self.tight = {node for node, rooms in online.items() if any(each.lacks_room for each in rooms)}
         self.full = {node for node in self.tight if all(each.free_bytes < FULL_BYTES for each in online[node])}
+        # A voter that cannot write its Raft log stays connected. Only its lag shows that the log is on the full disk.
+        self.stalled = {
+            each.node_id
+            for each in quorum.voters
+            if each.log_end_index < quorum.commit_index
+            and any(room.free_bytes < FULL_BYTES for room in online.get(each.node_id, ()))
+        }
+        self.voting = (self.voters & connected) - self.replaced - self.stalled
         self.seats = len(facts.brokers - facts.leaving)
 
     def mend_replicas(self, missing: AbstractSet[NodeId]) -> tuple[Action, AbstractSet[NodeId]]:
@@ -117,7 +124,11 @@ class _Nodes:
         return next(((act, missing & those) for act, those in causes if missing & those), (Action.CATCH_UP, missing))
 
     def mend_votes(self, missing: AbstractSet[NodeId]) -> tuple[Action, AbstractSet[NodeId]]:
-        causes = ((Action.START_NODES, self.gone), (Action.RESTORE_VOTE, self.replaced))
+        causes = (
+            (Action.START_NODES, self.gone),
+            (Action.RESTORE_VOTE, self.replaced),
+            (Action.FREE_DISK, self.stalled),
+        )
         otherwise = (Action.CHECK_NETWORK, missing)
         return next(((act, missing & those) for act, those in causes if missing & those), otherwise)
 

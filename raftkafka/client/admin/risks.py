@@ -80,6 +80,9 @@ async def survey(admin: Admin, describe: Callable[[DescribeConfigs], Awaitable[D
         ),
     )
     log_dirs = {node: dirs for answer in answers if answer for node, dirs in answer.items()}
+    if None in answers:
+        # A node that has just frozen or lost its power still had its vote before the wait for it.
+        cluster, quorum = await admin.describe_cluster(), await admin.describe_quorum()
     # The ISRs are read after the slow requests, because they change fastest.
     topics = await admin.known_topics(await admin.list_topics(include_internal=True))
     listed = {each.name for each in topics}

@@ -20,16 +20,23 @@ def topic(replicas=ALL, isr=None, least=2, name="orders", **move):
     return TopicFacts(name, least, [PartitionFacts(replicas, replicas if isr is None else isr, **move)])
 
 
-def assessed(*topics, voters=ALL, crashed=(), replaced=(), disks=(), silent=(), leader=0, fenced=frozenset(), **more):
+def assessed(
+    *topics, voters=ALL, crashed=(), replaced=(), disks=(), silent=(), behind=(), leader=0, fenced=frozenset(), **more
+):
     def members(ids):
-        return tuple(QuorumReplica(node_id=each, log_end_index=1, connected=each not in crashed) for each in ids)
+        return tuple(
+            QuorumReplica(node_id=each, log_end_index=int(each not in behind), connected=each not in crashed)
+            for each in ids
+        )
 
     observers = members([*replaced, *set(ALL) - set(voters)])
     return assess(
         ClusterFacts(
             brokers=set(ALL),
             fenced=fenced,
-            quorum=DescribeQuorumResponse(leader_id=leader, voters=members(voters), observers=observers),
+            quorum=DescribeQuorumResponse(
+                leader_id=leader, commit_index=1, voters=members(voters), observers=observers
+            ),
             disks={each: [ROOMY] for each in ALL if each not in (*crashed, *silent)} | dict(disks),
             topics=topics,
             **more,
@@ -67,6 +74,13 @@ def assessed(*topics, voters=ALL, crashed=(), replaced=(), disks=(), silent=(), 
         (topic(), {"disks": {2: [TIGHT]}}, "disk_without_room:free_disk", "safe safe safe"),
         (topic(), {"disks": {2: [FULL]}}, "at_min_isr:free_disk disk_without_room:free_disk", "wait wait safe"),
         (topic(), {"disks": {2: [ROOMY, None]}}, "disk_offline:repair_disk", "safe safe safe"),
+        (
+            topic(least=1),
+            {"disks": {2: [FULL]}, "behind": [2]},
+            "missing_vote:free_disk disk_without_room:free_disk",
+            "wait wait safe",
+        ),
+        (topic(least=1), {"behind": [2]}, "", "safe safe safe"),
         (topic(), {"silent": [2]}, "disks_unchecked:check_network", "safe safe safe"),
         (topic(), {"has_all_topics": False}, "topics_unchecked:grant", "wait wait wait"),
     ],
