@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import base64
 import http.client
 import json
 import ssl
+import time
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Any, Final
@@ -16,7 +18,7 @@ _TIMEOUT_S: Final = 10.0
 
 
 class KubernetesError(RaftKafkaError):
-    """`status` is the HTTP status, or 0 if there was no response."""
+    """`status` is the HTTP status, or 0 if no response says anything about the object."""
 
     def __init__(self, path: str, reason: str, status: int = 0) -> None:
         super().__init__(f"the request for {path} to the Kubernetes API has failed: {reason}")
@@ -48,6 +50,9 @@ def call(method: str, target: str, environment: Mapping[str, str], body: object 
             }
             connection.request(method, target, None if body is None else json.dumps(body), headers)
             response = connection.getresponse()
+            # The kubelet may not renew the token of a stopping pod. That must not look like a deleted account.
+            if response.status == http.client.UNAUTHORIZED and has_expired(token, time.time()):
+                raise KubernetesError(path, "the pod's token has expired")
             if response.status not in (http.client.OK, http.client.ACCEPTED):
                 raise KubernetesError(path, f"{response.status} {_message(response)}", response.status)
             return json.load(response)
@@ -55,6 +60,13 @@ def call(method: str, target: str, environment: Mapping[str, str], body: object 
             connection.close()
     except (OSError, ValueError, http.client.HTTPException) as error:
         raise KubernetesError(path, str(error)) from error
+
+
+def has_expired(token: str, now_s: float) -> bool:
+    try:
+        return bool(json.loads(base64.urlsafe_b64decode(token.split(".")[1] + "=="))["exp"] <= now_s)
+    except (ValueError, LookupError):
+        return False
 
 
 def _message(response: http.client.HTTPResponse) -> str:

@@ -7,6 +7,7 @@ import socket
 import time
 from collections.abc import Iterator, Mapping
 from contextlib import ExitStack, contextmanager, redirect_stderr, suppress
+from dataclasses import replace
 from typing import Final
 
 from raftkafka.cli.output import say
@@ -76,7 +77,11 @@ def _wait_for_turn(release: Release, node_id: int, pods: StatefulSet, rollout: R
         except KubernetesError as error:
             say(str(error))
         time.sleep(POLL_S)
-        rollout = _look(pods) or rollout
+        # Without the API, a pod that was not ready would seem so for ever. One that was stopping still goes first.
+        stopping = {ordinal: pod for ordinal, pod in rollout.pods.items() if pod.deleted_at is not None}
+        rollout = _look(pods) or replace(rollout, pods=stopping)
+        if not rollout.replicas:
+            say("the wait ends: the StatefulSet is scaled to zero, is deleted, or may no longer be read")
     return rollout
 
 

@@ -9,7 +9,7 @@ from types import SimpleNamespace
 import pytest
 
 from raftkafka.cli.pod import leaving, own_name, stateful_set
-from raftkafka.cli.pod.kubernetes_api import KubernetesError
+from raftkafka.cli.pod.kubernetes_api import KubernetesError, has_expired
 from raftkafka.cli.pod.release import Release
 from raftkafka.cli.pod.replacing import stuck_pods
 from raftkafka.cli.pod.restarting import Unanswered, hold, is_rolled
@@ -127,6 +127,11 @@ def test_the_hook_replaces_a_broken_pod_and_outlasts_the_api(release, monkeypatc
     assert leaving.prepare_stop(release, {"POD_NAME": "k-2", "KUBERNETES_SERVICE_HOST": "api"}) == 0
     assert (looks, replaced) == ([], [0])
     assert release.log_link.read_text().count("the rollout waits") == 1
+
+
+def test_an_expired_token_is_told_from_a_deleted_account():
+    token = "header.eyJleHAiOjEwMH0.signature"  # expires at 100
+    assert [has_expired(token, 99), has_expired(token, 160), has_expired("opaque", 160)] == [False, True, False]
 
 
 def test_dead_pods_get_the_new_template_unless_that_fails_too():
