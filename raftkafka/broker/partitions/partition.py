@@ -150,8 +150,8 @@ class Partition:
 
     @property
     def lacks_space(self) -> bool:
-        """Whether the disk is full and this replica has led or failed a write since it filled up. Such a replica does
-        not fetch, so it stays out of the ISR until there is space. An idle follower stays in sync on a full disk.
+        """Whether the disk is full and this replica has led or failed a write since it filled up. Such a replica gets
+        no records, so it stays out of the ISR until there is space. An idle follower stays in sync on a full disk.
         """
         full = self.space.refusal
         return full is not None and (self._refusal is full or self.leader is not None)
@@ -498,9 +498,7 @@ class Partition:
         """A follower has everything from `log_start_offset` to `fetch_offset`, and below `flushed_offset` on its disk."""
         assert self.leader is not None
         if self._follower_starts.get(node_id) != log_start_offset:
-            self._follower_starts[node_id] = log_start_offset
-            if self._starts_moved is not None:
-                self._starts_moved.set()
+            self.on_replica_start(node_id, log_start_offset)
         moved = self.leader.on_fetch(
             node_id,
             fetch_offset=fetch_offset,
@@ -512,6 +510,12 @@ class Partition:
             self._watermark_moved()
         if len(self.leader.isr) < len(self.leader.replicas):
             self._isr_may_change(self)
+
+    def on_replica_start(self, node_id: NodeId, log_start_offset: Offset) -> None:
+        """A follower has saved this log start."""
+        self._follower_starts[node_id] = log_start_offset
+        if self._starts_moved is not None:
+            self._starts_moved.set()
 
     def on_replica_waits(self, node_id: NodeId, *, broker_epoch: BrokerEpoch) -> None:
         """A follower repeats its fetch offset: it is alive but has made no progress."""

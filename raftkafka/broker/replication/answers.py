@@ -13,7 +13,7 @@ from typing import Any, Final
 from raftkafka.broker import background
 from raftkafka.broker.logs.flusher import Flusher
 from raftkafka.broker.partitions.partition import Partition
-from raftkafka.broker.replication.followed import Followed
+from raftkafka.broker.replication.followed import BEYOND_END, Followed
 from raftkafka.broker.replication.truncations import Truncations
 from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.model.api.fetch import EpochEndOffset, FetchPartition, FetchPartitionResponse, FetchResponse
@@ -61,11 +61,13 @@ class Answers:
             if partition is None or wanted is None or partition.leader is not None or partition.offline is not None:
                 continue
             touched[partition.topic_partition] = None
-            log = partition.log
-            if wanted.fetch_offset != log.log_end_offset or wanted.current_leader_epoch != partition.leader_epoch:
+            if wanted.current_leader_epoch != partition.leader_epoch:
                 continue
             try:
-                if response.error_code or response.diverging_epoch is not None:
+                if wanted.fetch_offset != partition.log.log_end_offset:
+                    if wanted.fetch_offset == BEYOND_END:
+                        self._make_room(partition, response)
+                elif response.error_code or response.diverging_epoch is not None:
                     self._correct(partition, response)
                 else:
                     appended += self._append(partition, response, now_ms)
@@ -126,6 +128,16 @@ class Answers:
             partition.disk_is_full(error)
             self._followed.back_off(partition, ErrorCode.KAFKA_STORAGE_ERROR)
 
+    def _make_room(self, partition: Partition, response: FetchPartitionResponse) -> None:
+        """Delete what the leader has deleted, in a replica that lacks space."""
+        self._followed.await_space(partition)
+        if response.error_code is not ErrorCode.OFFSET_OUT_OF_RANGE:
+            return
+        # The leader has not compared the logs, so they may diverge above the high watermark.
+        partition.log.advance_log_start(min(response.log_start_offset, partition.high_watermark))
+        if partition.log.log_end_offset < response.log_start_offset:
+            self._start_again(partition, response)
+
     def _correct(self, partition: Partition, response: FetchPartitionResponse) -> None:
         if response.error_code is ErrorCode.OFFSET_OUT_OF_RANGE:
             self._start_again(partition, response)
@@ -165,11 +177,10 @@ class Answers:
             self._followed.refusals.pop(partition.topic_partition, None)
             self._followed.back_off(partition, ErrorCode.NOT_LEADER_OR_FOLLOWER)  # asks again soon
             return
-        _log.warning(
-            "%s: the leader no longer has offset %d, starting again at %d", partition, log.log_end_offset, start
-        )
+        end = log.log_end_offset
         log.truncate_fully_and_start_at(start)
         partition.truncated()
+        _log.warning("%s: the leader no longer has offset %d, starting again at %d", partition, end, start)
 
 
 def _pieces(records: bytes | memoryview) -> Iterator[bytes | memoryview]:

@@ -12,6 +12,7 @@ import asyncio
 import logging
 from collections import OrderedDict
 from collections.abc import Callable
+from dataclasses import replace
 from typing import Final
 
 from raftkafka.broker.logs.disk_space import LOOK_S
@@ -19,7 +20,7 @@ from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.replication.throttle import ReplicaThrottle
 from raftkafka.model.api.fetch import FetchPartition
 from raftkafka.model.errors import ErrorCode
-from raftkafka.model.ids import NodeId, Offset, TopicIdPartition
+from raftkafka.model.ids import NO_EPOCH, NodeId, Offset, TopicIdPartition
 from raftkafka.model.settings.values import ReplicaSettings
 from raftkafka.model.slices import FEW_ROWS, pause, sliced
 from raftkafka.replica.fetch_session import AskingSession
@@ -38,6 +39,12 @@ THROTTLED_PAUSE_MAX_S: Final = 1.0
 
 RETRIES_PER_S: Final = 5_000
 """Partitions that the leader keeps refusing back off until they are asked for at about this rate in total."""
+
+
+BEYOND_END: Final = Offset(1 << 62)
+"""The fetch offset of a replica that lacks space. A leader of any release refuses it and names its log start. The
+replica thus learns of deletions, but gets no records and cannot join the ISR.
+"""
 
 
 class Followed:
@@ -120,8 +127,13 @@ class Followed:
     def _examine(self, key: TopicIdPartition, now: float) -> bool:
         """List the partition in the next request if it has changed. Returns True if it has unsynced records."""
         session, partition = self.session, self.partitions.get(key)
-        if partition is None or partition.offline is not None or partition.lacks_space or key in self.pausing:
+        if partition is None or partition.offline is not None or key in self.pausing:
             session.forget(key)
+            return False
+        if partition.lacks_space:
+            probe = replace(self._position(partition), fetch_offset=BEYOND_END, last_fetched_epoch=NO_EPOCH)
+            session.ask(key, probe)
+            self.rows.append(probe)
             return False
         if self.throttle is not None and (pause_s := self._held_up_s(partition)) > 0:
             self.pausing.begin(key, until=now + min(pause_s, THROTTLED_PAUSE_MAX_S))
@@ -173,6 +185,12 @@ class Followed:
     def until_due(self, longest_s: float) -> float:
         """Seconds until the first paused partition may be fetched again."""
         return max(0.0, min(longest_s, self.pausing.next_end() - asyncio.get_running_loop().time()))
+
+    def await_space(self, partition: Partition) -> None:
+        """Leave a partition that lacks space out of the fetches, until it is time to ask for the log start again."""
+        key, pause_s = partition.topic_partition, max(LOOK_S, len(self.partitions) / ROWS_MAX)
+        self.session.forget(key)
+        self.pausing.begin(key, until=asyncio.get_running_loop().time() + pause_s)
 
     def back_off(self, partition: Partition, code: ErrorCode) -> None:
         """Leave the partition out of the fetches for a while."""
