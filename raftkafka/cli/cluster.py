@@ -152,8 +152,11 @@ def _show(status: _Status, *, json: bool, again: bool) -> None:
 @click.argument("node_id", type=click.IntRange(min=0))
 @click.argument("address", metavar="HOST:PORT")
 @bootstrap_option
+@node_option
 @timeout_option
-def add_voter(node_id: int, address: str, bootstrap_server: str, timeout_ms: int) -> None:
+def add_voter(
+    node_id: int, address: str, bootstrap_server: str, server_properties: str | None, timeout_ms: int
+) -> None:
     """Promote an observer to a Raft voter.
 
     NODE_ID must be running as an observer; HOST:PORT is its controller.listener. It is added once it has caught up.
@@ -166,7 +169,7 @@ def add_voter(node_id: int, address: str, bootstrap_server: str, timeout_ms: int
         raise click.BadParameter(f"{address!r} is not HOST:PORT", param_hint="HOST:PORT")
 
     async def ask() -> None:
-        async with admin_of(bootstrap_server, timeout_ms) as admin:
+        async with admin_of(bootstrap_server, timeout_ms, server_properties=server_properties) as admin:
             await admin.add_voter(node_id, host.strip("[]"), int(port))
 
     run(ask())
@@ -176,8 +179,9 @@ def add_voter(node_id: int, address: str, bootstrap_server: str, timeout_ms: int
 @cluster.command()
 @click.argument("node_id", type=click.IntRange(min=0))
 @bootstrap_option
+@node_option
 @timeout_option
-def remove_voter(node_id: int, bootstrap_server: str, timeout_ms: int) -> None:
+def remove_voter(node_id: int, bootstrap_server: str, server_properties: str | None, timeout_ms: int) -> None:
     """Demote a Raft voter to an observer.
 
     If the node is the controller, the other voters elect a new one.
@@ -185,7 +189,7 @@ def remove_voter(node_id: int, bootstrap_server: str, timeout_ms: int) -> None:
     from raftkafka.cli.session import run
 
     async def ask() -> None:
-        async with admin_of(bootstrap_server, timeout_ms) as admin:
+        async with admin_of(bootstrap_server, timeout_ms, server_properties=server_properties) as admin:
             await admin.remove_voter(node_id)
 
     run(ask())
@@ -196,8 +200,11 @@ def remove_voter(node_id: int, bootstrap_server: str, timeout_ms: int) -> None:
 @click.argument("level", type=click.IntRange(min=1), required=False)
 @click.option("--dry-run", is_flag=True, help="Only check that every broker supports the level.")
 @bootstrap_option
+@node_option
 @timeout_option
-def upgrade(level: int | None, dry_run: bool, bootstrap_server: str, timeout_ms: int) -> None:
+def upgrade(
+    level: int | None, dry_run: bool, bootstrap_server: str, server_properties: str | None, timeout_ms: int
+) -> None:
     """Raise the metadata feature level to LEVEL, or to the highest one.
 
     Run this once every broker has the new version. It cannot be undone: older versions no longer start.
@@ -206,7 +213,7 @@ def upgrade(level: int | None, dry_run: bool, bootstrap_server: str, timeout_ms:
     from raftkafka.model.features import METADATA_VERSION
 
     async def ask() -> tuple[int, int]:
-        async with admin_of(bootstrap_server, timeout_ms) as admin:
+        async with admin_of(bootstrap_server, timeout_ms, server_properties=server_properties) as admin:
             wanted = level or await _highest_level(admin)
             return wanted, await admin.update_features({METADATA_VERSION: wanted}, validate_only=dry_run)
 
@@ -259,10 +266,17 @@ def _has_vote(quorum: DescribeQuorumResponse, voter: QuorumReplica) -> bool:
     "--unclean", is_flag=True, help="Elect any live replica if no eligible one is available. Records may be lost."
 )
 @bootstrap_option
+@node_option
 @timeout_option
 @json_option
 def elect_leaders(
-    topic: str | None, partition: int | None, unclean: bool, bootstrap_server: str, timeout_ms: int, json: bool
+    topic: str | None,
+    partition: int | None,
+    unclean: bool,
+    bootstrap_server: str,
+    server_properties: str | None,
+    timeout_ms: int,
+    json: bool,
 ) -> None:
     """Move leadership back to the preferred replicas that are in sync."""
     from raftkafka.cli.session import run
@@ -277,7 +291,7 @@ def elect_leaders(
         from raftkafka.model.api.elections import ElectionType
 
         kind = ElectionType.UNCLEAN if unclean else ElectionType.PREFERRED
-        async with admin_of(bootstrap_server, timeout_ms) as admin:
+        async with admin_of(bootstrap_server, timeout_ms, server_properties=server_properties) as admin:
             wanted = None
             if topic is not None and partition is not None:
                 wanted = [TopicPartition(topic, partition)]

@@ -99,9 +99,17 @@ def may_stop(
 @click.argument("topics", metavar="[TOPIC]...", nargs=-1)
 @click.option("--dry-run", is_flag=True, help="Only show what would be copied.")
 @bootstrap_option
+@node_option
 @timeout_option
 @json_option
-def replicate(topics: Sequence[str], dry_run: bool, bootstrap_server: str, timeout_ms: int, json: bool) -> int:
+def replicate(
+    topics: Sequence[str],
+    dry_run: bool,
+    bootstrap_server: str,
+    server_properties: str | None,
+    timeout_ms: int,
+    json: bool,
+) -> int:
     """Add replicas to the partitions that cannot spare one.
 
     They get up to three, and more than min.insync.replicas. Without an argument, this covers all topics, also the
@@ -110,7 +118,7 @@ def replicate(topics: Sequence[str], dry_run: bool, bootstrap_server: str, timeo
     from raftkafka.cli.session import run
 
     async def add() -> AddedReplicas:
-        _, admin = client_of(bootstrap_server, timeout_ms)
+        _, admin = client_of(bootstrap_server, timeout_ms, server_properties=server_properties)
         async with admin:
             return await _replicate(admin, topics, dry_run=dry_run)
 

@@ -6,7 +6,7 @@ import json
 
 import pytest
 
-from raftkafka.model.features import UPKEEP
+from raftkafka.model.features import SUPPORTED, UPKEEP
 from tests.cluster_fixtures import assert_no_traceback
 from tests.compatibility.release import release
 from tests.compatibility.test_upgrade import MixedCluster
@@ -36,9 +36,11 @@ async def test_commands_work_during_an_upgrade_and_remove_a_node_that_blocks_it(
         await cluster.restart(2, old=False)
         await cluster.stop(3)
         await rk(f"cluster upgrade {UPKEEP} --timeout-ms 60000", first, 1)
+        await rk("cluster upgrade", first, 1)
         assert "Removed broker 3." in await rk("cluster remove 3", first)
         await rk(f"cluster upgrade {UPKEEP}", first)
         assert "The cluster is balanced." in await rk("cluster balance", first)
+        assert f"feature level {SUPPORTED.highest}" in await rk("cluster upgrade", first)
     finally:
         cluster.close()
     assert_no_traceback([cluster])

@@ -26,13 +26,16 @@ async def rk(line, servers, code=0):
     return done.stdout.decode()
 
 
-async def all_report(cluster, *kinds):
+async def all_report(cluster, *kinds, killed=None):
     def get(node_id, path):
         with urlopen(f"http://{HOST}:{cluster.place(node_id).ports.http}{path}", timeout=60) as response:
             return response.read().decode()
 
     async def agree():
-        metrics = await asyncio.to_thread(get, await cluster.controller(), "/metrics")
+        # The others still name a controller that has just been killed.
+        if (controller := await cluster.controller()) == killed:
+            return False
+        metrics = await asyncio.to_thread(get, controller, "/metrics")
         counts = re.findall(r'^raftkafka_cluster_risks\{kind="(\w+)".* (\S+)$', metrics, re.MULTILINE)
         if not counts or [kind for kind, count in counts for _ in range(int(float(count)))] != list(kinds):
             return False
@@ -57,6 +60,12 @@ async def test_a_single_replica_is_reported_until_its_remedy_has_run(shared_clus
     await all_report(shared_cluster)
 
 
+@pytest.mark.parametrize("line", ["replicate --dry-run", "upgrade", "elect-leaders"])
+async def test_a_remedy_can_log_in_as_a_node(shared_cluster, line):
+    done = await run_rk("cluster", *line.split(), "--server-properties", str(shared_cluster.place(1).properties))
+    assert done.returncode == 0, done
+
+
 async def test_an_upgrade_needs_no_level(shared_single):
     assert f"feature level {SUPPORTED.highest}" in await rk("cluster upgrade", shared_single.bootstrap)
 
@@ -70,7 +79,7 @@ async def test_may_stop_tells_lasting_risks_from_passing_ones(cluster):
     await rk("cluster replicate missing", cluster.bootstrap, 1)
     await rk("cluster replicate lonely", cluster.bootstrap)
     cluster.kill(3)
-    await all_report(cluster, "missing_vote", "at_min_isr", "node_down")
+    await all_report(cluster, "missing_vote", "at_min_isr", "node_down", killed=3)
     assert "Start node 3." in await rk("cluster may-stop 1", cluster.bootstrap, 3)
     await rk("cluster may-stop 3", cluster.bootstrap)
     cluster.start(3)
