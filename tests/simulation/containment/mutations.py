@@ -56,6 +56,7 @@ def trust_the_cluster_id() -> Iterator[None]:
     with (
         _replaced(HistoryGuard, "admits", admits),
         _returning(Lineage, "contradicts", False),
+        _returning(Lineage, "continues", True),
         _returning(Lineage, "repeats_a_term_of", False),
     ):
         yield
