@@ -10,6 +10,7 @@ from raftkafka.broker.fetch.reader import diverging
 from raftkafka.broker.fetch.session import FetchRow, FetchSession
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.partitions.replicas import ReplicaTable
+from raftkafka.broker.replication.followed import BEYOND_END
 from raftkafka.model.api.fetch import Fetch
 from raftkafka.model.slices import sliced_rows
 
@@ -46,10 +47,14 @@ def _note(row: FetchRow, partition: Partition, request: Fetch) -> None:
         or partition.offline is not None
         or wanted.current_leader_epoch != partition.leader_epoch
         or request.replica_id not in leader.replicas
-        or wanted.fetch_offset > partition.log.log_end_offset
-        # Only this node has written the records of its own epoch, so a log that ends in it does not diverge.
-        or (wanted.last_fetched_epoch != partition.leader_epoch and diverging(partition, wanted) is not None)
     ):
+        return
+    if wanted.fetch_offset > partition.log.log_end_offset:
+        if wanted.fetch_offset == BEYOND_END:
+            partition.on_replica_start(request.replica_id, wanted.log_start_offset)
+        return
+    # Only this node has written the records of its own epoch, so a log that ends in it does not diverge.
+    if wanted.last_fetched_epoch != partition.leader_epoch and diverging(partition, wanted) is not None:
         return
     row.noted_epoch = partition.leader_epoch
     partition.on_replica_fetch(
