@@ -71,6 +71,16 @@ class Lineage:
             or len({each.epoch for each in landmarks}) < len(landmarks)
         )
 
+    def continues(self, earlier: Lineage) -> bool:
+        """Whether this lineage includes the last entry of `earlier`, and has no later gap that could hide a fork."""
+        spans = [each for each in self.spans if each.last >= earlier.last_index]
+        return (
+            bool(spans)
+            and spans[0].first <= earlier.last_index
+            and all(one.last + 1 == following.first for one, following in pairwise(spans))
+            and not self.contradicts(earlier)
+        )
+
     def repeats_a_term_of(self, other: Lineage) -> bool:
         """Whether a term has begun twice. One history has one leader per term, even among uncommitted entries."""
         own = {each.term: (each.first, each.token) for each in self.spans if each.token != UNKNOWN}

@@ -1,7 +1,7 @@
 """Establishes the history of a starting node, before Raft connects to any other node (ADR 48).
 
-Layer 5, reads only. A log directory of an earlier release has no history file, and Raft does not store its commit
-index. The Raft files still show that most of their entries were committed.
+Layer 5, reads only. A log directory of an earlier release has no current history file, and Raft does not store its
+commit index. The Raft files still show that most of their entries were committed.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ def establish_history(log_dirs: LogDirs, disk: Disk, raft_directory: str) -> Non
     if found.image.cluster_id == log_dirs.cluster_id:
         index = _committed(found, [each.topic_id for each in log_dirs.found.held()])
         log_dirs.history.own.add(found.log.joined(landmarks_of(found.image)).up_to(index))
-        log_dirs.history.prove(found.image.topics)
+        log_dirs.history.prove(found.log, found.image)
 
 
 def _committed(found: RaftContents, held: Iterable[TopicId]) -> int:

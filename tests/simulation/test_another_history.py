@@ -14,7 +14,8 @@ import pytest
 from raftkafka.adapters.raft import history_guard, network, parts
 from raftkafka.adapters.raft.directory import WITHOUT_VOTE_FILE
 from raftkafka.broker.logs.history_files import FILE_NAME, HistoryFiles
-from raftkafka.client import Admin, Producer
+from raftkafka.client import Admin, Producer, TopicPartition
+from raftkafka.model import lineage
 from raftkafka.node.raft_contents import read
 from tests.simulation.disk import Directory, ProcessDisk
 from tests.simulation.loop import Incarnation
@@ -78,6 +79,29 @@ class Cluster:
                 await admin.delete_topics([topic])
 
         await self.world.as_client(work())
+
+    async def move(self, topic: str, node_id: int) -> None:
+        """Give the node the only copy."""
+
+        async def work() -> None:
+            async with Admin("node1:9092", random=self.world.random) as admin:
+                await admin.alter_partition_reassignments({TopicPartition(topic, 0): [node_id]})
+
+        await self.world.as_client(work())
+        await self.until(
+            lambda: [each for each in self.nodes if f"/{topic}-0/" in "".join(self.logs(each))] == [node_id]
+        )
+
+    async def restart(self, node_id: int, *, times: int) -> None:
+        for _ in range(times):
+            self.kill(node_id)
+            await self.start(node_id)
+
+    async def sets_aside(self, node_id: int, before: dict[str, bytes]) -> None:
+        assert before
+        aside = {path.replace("orders-0", "orders-0.0-stray"): each for path, each in before.items()}
+        await self.until(lambda: self.logs(node_id) != before)
+        assert self.logs(node_id) == aside
 
     def kill(self, *node_ids: int) -> None:
         for each in node_ids:
@@ -241,8 +265,110 @@ def test_logs_outlive_their_raft_files(has_history_file: bool) -> None:
         else:
             cluster.disk(3).remove(f"/data/{FILE_NAME}")
             await cluster.start(3)
-            aside = {path.replace("orders-0", "orders-0.0-stray"): each for path, each in before.items()}
-            await cluster.until(lambda: cluster.logs(3) == aside)
+            await cluster.sets_aside(3, before)
+
+    cluster.run(story)
+
+
+def test_a_history_file_from_before_a_rollback_is_brought_up_to_date() -> None:
+    cluster = Cluster(voters=1, observers=1)
+
+    async def story() -> None:
+        await cluster.begin()
+        cluster.kill(1, 2)
+        with earlier_release():
+            await cluster.start(1, 2)
+            older = cluster.copy(1)
+            await cluster.fill("later", replicas=2)
+            cluster.kill(1, 2)
+        original, before = cluster.copy(1), cluster.possessions(2)
+        cluster.put(older)
+        await cluster.start(1)
+        cluster.world.boot(2)
+        await cluster.refuses(2)
+        assert cluster.possessions(2) == before
+
+        cluster.kill(1)
+        cluster.put(original)
+        await cluster.start(1)
+        await cluster.delete("later")
+        await cluster.start(2)
+        await cluster.until(lambda: not any("later" in path for path in cluster.logs(2)))
+
+    cluster.run(story)
+
+
+def test_a_log_that_an_earlier_release_moved_here_outlives_an_older_copy() -> None:
+    cluster = Cluster(voters=1, observers=1)
+
+    async def story() -> None:
+        with earlier_release():
+            await cluster.begin()
+            await cluster.move("orders", 1)
+            older = cluster.copy(1)
+            await cluster.move("orders", 2)
+            await cluster.fill("orders")
+            cluster.kill(1, 2)
+        before = cluster.logs(2)
+        cluster.put(older)
+        await cluster.start(1, 2)
+        await cluster.sets_aside(2, before)
+
+    cluster.run(story)
+
+
+@pytest.mark.parametrize("is_fork", [True, False], ids=["fork", "deleted"])
+def test_a_node_that_was_away_for_more_terms_than_are_kept_joins_and_deletes_nothing(
+    monkeypatch: pytest.MonkeyPatch, is_fork: bool
+) -> None:
+    monkeypatch.setattr(lineage, "FACTS_MAX", 4)
+    cluster = Cluster(voters=1, observers=1, snapshot_entries=SNAPSHOTS)
+
+    async def story() -> None:
+        await cluster.start(1, 2)
+        older = cluster.copy(1)
+        await cluster.fill("orders", replicas=2)
+        cluster.kill(2)
+        before = cluster.logs(2)
+        if is_fork:
+            cluster.kill(1)
+            cluster.put(older)
+        else:
+            await cluster.delete("orders")
+        await cluster.restart(1, times=9)
+        await cluster.start(2)
+        await cluster.sets_aside(2, before)
+
+        await cluster.fill("later", replicas=2)
+        cluster.kill(2)
+        await cluster.delete("later")
+        await cluster.start(2)
+        await cluster.until(lambda: not any("later" in path for path in cluster.logs(2)))
+
+    cluster.run(story)
+
+
+def test_a_log_outlives_a_fork_that_the_snapshot_of_an_earlier_release_hides() -> None:
+    cluster = Cluster(voters=1, observers=1, snapshot_entries=SNAPSHOTS)
+
+    async def story() -> None:
+        with earlier_release():
+            await cluster.start(1, 2)
+            older = cluster.copy(1)
+            await cluster.fill("orders", replicas=2)
+            for topic in names(6, "passing"):  # the survivor's snapshot has the topic, so it opens the log
+                await cluster.fill(topic)
+                await cluster.delete(topic)
+            await asyncio.sleep(1)
+            cluster.kill(1, 2)
+            cluster.put(older)
+            await cluster.start(1)
+            await asyncio.sleep(10)
+            await cluster.fill(*names(30, "other"))
+            cluster.kill(1)
+        before = cluster.logs(2)
+        await cluster.start(1, 2)
+        await cluster.sets_aside(2, before)
 
     cluster.run(story)
 

@@ -316,7 +316,7 @@ class LogDirs:
         return min(online, key=lambda each: len(each.partitions) + each.opening)
 
     async def delete(self, partition: Partition) -> None:
-        """Remove the log of a partition permanently.
+        """Remove the log of a partition permanently, or set it aside if it may belong to another history.
 
         Raises:
             StorageError: the deletion failed; the directory is offline, and its next start removes what is left.
@@ -328,7 +328,10 @@ class LogDirs:
         path = opened.directory.partition_path(partition.topic, partition.topic_partition.partition)
         partition.log.close(to_be_deleted=True)
         with opened.taking_offline(StorageError, unless=DiskFullError):
-            await self._delete_directory(opened, path)
+            if self.history.is_proven(opened, partition.topic_partition):
+                await self._delete_directory(opened, path)
+            else:
+                self._keep_stray(opened, partition.topic_partition, partition.topic)
         del self._dir_of[partition.topic_partition], opened.unfinished[partition.topic_partition]
         _log.debug("%s: deleted", partition)
 

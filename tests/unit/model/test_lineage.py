@@ -46,6 +46,22 @@ def test_a_fork_contradicts_the_log_but_not_their_common_part(
     assert not fork.contradicts(lineage_of(log).up_to(index))
 
 
+@pytest.mark.parametrize(
+    ("spans", "continues"),
+    [
+        ([Span(2, 5, 9)], True),
+        ([Span(1, 2, 3), Span(2, 7, 12), Span(4, 13, 20)], True),
+        ([Span(2, 5, 8)], False),
+        ([Span(2, 5, 8), Span(3, 9, 20)], False),
+        ([Span(2, 5, 9), Span(4, 11, 20)], False),
+        ([Span(4, 10, 20)], False),
+    ],
+    ids=["same", "earlier gap", "shorter", "fork", "later gap", "forgotten"],
+)
+def test_a_lineage_continues_another_only_without_a_gap(spans: list[Span], continues: bool) -> None:
+    assert Lineage(spans=tuple(spans)).continues(Lineage(spans=(Span(2, 5, 9),))) is continues
+
+
 def test_the_founding_outlasts_any_number_of_elections() -> None:
     terms = range(1, 2 * FACTS_MAX)
     many = Lineage(spans=tuple(Span(n, n, n) for n in terms), landmarks=tuple(Landmark(n, n, n) for n in terms))
