@@ -10,7 +10,7 @@ from tests.simulation.mutation_table import detect
 from tests.simulation.mutations import MUTATIONS
 
 QUICK = {
-    "skip_the_fsync": 8,
+    "skip_the_fsync": 9,
     "truncate_to_the_watermark": 3,
     "lead_for_ever": 1,
     "acknowledge_before_the_isr": 1,
@@ -39,7 +39,7 @@ def test_there_are_at_least_twenty() -> None:
 
 
 @pytest.mark.parametrize(
-    "module", ["", "transactions.", "upkeep.", "consumer_groups.", "shares.", "links.", "zookeeper_"]
+    "module", ["", "transactions.", "upkeep.", "containment.", "consumer_groups.", "shares.", "links.", "zookeeper_"]
 )
 def test_every_bug_still_fits_the_code(module: str) -> None:
     """A bug replaces code by its name, and the search for all bugs runs only in some CI runs."""
