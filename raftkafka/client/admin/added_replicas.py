@@ -5,7 +5,7 @@ Invariant: a plan only adds replicas, and only on disks that have room for them.
 
 from __future__ import annotations
 
-import asyncio
+from asyncio.tasks import sleep
 from collections import Counter
 from collections.abc import Collection, Iterable
 from typing import TYPE_CHECKING, Final
@@ -116,7 +116,7 @@ async def until_copied(admin: Admin, topics: Collection[str]) -> None:
     while True:
         if not any(each.topic in topics for each in await admin.list_partition_reassignments()):
             return
-        await asyncio.sleep(_POLL_S)
+        await sleep(_POLL_S)
 
 
 async def raise_transaction_min_isr(admin: Admin) -> int | None:
@@ -129,7 +129,7 @@ async def raise_transaction_min_isr(admin: Admin) -> int | None:
         partitions = [each for topic in await admin.known_topics([TRANSACTIONS_TOPIC]) for each in topic.partitions]
         if all(len(each.isr_nodes) == len(each.replica_nodes) for each in partitions):
             break
-        await asyncio.sleep(_POLL_S)
+        await sleep(_POLL_S)
     in_sync = min((len(each.isr_nodes) for each in partitions), default=0)
     if in_sync < REPLICAS:
         return None

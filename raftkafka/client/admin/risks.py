@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable, Mapping, Sequence
-from typing import TYPE_CHECKING, Final, TypeVar
+from typing import Final, Protocol, TypeVar
 
 from raftkafka.client.types import TopicPartition
 from raftkafka.metadata.risks import ClusterFacts, PartitionFacts, TopicFacts, assess
@@ -19,9 +19,6 @@ from raftkafka.model.features import UPKEEP
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import NO_NODE, NodeId
 from raftkafka.model.risks import Assessment
-
-if TYPE_CHECKING:
-    from raftkafka.client.admin.admin import Admin
 
 MIN_INSYNC: Final = "min.insync.replicas"
 _WAIT_S: Final = 5.0
@@ -69,7 +66,21 @@ class Survey:
         return TopicFacts(topic.name, self.min_insync_replicas.get(topic.name, 1), partitions)
 
 
-async def survey(admin: Admin, describe: Callable[[DescribeConfigs], Awaitable[DescribeConfigsResponse]]) -> Survey:
+class _Describes(Protocol):
+    """The part of `Admin` that a survey uses."""
+
+    async def describe_cluster(self) -> DescribeClusterResponse: ...
+    async def describe_quorum(self) -> DescribeQuorumResponse: ...
+    async def describe_upkeep(self) -> DescribeUpkeepResponse: ...
+    async def list_partition_reassignments(self) -> Mapping[TopicPartition, OngoingReassignment]: ...
+    async def describe_log_dirs(self, brokers: list[NodeId], /) -> Mapping[NodeId, Sequence[DescribedLogDir]]: ...
+    async def list_topics(self, *, include_internal: bool) -> Sequence[str]: ...
+    async def known_topics(self, names: Sequence[str], /) -> Sequence[TopicMetadata]: ...
+
+
+async def survey(
+    admin: _Describes, describe: Callable[[DescribeConfigs], Awaitable[DescribeConfigsResponse]]
+) -> Survey:
     cluster, quorum = await admin.describe_cluster(), await admin.describe_quorum()
     has_controller = quorum.leader_id != NO_NODE
     upkeep, moves, answers = await asyncio.gather(
