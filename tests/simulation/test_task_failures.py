@@ -10,6 +10,7 @@ import pytest
 from raftkafka.broker import background
 from raftkafka.broker.task_kinds import TaskKind, Unit
 from raftkafka.client import Admin
+from raftkafka.model.settings.values import FlushPolicy, LogSettings
 from raftkafka.storage.directory import LogDirectory
 from tests.simulation.run import left_over
 from tests.simulation.task_failures import NEED_A_RESTART, InjectedError
@@ -35,6 +36,21 @@ def test_a_cluster_works_although_every_lesser_task_fails_once() -> None:
     assert world.run(scenario()).unexpected == []
     for kind in (TaskKind.MEMBERSHIP, TaskKind.CONTROLLER_QUEUE, TaskKind.REPLICA_LOG, TaskKind.FETCHER):
         assert f"exception in {kind}" in world.faults_injected
+
+
+def test_tasks_that_are_too_rare_for_a_seed_restart_too() -> None:
+    world = World(seed=1, nodes=1, log=LogSettings(flush_policy=FlushPolicy.INTERVAL, flush_interval_ms=1_000))
+    kinds = TaskKind.RECOVERY_CHECKPOINT, TaskKind.LOG_START_CHECKPOINT, TaskKind.FLUSH
+
+    async def scenario() -> None:
+        for kind in kinds:
+            world.task_failures.plant(world.nodes[1], kind, failures=2)
+        world.boot(1)
+        await asyncio.sleep(125)
+        assert world.ready()
+
+    assert world.run(scenario()).unexpected == []
+    assert [world.faults_injected[f"exception in {kind}"] for kind in kinds] == [2, 2, 2]
 
 
 @pytest.mark.parametrize("kind", [TaskKind.RAFT_SYNC, TaskKind.RECONCILER, TaskKind.TAKING_OFFICE])
