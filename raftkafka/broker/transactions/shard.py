@@ -24,7 +24,7 @@ from raftkafka.broker.turns import in_slices
 from raftkafka.model.api.transactions import AddPartitionsToTxn, EndTxn
 from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode, StorageError
 from raftkafka.model.features import EPOCH_PER_TRANSACTION
-from raftkafka.model.ids import ProducerId
+from raftkafka.model.ids import ProducerId, TimestampMs
 from raftkafka.model.settings.values import TransactionSettings
 from raftkafka.model.slices import sliced
 from raftkafka.ports.clock import Clock
@@ -334,7 +334,9 @@ class TransactionShard:
         # Check again: the producer may have ended the transaction while other aborts were being stored.
         if known is None or not self._deadlines.is_due(known.transactional_id):
             return Decision()
-        decision = decide.abort(known, new_id=new_id, now_ms=self._clock.now_ms())
+        # The deadline is in the loop's time, which rounds differently. The metrics know a timeout by its duration.
+        now_ms = TimestampMs(max(self._clock.now_ms(), known.started_ms + known.timeout_ms))
+        decision = decide.abort(known, new_id=new_id, now_ms=now_ms)
         if decision.store is not None:
             _log.warning(
                 "%s: the transaction of producer %d has been open for longer than %d ms and is aborted",
