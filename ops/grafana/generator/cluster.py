@@ -103,20 +103,19 @@ _HEALTH: Final = Row(
         Panel(
             title="What stops if one node stops",
             unit="short",
-            queries={"{{kind}}": 'max by (kind) (raftkafka_cluster_risks{cluster="$cluster"}) > 0'},
+            queries={"{{kind}}": 'max by (kind) (raftkafka_cluster_risks{cluster="$cluster"})'},
             description="Risks are normal during a restart. `rk cluster status` explains each one and its remedy.",
             runbook="at-risk",
-            no_data="no risks, or no controller",
+            no_data="no controller",
         ),
         Panel(
             title="Failures of background tasks",
             unit="cps",
             queries={
-                "{{instance}} {{task}}": 'rate(raftkafka_background_failures_total{cluster="$cluster"}[$__rate_interval]) > 0',
+                "{{instance}}": 'sum by (instance) (rate(raftkafka_background_failures_total{cluster="$cluster"}[$__rate_interval]))',
             },
             description="Each failure is an unexpected exception. Look for its traceback in the node's log.",
             runbook="background-task-failing",
-            no_data="no failures",
         ),
     ),
 )
