@@ -28,6 +28,10 @@ _NO_TOPICS: dict[str, Any] = {"without": "topics", "spends": ("topics",)}
 
 
 async def _mirroring(scene: Scene) -> Mirroring:
+    if "second" in scene.present:
+        # The broker of earlier rows would get half of the mirrored partitions.
+        await contents.CLEAR["second"](scene)
+        contents.forget(scene, ["second"])
     if scene.source is None:
         (scene.directory / "source").mkdir()
         source = scene.source = Scene(scene.directory / "source", scene.size)
