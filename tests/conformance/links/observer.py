@@ -202,8 +202,8 @@ class Observer:
             found = consumer.committed(asked, timeout=PATIENCE_S) if asked else []
         return {(each.topic, each.partition): (each.offset, each.metadata or "") for each in found if each.offset >= 0}
 
-    def commit(self, group: str, topic: str, offset: int) -> None:
-        offsets = [TopicPartition(topic, 0, offset)]
+    def commit(self, group: str, topic: str, offset: int, partition: int = 0) -> None:
+        offsets = [TopicPartition(topic, partition, offset)]
         with contextlib.closing(self.consumer(group)) as consumer:
             until(lambda: consumer.commit(offsets=offsets, asynchronous=False), f"{group} has committed {offset}")
 
