@@ -65,6 +65,7 @@ async def test_odd_records_are_found_by_time(cluster):
 
 
 @pytest.mark.long
+@pytest.mark.parametrize("cluster", ["461d662"], indirect=True)  # later releases lose no marker
 async def test_an_operator_commits_the_transaction_that_lost_its_marker(cluster):
     async def rk(*arguments):
         command = [Path(sys.executable).with_name("rk"), "transaction", *arguments, "--bootstrap-server"]

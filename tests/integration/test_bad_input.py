@@ -129,7 +129,12 @@ async def test_topic_names_that_are_paths(new_cluster: ClusterFactory) -> None:
     single = new_cluster(1)
     single.start()
     await single.ready()
-    files = sorted(single.directory.rglob("*"))
+
+    def files() -> set[object]:
+        """The node writes its history in the background."""
+        return {each for each in single.directory.rglob("*") if not each.name.startswith("cluster-history")}
+
+    before = files()
     async with Admin(single.bootstrap) as admin, Producer(single.bootstrap, max_block_ms=20_000) as producer:
         for name in NAMES:
             with pytest.raises(ApiError) as refused:
@@ -140,7 +145,7 @@ async def test_topic_names_that_are_paths(new_cluster: ClusterFactory) -> None:
                 await producer.send(name, b"value")
             assert refused.value.code is ErrorCode.INVALID_TOPIC_EXCEPTION, name
         assert await admin.list_topics() == []
-    assert sorted(single.directory.rglob("*")) == files
+    assert files() == before
 
 
 async def test_topics_that_cannot_be(single: Cluster) -> None:
