@@ -3,7 +3,8 @@
 Layer 3. A full disk is not a failure: its data can be read, and a write that was refused has changed nothing. While it
 is full, its replicas give up leadership and leave the ISR if other replicas are in sync (see `Partition.lacks_space`).
 The disk must regain a margin of free space, so that leadership does not flap when retention frees a little.
-A replica that moves here never uses that margin, so a move cannot fill the disk while the controller is away.
+A replica that moves here never uses that margin, so a move cannot fill the disk while the controller is away. It
+also waits for the replicas that belong here and are catching up: the free space does not show what they still need.
 """
 
 from __future__ import annotations
@@ -15,6 +16,7 @@ from typing import Final
 
 from raftkafka.model.disk_room import margin_bytes
 from raftkafka.model.errors import DiskFullError, NoDescriptorError, StorageError
+from raftkafka.model.ids import TopicIdPartition
 from raftkafka.ports.disk import Disk
 
 _log = logging.getLogger("raftkafka.log")
@@ -39,6 +41,8 @@ class DiskSpace:
         self._timer: asyncio.TimerHandle | None = None
         self._awaited_bytes = 0
         self._warned_at = float("-inf")
+        self.catching_up: set[TopicIdPartition] = set()
+        """The followers here that have a working leader, are not in sync, and do not move in."""
         self.refusal: DiskFullError | None = None
         """The first write error since the disk filled up; None while it has space."""
 
@@ -61,9 +65,8 @@ class DiskSpace:
         self._awaited_bytes, now = size_bytes, asyncio.get_running_loop().time()
         if now - self._warned_at >= LOOK_MAX_S:
             self._warned_at = now
-            _log.warning(
-                "the log directory %s is nearly full: replicas that move here wait for disk space", self._directory
-            )
+            why = "has replicas that must catch up first" if self.catching_up else "is nearly full"
+            _log.warning("the log directory %s %s: replicas that move here wait for disk space", self._directory, why)
         return False
 
     def holds_up_copies(self) -> bool:
@@ -73,6 +76,8 @@ class DiskSpace:
         return bool(self._awaited_bytes)
 
     def _leaves_margin(self, size_bytes: int) -> bool:
+        if self.catching_up:
+            return False
         disk, path = self._disk, self._directory
         try:
             return disk.free_bytes(path) - size_bytes >= margin_bytes(disk.total_bytes(path))

@@ -181,6 +181,7 @@ class Partition:
         # No other broker can have led between consecutive epochs, so pending commits stay valid.
         self._leave_role(keep_commits=self.leader is not None and state.leader_epoch == self.leader_epoch + 1)
         self.state = state
+        self.space.catching_up.discard(self.topic_partition)
         self.leader_id = self._node_id
         self.leader_epoch = state.leader_epoch
         self.log.begin_epoch(state.leader_epoch)
@@ -246,6 +247,10 @@ class Partition:
         self.state = state
         self.leader_id = state.leader
         self.leader_epoch = state.leader_epoch
+        if state.leader == NO_NODE or self._node_id in state.isr or self._node_id in state.adding:
+            self.space.catching_up.discard(self.topic_partition)
+        else:
+            self.space.catching_up.add(self.topic_partition)
 
     def leave(self, code: ErrorCode = ErrorCode.NOT_LEADER_OR_FOLLOWER) -> None:
         """Stop serving a replica that is deleted or no longer assigned here. Its log is deleted later."""
@@ -256,6 +261,7 @@ class Partition:
 
     def close(self, code: ErrorCode = ErrorCode.NOT_LEADER_OR_FOLLOWER) -> None:
         """Complete all delayed requests. The owner of the log directory closes the log."""
+        self.space.catching_up.discard(self.topic_partition)
         if self.leader is not None:
             self._high_watermark = self.leader.high_watermark
         self.leader = None

@@ -199,6 +199,8 @@ class Followed:
         # List the partition again after the pause; otherwise the leader would assume that the rejected request still
         # applies.
         self.session.forget(key)
+        if code in (ErrorCode.KAFKA_STORAGE_ERROR, ErrorCode.CORRUPT_MESSAGE):
+            partition.space.catching_up.discard(key)  # one damaged log must not hold up the moves to this disk
         refusals = self.refusals[key] = self.refusals.get(key, 0) + 1
         pause_s = self._settings.fetch_backoff_ms / 1000
         if code in (ErrorCode.NOT_LEADER_OR_FOLLOWER, ErrorCode.UNKNOWN_LEADER_EPOCH, ErrorCode.UNKNOWN_TOPIC_ID):

@@ -11,6 +11,7 @@ from pathlib import Path
 from random import Random
 from tempfile import TemporaryDirectory
 from types import SimpleNamespace
+from unittest.mock import Mock
 
 import pytest
 from hypothesis import given, settings
@@ -91,7 +92,7 @@ class Node:
             isr_may_change=lambda _: None,
             went_offline=lambda: None,
             device_failed=lambda *_: None,
-            space=Watcher(),  # only its identity is used while the disk has space
+            space=Mock(refusal=None),
             tail_memory=self.tails,
         )
         partition.space.refusal = None

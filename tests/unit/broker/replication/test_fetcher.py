@@ -619,3 +619,20 @@ async def test_a_fetcher_restarts_after_a_bug(world, leader, orders, failed_task
     leader.append(orders, epoch=0)
     await world.until(lambda: orders.log.log_end_offset == 1)
     assert failed_tasks == [TaskKind.FETCHER]
+
+
+@pytest.mark.parametrize("ending", ["in sync", "deleted", "damaged"])
+async def test_a_replica_that_moves_in_waits_for_those_that_catch_up(world, leader, orders, ending):
+    world.set_isr(orders.topic_partition, 2)
+    world.reassign(key := world.create("moved", 2), 2, 1)
+    await world.until(lambda: world.replicas.get(key) is not None)
+    leader.append(moved := world.replicas.get(key), epoch=0)
+    await asyncio.sleep(5)
+    assert moved.log.log_end_offset == 0
+    if ending == "in sync":
+        world.set_isr(orders.topic_partition, 2, 1)
+    elif ending == "deleted":
+        world.delete(orders.topic_partition)
+    else:
+        leader.rows[orders.topic_partition.topic_id] = lambda _: {"error_code": ErrorCode.KAFKA_STORAGE_ERROR}
+    await world.until(lambda: moved.log.log_end_offset == 1)
