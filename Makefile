@@ -54,7 +54,7 @@ PARALLEL := -n $(shell expr $$(getconf _NPROCESSORS_ONLN) + 1) --dist worksteal 
 test: export RAFTKAFKA_RAFT_SEEDS ?= 2
 test: export RAFTKAFKA_EXAMPLES ?= 0.1
 test: $(VENV)/.installed-dev lint ## style, types, layers, then the tests that guard each promise, in random order
-	$(call pytest,-m "not long",$(PARALLEL))
+	$(call pytest,-m "not long and not release",$(PARALLEL))
 
 test-all: $(VENV)/.installed-dev lint ## like `make test`, including the tests marked `long`
 	$(call pytest,,$(PARALLEL))

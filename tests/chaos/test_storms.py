@@ -14,7 +14,7 @@ from tests.chaos.hosts import Hosts
 from tests.chaos.run import KINDS, chaos_cluster, storm_over, why_not
 from tests.cluster_fixtures import assert_no_traceback
 
-pytestmark = [pytest.mark.integration, pytest.mark.long, pytest.mark.timeout(600)]
+pytestmark = [pytest.mark.integration, pytest.mark.release, pytest.mark.timeout(600)]
 
 SECONDS = 5.0
 SEED = 7

@@ -12,7 +12,7 @@ from tests.chart.charts import REPOSITORY
 from tests.chart.control_plane import TOOLS
 from tests.containers.image import missing
 
-pytestmark = [pytest.mark.long, pytest.mark.timeout(1500)]
+pytestmark = [pytest.mark.release, pytest.mark.timeout(1500)]
 
 
 @pytest.mark.parametrize(

@@ -28,7 +28,7 @@ class Opened(NamedTuple):
 def _marked(archive: Archive) -> pytest.ParameterSet:
     """`make test` opens only the data of the first release that need recovery."""
     is_core = archive.state == "killed" and archive.path.parent == ARCHIVES[0].path.parent
-    return pytest.param(archive, marks=() if is_core else pytest.mark.long, id=str(archive))
+    return pytest.param(archive, marks=() if is_core else pytest.mark.release, id=str(archive))
 
 
 @pytest.fixture(params=map(_marked, ARCHIVES))

@@ -16,7 +16,7 @@ from tests.clusters import eventually
 from tests.compatibility import fill_links as fill
 from tests.compatibility.archives import FROZEN, Archive
 
-pytestmark = [pytest.mark.integration, pytest.mark.long]
+pytestmark = [pytest.mark.integration, pytest.mark.release]
 
 
 def links_in_snapshot(directory):

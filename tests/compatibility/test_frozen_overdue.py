@@ -17,7 +17,7 @@ from tests.compatibility.fill_transactions import PROPERTIES
 pytestmark = pytest.mark.integration
 
 
-@pytest.fixture(params=["461d662", pytest.param("aa6e1b9", marks=pytest.mark.long)])
+@pytest.fixture(params=["461d662", pytest.param("aa6e1b9", marks=pytest.mark.release)])
 async def cluster(new_cluster, request):
     made = new_cluster(1, PROPERTIES)
     Archive(FROZEN / request.param / "overdue.tar.xz").unpack(made.directory)
@@ -44,7 +44,7 @@ async def test_overdue_transactions_are_aborted(cluster):
     await cluster.stop()
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_a_member_that_stays_away_is_removed(cluster):
     async with Admin(cluster.bootstrap) as admin:
 
@@ -64,7 +64,7 @@ async def test_odd_records_are_found_by_time(cluster):
     assert await first_committed(cluster, "odd") == b"odd 0"
 
 
-@pytest.mark.long
+@pytest.mark.release
 @pytest.mark.parametrize("cluster", ["461d662"], indirect=True)  # later releases lose no marker
 async def test_an_operator_commits_the_transaction_that_lost_its_marker(cluster):
     async def rk(*arguments):

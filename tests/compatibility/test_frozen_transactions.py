@@ -8,7 +8,7 @@ from tests.compatibility.archives import FROZEN, Archive
 from tests.compatibility.fill_transactions import ACL, PARTITION, PASSWORD, PROPERTIES, USER
 
 
-@pytest.mark.long
+@pytest.mark.release
 @pytest.mark.parametrize("archive", [Archive(each) for each in sorted(FROZEN.glob("*/transactions.tar.xz"))], ids=str)
 async def test_they_open_take_more_and_open_again(archive, new_cluster):
     cluster = new_cluster(1, PROPERTIES)

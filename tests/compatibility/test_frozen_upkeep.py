@@ -8,7 +8,7 @@ from tests.compatibility.archives import FROZEN, Archive
 from tests.compatibility.fill_upkeep import PROPERTIES, RATE, VALUES
 
 
-@pytest.mark.long
+@pytest.mark.release
 @pytest.mark.parametrize("archive", [Archive(each) for each in sorted(FROZEN.glob("*/upkeep.tar.xz"))], ids=str)
 async def test_the_goal_and_its_throttle_survive(archive, new_cluster):
     cluster = new_cluster(3, PROPERTIES)

@@ -11,7 +11,7 @@ from tests.compatibility.fill_transactions import PROPERTIES
 pytestmark = pytest.mark.integration
 
 
-@pytest.mark.parametrize("name", ["large_number", pytest.param("long_text", marks=pytest.mark.long)])
+@pytest.mark.parametrize("name", ["large_number", pytest.param("long_text", marks=pytest.mark.release)])
 async def test_the_entry_takes_effect_and_the_node_works(new_cluster, name):
     cluster = new_cluster(1, PROPERTIES)
     Archive(Path(__file__).with_name("unreadable") / f"{name}.tar.xz").unpack(cluster.directory)

@@ -224,7 +224,7 @@ def test_a_missing_commit_is_an_error_that_names_the_remedy() -> None:
 
 
 @pytest.mark.integration
-@pytest.mark.long
+@pytest.mark.release
 @pytest.mark.timeout(900)
 @pytest.mark.parametrize("commit", LEVELS, ids=["first", "previous"])
 async def test_nodes_are_upgraded_and_downgraded_one_by_one_under_load(mixed: MixedCluster, commit: str) -> None:

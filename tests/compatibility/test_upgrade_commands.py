@@ -13,7 +13,7 @@ from tests.compatibility.test_upgrade import MixedCluster
 from tests.compatibility.test_upgrade_rights import RELEASE
 from tests.integration.test_upkeep_commands import rk, status
 
-pytestmark = [pytest.mark.integration, pytest.mark.long, pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.integration, pytest.mark.release, pytest.mark.timeout(900)]
 
 
 async def test_commands_work_during_an_upgrade_and_remove_a_node_that_blocks_it(tmp_path):

@@ -23,7 +23,7 @@ from tests.subjects import EMAIL, certify, former_spelling, java_spelling, with_
 
 pytestmark = [
     pytest.mark.integration,
-    pytest.mark.long,
+    pytest.mark.release,
     pytest.mark.timeout(900),
     pytest.mark.skipif(not has_ipv6(), reason="this machine has no IPv6"),
 ]

@@ -9,7 +9,7 @@ from tests.compatibility.release import release
 from tests.compatibility.test_upgrade import MixedCluster
 from tests.forwarded_rights import PROPERTIES, check_rights_through, operator
 
-pytestmark = [pytest.mark.integration, pytest.mark.long, pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.integration, pytest.mark.release, pytest.mark.timeout(900)]
 
 RELEASE = "461d662e9b0d2110f086fdaa66a4c3fd951a8a25"
 BROKER = 3

@@ -20,4 +20,4 @@ __all__ = ["cluster", "new_cluster", "pytest_runtest_makereport", "shared_cluste
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     for item in items:
         if item.path.is_relative_to(Path(__file__).parent):
-            item.add_marker(pytest.mark.long)
+            item.add_marker(pytest.mark.release)

@@ -48,7 +48,7 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
             item.add_marker(pytest.mark.integration)
             item.add_marker(pytest.mark.asyncio(loop_scope="session"), append=False)
             if item.get_closest_marker("core") is None:
-                item.add_marker(pytest.mark.long)
+                item.add_marker(pytest.mark.release)
             if reason is not None:
                 item.add_marker(pytest.mark.skip(reason=reason))
 

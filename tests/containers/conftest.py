@@ -12,7 +12,7 @@ from tests.containers.image import built_image, missing
 def pytest_collection_modifyitems(items):
     for item in items:
         if item.path.is_relative_to(Path(__file__).parent):
-            item.add_marker(pytest.mark.long)
+            item.add_marker(pytest.mark.release)
             item.add_marker(pytest.mark.timeout(900))
 
 

@@ -41,7 +41,7 @@ def new_environment(directory: Path) -> Path:
     return directory / "bin" / "python"
 
 
-@pytest.mark.long
+@pytest.mark.release
 @pytest.mark.timeout(3 * COMMAND_TIMEOUT_S)
 @pytest.mark.parametrize("name", PROJECTS)
 def test_the_project_passes_its_tests(name: str, tmp_path: Path) -> None:

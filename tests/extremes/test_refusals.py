@@ -42,7 +42,7 @@ def test_the_error_code(api, fields, target, code):
     assert (site.faults, site.world.loop.errors) == ([], [])
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_a_node_outlives_metadata_that_is_too_large_for_a_snapshot(monkeypatch, caplog):
     site = Site(Values(0))
     caplog.set_level("INFO", logger="raftkafka")

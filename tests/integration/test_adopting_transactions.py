@@ -135,8 +135,8 @@ async def migrated(new_cluster: Callable[..., Cluster], kafka: Path, *, nodes: i
     return cluster
 
 
-@pytest.mark.parametrize("nodes", [1, pytest.param(3, marks=pytest.mark.long)])
-@pytest.mark.long
+@pytest.mark.parametrize("nodes", [1, pytest.param(3, marks=pytest.mark.release)])
+@pytest.mark.release
 async def test_what_was_open_in_kafka_is_aborted(new_cluster: Callable[..., Cluster], nodes: int) -> None:
     cluster = await migrated(new_cluster, KAFKA, nodes=nodes)
 
@@ -159,7 +159,7 @@ async def test_what_was_open_in_kafka_is_aborted(new_cluster: Callable[..., Clus
     await asyncio.to_thread(story)
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_what_kafka_had_decided_is_committed(new_cluster: Callable[..., Cluster], tmp_path: Path) -> None:
     """The coordinator was stopped before it could write the markers."""
     kafka = tmp_path / "kafka"

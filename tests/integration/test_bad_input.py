@@ -124,7 +124,7 @@ async def test_strangers_at_the_door_of_raft(cluster: Cluster, sent: bytes) -> N
     assert (after.leader_id, after.term) == (before.leader_id, before.term)
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_topic_names_that_are_paths(new_cluster: ClusterFactory) -> None:
     single = new_cluster(1)
     single.start()

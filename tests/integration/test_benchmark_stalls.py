@@ -10,7 +10,7 @@ from benchmarks.stalls.scene import SIZE_MIN
 from benchmarks.stalls.table import play
 from raftkafka.model.api.cluster import Metadata
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.release
 
 
 @pytest.mark.timeout(900)

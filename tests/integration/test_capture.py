@@ -38,7 +38,7 @@ from tests.integration.test_up import PORT, Up, rk
 CENTURY_S = 100 * 365 * 86_400
 
 
-@pytest.mark.long
+@pytest.mark.release
 class TestThreeNodes(RoundTrips):
     @pytest.fixture(scope="class")
     @staticmethod
@@ -69,7 +69,7 @@ def test_the_frozen_sample_loads_and_is_captured_again():
             asyncio.run(load(read_capture(SAMPLE), first.bootstrap, {1: first.directory}))
 
 
-@pytest.mark.long
+@pytest.mark.release
 @pytest.mark.parametrize("processes", [False, True])
 @pytest.mark.parametrize("nodes", [1, 3, 4])
 def test_it_survives_crashes_and_restarts(nodes, processes):
@@ -82,7 +82,7 @@ def test_it_survives_crashes_and_restarts(nodes, processes):
         assert_serves_the_sample(brokers)
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_retention_and_compaction_leave_it_alone():
     with serving(SAMPLE) as (cluster, brokers):
         for n in (10_000_000, 20_000_000):  # later than segment.ms, so the loaded segment is closed
@@ -92,7 +92,7 @@ def test_retention_and_compaction_leave_it_alone():
         assert brokers.bounds("orders") == (3, 7)
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_new_producers_do_not_clash_with_captured_ones():
     with serving(SAMPLE) as (_, brokers):
         for n in range(6):  # the sample has the producer ids 0 to 5
@@ -105,7 +105,7 @@ def test_new_producers_do_not_clash_with_captured_ones():
         wait_until(lambda: (len(brokers.read("orders")), len(brokers.read("payments"))) == (4 + 18, 3 + 18))
 
 
-@pytest.mark.long
+@pytest.mark.release
 @pytest.mark.parametrize("segment_bytes", [1, staging.SEGMENT_BYTES])
 @pytest.mark.filterwarnings("ignore::DeprecationWarning")  # raised by the import of kafka-python
 def test_gaps_of_any_size_and_position(tmp_path, monkeypatch, segment_bytes):
@@ -137,7 +137,7 @@ def test_gaps_of_any_size_and_position(tmp_path, monkeypatch, segment_bytes):
             assert [next(consumer).offset for _ in range(4)] == [*wanted, end]
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_a_transaction_that_was_kept_open_can_be_aborted():
     with BlockingCluster() as cluster:
         source = Brokers(cluster.bootstrap)
@@ -148,7 +148,7 @@ def test_a_transaction_that_was_kept_open_can_be_aborted():
             assert offsets(copy.read("t")) == [0, 1, 2, 8, 9, 12]
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_a_leader_dies_during_the_capture(tmp_path):
     with BlockingCluster(nodes=3) as cluster:
         brokers, killed = Brokers(cluster.bootstrap), []
@@ -176,7 +176,7 @@ def test_a_leader_dies_during_the_capture(tmp_path):
     assert read_capture(tmp_path / "c").records == 20_000
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_refusals_change_neither_the_cluster_nor_an_earlier_file(tmp_path):
     file = tmp_path / "c"
     file.write_text("earlier")
@@ -197,7 +197,7 @@ def test_refusals_change_neither_the_cluster_nor_an_earlier_file(tmp_path):
     assert [each.read_text() for each in tmp_path.iterdir()] == ["earlier"]
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_rk_up_loads_once(tmp_path):
     brokers = Brokers(f"127.0.0.1:{PORT}")
     for said in ("loaded 14 records, 3 topics, 1 group", "is already loaded"):
@@ -211,7 +211,7 @@ def test_rk_up_loads_once(tmp_path):
     subprocess.run([RK, "log", "verify", *tmp_path.glob("data/node-1/*-0")], check=True)
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_a_secure_cluster_is_loaded_and_captured_with_the_rights_of_a_consumer(tmp_path):
     with Up(tmp_path, "--nodes", "3", "--secure", "--load", str(SAMPLE)):
         brokers, admin, reader = (

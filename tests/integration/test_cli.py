@@ -66,7 +66,7 @@ def documents(done: subprocess.CompletedProcess[str]) -> list[Any]:
     return [json.loads(line) for line in done.stdout.splitlines()]
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_topics_come_and_go(rk: Rk, topic: str) -> None:
     created = rk("topic", "create", topic, "--partitions", "3", "--config", "retention.ms=60000")
     assert created.stdout == f"Created topic {topic}.\n"
@@ -102,7 +102,7 @@ def test_lines_come_back_in_order(rk: Rk, topic: str, tmp_path: Path) -> None:
     assert rk("consume", topic, "--from-beginning", "--until-end").stdout.split("\n")[:-1] == lines
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_where_reading_starts_and_ends(rk: Rk, topic: str) -> None:
     before_ms = int(time.time() * 1000) - 1
     rk("produce", topic, given="a\nb\nc\nd\n")
@@ -127,7 +127,7 @@ def test_keys_and_json(rk: Rk, topic: str) -> None:
     assert all(record["topic"] == topic and record["headers"] == [] for record in records)
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_headers_a_rate_and_templates(rk: Rk, topic: str) -> None:
     began = time.monotonic()
     rk("produce", topic, "--header", "a=1", "--header", "b=", "--rate", "10", given="x\n" * 11)
@@ -165,7 +165,7 @@ def test_the_cluster_is_watched_until_ctrl_c(places: list[NodePlace], rk: Rk, to
     assert watching.returncode == 0
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_the_bench_measures(rk: Rk, topic: str) -> None:
     rk("topic", "create", topic, "--partitions", "2")
     [sent] = documents(rk("bench", "producer", topic, "--records", "12000", "--record-size", "50", "--json"))
@@ -180,7 +180,7 @@ def test_the_bench_measures(rk: Rk, topic: str) -> None:
     assert "p99" in rk("bench", "latency", topic, "--records", "5").stdout
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_the_bench_reads_no_topic_that_is_missing(rk: Rk, topic: str) -> None:
     done = rk("bench", "consumer", topic, "--json", fails=True)
     assert (done.returncode, done.stdout) == (1, "")
@@ -197,7 +197,7 @@ def test_metrics_and_health(places: list[NodePlace], rk: Rk, topic: str) -> None
     assert "raftkafka_raft_is_leader 1\n" in text
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_ctrl_c_ends_a_consumer_cleanly(places: list[NodePlace], rk: Rk, topic: str) -> None:
     rk("produce", topic, given="a\n")
     consumer = subprocess.Popen(
@@ -228,7 +228,7 @@ def test_ctrl_c_ends_a_waiting_producer(places: list[NodePlace], rk: Rk, topic: 
     producer.stderr.close()
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_a_reader_who_has_enough_is_no_failure(places: list[NodePlace], rk: Rk, topic: str) -> None:
     rk("produce", topic, given="x" * 100 + "\n" + "y\n" * 200_000)
     read_end, write_end = os.pipe()
@@ -277,7 +277,7 @@ def test_a_port_in_use_is_one_line(places: list[NodePlace], tmp_path: Path) -> N
     assert "in use" in done.stderr.splitlines()[-1]
 
 
-@pytest.mark.long
+@pytest.mark.release
 @pytest.mark.timeout(300)
 def test_the_demonstration_loses_nothing(tmp_path: Path) -> None:
     log = tmp_path / "some.log"
@@ -299,7 +299,7 @@ def test_the_demonstration_loses_nothing(tmp_path: Path) -> None:
     assert list((tmp_path / "demo").iterdir()) == []
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_a_topic_grows_and_partitions_are_moved(rk: Rk, topic: str, tmp_path: Path) -> None:
     """Nothing can move on one node, but refusals and moves that complete immediately can still be tested."""
     rk("topic", "create", topic)

@@ -14,7 +14,7 @@ pytestmark = pytest.mark.integration
 ROOT = Path(__file__).parents[2]
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_configs_and_quotas_are_set_shown_and_deleted(single):
     await single.create_topic("t")
 
@@ -65,7 +65,7 @@ async def test_configs_and_quotas_are_set_shown_and_deleted(single):
     assert rk("describe", "--client-id", "app").stdout == "There are no such quotas.\n"
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_log_levels_change_on_one_node_of_three(cluster):
     def run(tool: str, arguments: str, code: int = 0) -> str:
         command = [Path(sys.executable).with_name(tool), *arguments.split(), "--bootstrap-server", cluster.bootstrap]

@@ -54,7 +54,7 @@ def one_line(done: subprocess.CompletedProcess[bytes], code: int = 1) -> str:
     return text
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_lines_of_every_kind(single: Cluster) -> None:
     lines = ["", "plain", "", "Grüße 😀 日本語", "tab\tand\rreturn", "x" * 900_000, ""]
     given = "".join(line + "\n" for line in lines).encode()
@@ -77,7 +77,7 @@ async def test_a_line_that_is_too_large(single: Cluster) -> None:
 
 
 @pytest.mark.parametrize(
-    "codec", ["zstd", *[pytest.param(each, marks=pytest.mark.long) for each in ("gzip", "snappy", "lz4")]]
+    "codec", ["zstd", *[pytest.param(each, marks=pytest.mark.release) for each in ("gzip", "snappy", "lz4")]]
 )
 async def test_a_bomb(single: Cluster, codec: str) -> None:
     """A batch that decompresses to over 64 MiB: brokers store it unchanged, and the reader gets an error."""
@@ -101,7 +101,7 @@ async def test_codecs_that_do_not_exist(single: Cluster) -> None:
 
 
 @pytest.mark.parametrize(
-    "sent", ["lz4", *[pytest.param(each, marks=pytest.mark.long) for each in ("none", "gzip", "snappy", "zstd")]]
+    "sent", ["lz4", *[pytest.param(each, marks=pytest.mark.release) for each in ("none", "gzip", "snappy", "zstd")]]
 )
 async def test_compressed_lines_come_back(single: Cluster, sent: str) -> None:
     to = ("--bootstrap-server", single.bootstrap)
@@ -121,7 +121,7 @@ async def test_compressed_lines_come_back(single: Cluster, sent: str) -> None:
         assert codecs == {codec_of(sent if config == "producer" else config)}
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_nobody_answers(single: Cluster) -> None:
     nobody = f"127.0.0.1:{single.more_ports().client}"
     patience = ("--timeout-ms", "1000")
@@ -188,7 +188,7 @@ async def up(tmp_path: Path) -> AsyncIterator[tuple[asyncio.subprocess.Process, 
             await process.wait()
 
 
-@pytest.mark.parametrize("number", [signal.SIGINT, pytest.param(signal.SIGTERM, marks=pytest.mark.long)])
+@pytest.mark.parametrize("number", [signal.SIGINT, pytest.param(signal.SIGTERM, marks=pytest.mark.release)])
 async def test_up_starts_three_nodes_and_stops_them(
     up: tuple[asyncio.subprocess.Process, str], tmp_path: Path, number: signal.Signals
 ) -> None:

@@ -36,7 +36,7 @@ def rk(*arguments: str, code: int = 0) -> str:
     return done.stdout + done.stderr
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_what_a_node_has_written_is_sound_and_a_flipped_bit_is_found(new_cluster):
     cluster = new_cluster(1, {"log.cleaner.backoff.ms": "100"})
     cluster.start()
@@ -71,7 +71,7 @@ async def test_what_a_node_has_written_is_sound_and_a_flipped_bit_is_found(new_c
     assert "the checksum is wrong" in rk("verify", str(plain), code=1)
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_kafkas_logs_are_taken_over_whole_or_not_at_all(single, tmp_path):
     await single.create_topic("t", replicas=1, retention_ms="-1")
     await single.create_topic("full", replicas=1)
@@ -109,7 +109,7 @@ async def test_kafkas_logs_are_taken_over_whole_or_not_at_all(single, tmp_path):
     assert (await single.read_all("t"))[0] == wanted
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_a_compacted_log_is_not_imported_into_a_topic_that_would_delete_it(single, tmp_path):
     for topic in ("prices", "expired"):
         await single.create_topic(topic, replicas=1)

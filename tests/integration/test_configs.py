@@ -54,7 +54,7 @@ async def test_C9_retention_that_is_set_takes_old_segments_away_without_a_restar
         await eventually(is_gone, "old segments go")
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_configs_survive_every_node_and_hold_for_who_leads_next(cluster):
     await cluster.create_topic("t", replicas=3)
     async with Admin(cluster.bootstrap) as admin, Producer(cluster.bootstrap) as producer:
@@ -80,7 +80,7 @@ async def test_configs_survive_every_node_and_hold_for_who_leads_next(cluster):
         await producer.send("t", b"x" * 2_000)
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_one_broker_and_the_default_of_all_and_what_cannot_change(cluster):
     one, two = (ConfigResource(ResourceType.BROKER, each) for each in "12")
     async with Admin(cluster.bootstrap) as admin:

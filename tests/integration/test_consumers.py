@@ -119,7 +119,7 @@ async def until(cluster: Cluster, condition: Any, what: str, *members: Member) -
     await cluster.eventually(holds, what)
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_D9_a_member_that_is_killed_is_replaced_within_its_session_and_a_second(
     new_cluster: ClusterFactory, nursery: Nursery, tmp_path: Path
 ) -> None:
@@ -149,7 +149,7 @@ async def test_D9_a_member_that_is_killed_is_replaced_within_its_session_and_a_s
     assert min(taken_s) >= 1, "before its session could have ended"
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_cooperative_members_read_on_while_the_group_rebalances(new_cluster: ClusterFactory) -> None:
     """One member delays the rebalance; the others keep delivering records from their partitions."""
     cluster = await started(new_cluster, 1, 4)
@@ -184,7 +184,7 @@ async def test_cooperative_members_read_on_while_the_group_rebalances(new_cluste
             assert len(one.held() & mine) >= 1
 
 
-@pytest.mark.long
+@pytest.mark.release
 @pytest.mark.timeout(400)
 async def test_D7_200_kills_lose_nothing_and_repeat_only_what_was_not_committed(
     new_cluster: ClusterFactory, nursery: Nursery, tmp_path: Path
@@ -257,7 +257,7 @@ def check_lives(lives: list[list[Line]], partition: int, produced: int, seed: in
     assert read == committed == produced
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_B3_two_groups_read_everything_each_in_the_order_of_the_partitions(cluster: Cluster) -> None:
     await cluster.create_topic("t", partitions=3)
     async with Producer(cluster.bootstrap) as producer:
@@ -300,7 +300,7 @@ async def test_D8_the_coordinator_is_killed_and_the_members_go_on(cluster: Clust
         assert again.generation_id == group.generation_id
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_a_stopped_coordinator_does_not_stop_a_group(cluster: Cluster) -> None:
     await cluster.create_topic("t", partitions=2)
     async with Admin(cluster.bootstrap) as admin, member(cluster) as one:
@@ -342,7 +342,7 @@ def watch(cluster: Cluster) -> list[str]:
     return lines
 
 
-@pytest.mark.long
+@pytest.mark.release
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
 async def test_a_consumer_that_is_asked_to_end_leaves_its_group(single: Cluster, number: signal.Signals) -> None:
     await single.create_topic("t", partitions=1)
@@ -365,7 +365,7 @@ async def test_a_consumer_that_is_asked_to_end_leaves_its_group(single: Cluster,
     assert json.loads(described.stdout)["groups"][0]["state"] == "Empty"
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_C10_rk_group_rewinds_a_group_that_is_empty_and_no_other(single: Cluster, tmp_path: Path) -> None:
     await single.create_topic("t", partitions=2)
     async with Producer(single.bootstrap) as producer:
@@ -431,7 +431,7 @@ async def test_C10_rk_group_rewinds_a_group_that_is_empty_and_no_other(single: C
     assert missing.stderr.startswith("rk: UNKNOWN_TOPIC_OR_PARTITION")
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_rk_consume_with_a_group_goes_on_where_an_interrupted_one_stopped(single: Cluster) -> None:
     await single.create_topic("t")
     async with Producer(single.bootstrap) as producer:

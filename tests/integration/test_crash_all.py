@@ -15,7 +15,7 @@ pytestmark = pytest.mark.integration
 ORDERS = list(itertools.permutations((1, 2, 3)))
 
 
-@pytest.mark.long
+@pytest.mark.release
 @pytest.mark.parametrize("rounds", [ORDERS[:1], ORDERS[1:3], ORDERS[3:]], ids=["once", "two_more", "three_more"])
 async def test_all_nodes_crash(cluster: Cluster, rounds: list[tuple[int, int, int]]) -> None:
     await cluster.create_topic("t", partitions=3)
@@ -41,7 +41,7 @@ async def test_all_nodes_crash(cluster: Cluster, rounds: list[tuple[int, int, in
     cluster.assert_replicas_equal("t", 3)
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_topics_survive_a_crash_of_all(cluster: Cluster) -> None:
     for number in range(5):
         await cluster.create_topic(f"t{number}", partitions=number + 1, retention_ms="3600000")

@@ -32,7 +32,7 @@ def flip_bit(path: Path, position: int) -> None:
         file.write(bytes([byte ^ 1]))
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_a_torn_tail_of_the_raft_journal(single: Cluster) -> None:
     await single.create_topic("t")
     single.kill(1)
@@ -44,7 +44,7 @@ async def test_a_torn_tail_of_the_raft_journal(single: Cluster) -> None:
     assert "cutting" in single.node_log(1)
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_damage_in_the_middle_of_the_raft_journal(single: Cluster) -> None:
     await single.create_topic("t")
     await single.stop()
@@ -77,7 +77,7 @@ async def fetch(cluster: Cluster, topic_id: bytes, partition: int, end: int) -> 
         await connection.close()
 
 
-@pytest.mark.long
+@pytest.mark.release
 @pytest.mark.parametrize("clean", [True, False], ids=["stopped", "killed"])
 async def test_a_flipped_bit_without_another_replica(single: Cluster, clean: bool) -> None:
     await single.create_topic("t", partitions=2)

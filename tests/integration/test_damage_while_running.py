@@ -77,7 +77,7 @@ async def test_a_consumer_gets_the_batches_before_the_damage_and_then_an_error(s
         await connection.close()
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_a_follower_copies_only_the_batches_before_the_damage(cluster: Cluster) -> None:
     for topic in CASES:
         await cluster.create_topic(topic, replicas=3, **{"min.insync.replicas": "1"})

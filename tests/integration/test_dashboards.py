@@ -27,7 +27,7 @@ if TYPE_CHECKING:
     from tests.cluster_fixtures import ClusterFactory
     from tests.clusters import Cluster
 
-pytestmark = [pytest.mark.integration, pytest.mark.long, pytest.mark.timeout(300)]
+pytestmark = [pytest.mark.integration, pytest.mark.release, pytest.mark.timeout(300)]
 
 Served = tuple["Cluster", int, str]
 """The cluster, a node's ZooKeeper port, and the address of its listener with authentication."""

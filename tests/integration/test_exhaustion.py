@@ -51,7 +51,7 @@ def lines(cluster: Cluster, node_id: int, text: str) -> list[str]:
     return [line for line in cluster.node_log(node_id).splitlines() if text in line]
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_leaderships_leave_a_full_disk_and_it_follows_again_when_it_has_space(
     new_cluster: ClusterFactory,
 ) -> None:
@@ -83,7 +83,7 @@ async def test_leaderships_leave_a_full_disk_and_it_follows_again_when_it_has_sp
         await cluster.stop()
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_what_frees_space_works_on_a_full_disk(new_cluster: ClusterFactory) -> None:
     cluster = new_cluster(1, {"log.retention.check.interval.ms": "500", "log.segment.bytes": "1048576"})
     with disk(cluster.place(1).directory, "48m"):
@@ -118,7 +118,7 @@ async def test_what_frees_space_works_on_a_full_disk(new_cluster: ClusterFactory
         await cluster.stop()
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_a_node_starts_and_stops_on_a_full_disk(new_cluster: ClusterFactory) -> None:
     cluster = new_cluster(1)
     with disk(cluster.place(1).directory, "32m"):
@@ -143,7 +143,7 @@ async def test_a_node_starts_and_stops_on_a_full_disk(new_cluster: ClusterFactor
         await cluster.stop()
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_a_node_holds_more_partitions_than_it_may_open_files(new_cluster: ClusterFactory) -> None:
     cluster = new_cluster(1)
     cluster.command_prefix = lambda _: ("sh", "-c", f'ulimit -n {DESCRIPTORS} && exec "$@"', "sh")  # type: ignore[method-assign]

@@ -18,7 +18,7 @@ async def leaders(cluster: Cluster, topic: str) -> dict[int, int]:
     return {int(each.partition): int(each.leader_id) for each in (await cluster.topic(topic)).partitions}
 
 
-@pytest.mark.parametrize("role", [pytest.param("leader", marks=pytest.mark.long), "leader and controller"])
+@pytest.mark.parametrize("role", [pytest.param("leader", marks=pytest.mark.release), "leader and controller"])
 async def test_a_leader_is_killed_under_load(cluster: Cluster, role: str) -> None:
     await cluster.create_topic("t", partitions=3)
     controller = await cluster.controller()
@@ -41,7 +41,7 @@ async def test_a_leader_is_killed_under_load(cluster: Cluster, role: str) -> Non
     cluster.assert_replicas_equal("t", 3)
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_every_node_is_killed_in_turn(cluster: Cluster) -> None:
     await cluster.create_topic("t", partitions=3)
     async with cluster.load("t", 3) as load:
@@ -59,7 +59,7 @@ async def test_every_node_is_killed_in_turn(cluster: Cluster) -> None:
     cluster.assert_replicas_equal("t", 3)
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_a_leader_stalls_and_what_it_has_not_read_makes_no_copies(cluster: Cluster) -> None:
     """When the leader resumes, its sockets hold requests that the producer has already retried elsewhere."""
     await cluster.create_topic("t", partitions=3)
@@ -82,7 +82,7 @@ async def test_a_leader_stalls_and_what_it_has_not_read_makes_no_copies(cluster:
     cluster.assert_replicas_equal("t", 3)
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_a_follower_stalls_and_goes_on(cluster: Cluster) -> None:
     await cluster.create_topic("t")
     [partition] = (await cluster.topic("t")).partitions
@@ -107,7 +107,7 @@ async def test_a_follower_stalls_and_goes_on(cluster: Cluster) -> None:
     cluster.assert_replicas_equal("t", 1)
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_a_stalled_leader_acknowledges_nothing_when_it_wakes(cluster: Cluster) -> None:
     await cluster.create_topic("t")
     [partition] = (await cluster.topic("t")).partitions

@@ -11,7 +11,7 @@ from benchmarks.scenarios.plan import Plan
 
 pytestmark = [
     pytest.mark.integration,
-    pytest.mark.long,
+    pytest.mark.release,
     pytest.mark.skipif(sys.platform != "linux", reason="reads /proc"),
 ]
 

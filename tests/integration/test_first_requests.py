@@ -71,7 +71,7 @@ async def test_the_first_request_to_a_new_partition_succeeds_on_one_node(shared_
 @pytest.mark.parametrize(
     "first_request",
     [
-        each if each is write_in_order_without_answers else pytest.param(each, marks=pytest.mark.long)
+        each if each is write_in_order_without_answers else pytest.param(each, marks=pytest.mark.release)
         for each in FIRST_REQUESTS
     ],
 )
@@ -79,7 +79,7 @@ async def test_the_first_request_to_a_new_partition_succeeds_on_three_nodes(shar
     use_new_partitions(shared_cluster, first_request)
 
 
-@pytest.mark.long
+@pytest.mark.release
 @pytest.mark.parametrize("acks", [0, 1, -1])
 async def test_a_leader_takes_a_write_that_arrives_before_the_news_of_its_topic(new_cluster, acks):
     cluster = new_cluster(3, {"broker.session.timeout.ms": "60000"})
@@ -112,7 +112,7 @@ async def connected(address):
     return await eventually(link, "the port is open")
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_a_starting_node_answers_once_it_has_joined(new_cluster):
     cluster = new_cluster(3)
     cluster.start(1)

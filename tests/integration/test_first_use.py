@@ -37,7 +37,7 @@ async def test_F4_a_topic_nobody_created_is_there_at_its_first_use(new_cluster):
         assert await admin.list_topics() == ["test"]
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_F4_a_consumer_uses_a_topic_as_well_unless_it_says_otherwise(single):
     async with (
         Admin(single.bootstrap) as admin,
@@ -51,7 +51,7 @@ async def test_F4_a_consumer_uses_a_topic_as_well_unless_it_says_otherwise(singl
         assert await admin.list_topics() == ["first"]
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_F4_without_auto_creation_an_unknown_topic_stays_unknown(new_cluster):
     cluster = new_cluster(1, {"auto.create.topics.enable": "False"})
     cluster.start()
@@ -64,7 +64,7 @@ async def test_F4_without_auto_creation_an_unknown_topic_stays_unknown(new_clust
 
 
 @pytest.mark.parametrize(
-    ("value", "allowed"), [pytest.param(" True ", True, marks=pytest.mark.long), (" False", False)]
+    ("value", "allowed"), [pytest.param(" True ", True, marks=pytest.mark.release), (" False", False)]
 )
 async def test_F1_delete_topic_enable_as_the_document_spells_it(new_cluster, value, allowed):
     cluster = new_cluster(1, {"delete.topic.enable ": value})

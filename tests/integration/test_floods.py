@@ -16,7 +16,7 @@ from raftkafka.client import Admin, Producer
 from tests.clusters import Cluster
 from tests.secure_cluster import SecureCluster
 
-pytestmark = [pytest.mark.integration, pytest.mark.long, pytest.mark.timeout(120)]
+pytestmark = [pytest.mark.integration, pytest.mark.release, pytest.mark.timeout(120)]
 
 STRANGER = "127.0.0.2"
 SOCKETS = 5_000

@@ -29,7 +29,7 @@ def readiness(cluster: Cluster, node_id: int) -> tuple[int, str]:
         connection.close()
 
 
-@pytest.mark.long
+@pytest.mark.release
 @pytest.mark.parametrize("order", [*itertools.permutations((1, 2, 3))], ids=lambda order: "-".join(map(str, order)))
 async def test_every_start_order_forms_the_cluster(new_cluster: ClusterFactory, order: tuple[int, int, int]) -> None:
     cluster = new_cluster(3)
@@ -66,7 +66,7 @@ async def test_three_at_once(shared_cluster: Cluster) -> None:
     assert quorum.leader_id in {1, 2, 3}
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_a_clean_stop_of_all_and_a_new_start(cluster: Cluster) -> None:
     await cluster.create_topic("t", partitions=3)
     async with cluster.load("t", 3) as load:

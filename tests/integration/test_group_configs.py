@@ -43,7 +43,7 @@ async def test_the_json_api_sets_shows_and_deletes(shared_single):
     assert await shown() == ("45000", "45000", "DEFAULT_CONFIG")
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_the_answers_equal_those_of_apache_kafka(new_cluster):
     cluster = new_cluster(1, SETTINGS)
     cluster.start()
@@ -51,7 +51,7 @@ async def test_the_answers_equal_those_of_apache_kafka(new_cluster):
     assert await answers_at(cluster.bootstrap, is_kafka=False) == json.loads(RECORDED.read_bytes())
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_rk_and_kafkas_script(single):
     assert await run(f"rk config set {SESSION}=50000 --group a S", single) == f"Set {SESSION}=50000 for group a.\n"
     script = "kafka-configs.sh S --alter --entity-type groups --entity-name b --add-config"
@@ -69,7 +69,7 @@ async def test_rk_and_kafkas_script(single):
     )
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_configs_reach_every_node_and_survive_a_kill(new_cluster):
     cluster = new_cluster(3, {})
     cluster.configure(1, {"metadata.log.max.record.entries.between.snapshots": "2"})
@@ -90,7 +90,7 @@ async def test_configs_reach_every_node_and_survive_a_kill(new_cluster):
         await eventually(has_it, f"node {node_id} has the last value")
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_rights_to_the_group_decide_and_a_refusal_is_audited(tmp_path):
     audit = tmp_path / "audit.log"
     cluster = SecureCluster(tmp_path / "cluster", 1, {"audit.log.file": str(audit)})

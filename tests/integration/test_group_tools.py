@@ -75,7 +75,7 @@ async def test_the_story_tells_the_handover_and_the_faults(cluster):
     assert "GROUP_ID_NOT_FOUND" not in story
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_rk_names_the_member_that_has_not_released_a_partition(cluster):
     why = await run("rk why group g S", cluster)
     assert re.search(
@@ -106,7 +106,7 @@ async def test_rk_names_the_member_that_has_not_released_a_partition(cluster):
     assert json.loads(await run("rk why group g S --json", cluster))["holdups"] == []
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_the_consuming_scripts_use_the_protocol_of_their_properties(cluster):
     async with Producer(cluster.bootstrap) as producer:
         await producer.send("orders", b"one", partition=0)
@@ -123,7 +123,7 @@ async def test_the_consuming_scripts_use_the_protocol_of_their_properties(cluste
         assert await run(f"kafka-groups.sh S {wrong}", cluster, code=1) == ""
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_the_metrics_show_the_state(new_cluster):
     cluster = new_cluster(1, LONG_SESSIONS)
     cluster.start()

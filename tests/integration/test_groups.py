@@ -171,7 +171,7 @@ async def formed(nodes: Nodes) -> tuple[str, int]:
     return str(joined.member_id), int(joined.generation_id)
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_a_killed_coordinator_leaves_everything_it_acknowledged(nodes: Nodes) -> None:
     member, generation = await formed(nodes)
     answer = await nodes.insist(committing(42, member, generation), commit_code, asked=1)
@@ -201,7 +201,7 @@ async def test_a_killed_coordinator_leaves_everything_it_acknowledged(nodes: Nod
     assert group.history
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_a_stalled_coordinator_neither_commits_nor_tells_when_it_wakes(nodes: Nodes) -> None:
     member, generation = await formed(nodes)
     await nodes.insist(committing(1, member, generation), commit_code, asked=1)
@@ -225,7 +225,7 @@ async def test_a_stalled_coordinator_neither_commits_nor_tells_when_it_wakes(nod
     assert fetched(await nodes.insist(FETCH, fetch_code, asked=other)) == 2
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_groups_are_listed_and_deleted_when_they_are_empty(nodes: Nodes) -> None:
     member, generation = await formed(nodes)
     await nodes.insist(committing(7, member, generation), commit_code, asked=1)

@@ -47,7 +47,7 @@ async def until(condition: Any) -> Any:
         await asyncio.sleep(0.1)
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_the_cluster_and_its_topics(cluster: Cluster) -> None:
     await cluster.create_topic("t", partitions=3)
     async with cluster.load("t", 3) as load:
@@ -82,7 +82,7 @@ async def test_the_cluster_and_its_topics(cluster: Cluster) -> None:
         assert parts["skew"] == {"leaders": 0.0, "replicas": 0.0}
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_a_topic_from_its_creation_to_its_end(cluster: Cluster) -> None:
     browser = await browser_of(cluster, 2)
     wanted = {"name": "made", "partitions": 2, "replication_factor": 3, "configs": {"retention.ms": "1000000"}}
@@ -216,7 +216,7 @@ async def test_following(single: Cluster) -> None:
         assert got[0][1]["value"]["text"] == "live"
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_events(single: Cluster) -> None:
     browser = await browser_of(single)
     with browser.stream("/events") as events:
@@ -234,7 +234,7 @@ async def test_events(single: Cluster) -> None:
         assert seen["stats"]["controller_id"] == 1
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_groups(cluster: Cluster) -> None:
     browser = await browser_of(cluster, 2)
     assert (await browser.get("/groups"))["groups"] == []
@@ -296,7 +296,7 @@ async def test_groups(cluster: Cluster) -> None:
     assert (await browser.ask("GET", path))[0] == 404
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_moving_partitions(cluster: Cluster) -> None:
     browser = await browser_of(cluster)
     await browser.change("POST", "/topics", {"name": "t", "partitions": 4, "replication_factor": 1})
@@ -338,7 +338,7 @@ async def test_moving_partitions(cluster: Cluster) -> None:
     assert elected["results"] == [{"topic": "t", "partition": 0, "error": "ELECTION_NOT_NEEDED"}]
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_the_timeline_tells_of_a_broker_that_died(cluster: Cluster) -> None:
     await cluster.create_topic("t", partitions=3)
     browser = await browser_of(cluster, 1)
@@ -444,7 +444,7 @@ async def test_bad_input_changes_nothing(single: Cluster) -> None:
     assert (await browser.ask("HEAD", "/topics"))[0] == 200
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_a_thousand_streams_are_too_many(single: Cluster) -> None:
     browser = await browser_of(single)
     await browser.get("/cluster")

@@ -7,7 +7,7 @@ import pytest
 from tests.http_client import Browser
 from tests.linked import LINK, RECORDS, link_to
 
-pytestmark = [pytest.mark.integration, pytest.mark.long]
+pytestmark = [pytest.mark.integration, pytest.mark.release]
 
 
 async def test_every_node_shows_and_steers_a_link(cluster, new_cluster):

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 pytestmark = pytest.mark.integration
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_the_map_an_election_and_the_timeline(cluster: Cluster) -> None:
     await cluster.create_topic("t", replicas=2)
     async with Admin(cluster.bootstrap) as admin:
@@ -89,7 +89,7 @@ async def test_the_map_an_election_and_the_timeline(cluster: Cluster) -> None:
     assert (await browser.ask("GET", "/timeline/state"))[0] == 400
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_a_limit_goes_with_the_moves_it_was_set_for(cluster: Cluster) -> None:
     browser = await asyncio.to_thread(Browser, cluster, 1)
     await browser.change("POST", "/topics", {"name": "t", "partitions": 1, "replication_factor": 1})

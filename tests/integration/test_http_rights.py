@@ -196,7 +196,7 @@ async def test_a_granted_right_takes_effect_after_a_refusal(shop):
     await browser.change("POST", "/topics/orders/messages", {"value": "x"})
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_events_follow_the_callers_rights(shop):
     operator = await shop.log_in(SUPER)
     browser = await shop.user("DESCRIBE topic orders", "DESCRIBE group billing")
@@ -226,7 +226,11 @@ async def test_following_ends_with_the_right_to_read(shop):
 
 @pytest.mark.parametrize(
     "end",
-    ["deletion", pytest.param("password", marks=pytest.mark.long), pytest.param("logout", marks=pytest.mark.long)],
+    [
+        "deletion",
+        pytest.param("password", marks=pytest.mark.release),
+        pytest.param("logout", marks=pytest.mark.release),
+    ],
 )
 async def test_sessions_and_streams_end_with_their_login(shop, end):
     browser = await shop.user("READ topic orders")
@@ -268,7 +272,7 @@ async def test_refusals_and_failed_logins_are_audited(shop):
         await eventually(is_written, f"the audit log has {wanted}")
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_a_redrive_sends_nothing_until_the_caller_has_every_right(shop):
     jobs = TopicPartition("jobs", 0)
     for topic in ("jobs", "dlq.jobs"):

@@ -15,18 +15,18 @@ from tests.clusters import eventually
 from tests.kafka_clients import CONFLUENT, KAFKA_PYTHON
 
 
-@pytest.mark.long
+@pytest.mark.release
 @pytest.mark.parametrize("client", [CONFLUENT, KAFKA_PYTHON], ids=lambda each: each.name)
 async def test_story(client, shared_cluster):
     await kafka_clients.tells_its_story(client, shared_cluster)
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_leader_is_killed(cluster):
     await kafka_clients.survives_a_dead_leader(CONFLUENT, cluster)
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_F1_topics_stay_without_delete_topic_enable(new_cluster):
     cluster = new_cluster(1, {"delete.topic.enable": "false"})
     cluster.start()
@@ -68,7 +68,7 @@ async def test_members_with_the_consumer_protocol_share_a_topic_and_resume(share
     assert read == [b"early", b"early", b"late", b"late"]
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_a_disabled_consumer_protocol_is_refused_at_once(new_cluster):
     """librdkafka retries forever unless it gets the right error code."""
     cluster = new_cluster(1, {"group.coordinator.rebalance.protocols": "classic"})
@@ -139,7 +139,7 @@ async def test_clients_of_all_protocols_see_the_same(new_cluster):
         other.communicate()
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_clusters_for_tests_serve_kafka_clients(rk_cluster):
     cluster = rk_cluster(nodes=3, topics=["orders"])
     producer = confluent_kafka.Producer({"bootstrap.servers": cluster.bootstrap, "acks": "all"})

@@ -258,7 +258,7 @@ def tree_cache(zk: KazooClient, path: str) -> TreeCache:
 # The tests
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_its_own_tree_holds_the_clusters_that_are_added(three, connect):
     _, ports = three
 
@@ -296,7 +296,7 @@ async def test_its_own_tree_holds_the_clusters_that_are_added(three, connect):
     await asyncio.to_thread(use)
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_its_caches_show_brokers_topics_leaders_and_isr(three, connect):
     cluster, ports = three
 
@@ -344,7 +344,7 @@ async def test_its_caches_show_brokers_topics_leaders_and_isr(three, connect):
     await asyncio.to_thread(look_again)
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_a_topic_is_created_grows_is_configured_and_deleted(three, connect):
     cluster, ports = three
 
@@ -398,7 +398,7 @@ async def test_a_topic_is_created_grows_is_configured_and_deleted(three, connect
     await asyncio.to_thread(change)
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_a_reassignment_shrinks_and_vanishes(three, connect):
     cluster, ports = three
     controller = await cluster.controller()
@@ -448,7 +448,7 @@ async def test_a_reassignment_shrinks_and_vanishes(three, connect):
     await asyncio.to_thread(end)
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_preferred_leaders_are_elected(three, connect):
     cluster, ports = three
 
@@ -477,7 +477,7 @@ async def test_preferred_leaders_are_elected(three, connect):
     await asyncio.to_thread(elect)
 
 
-@pytest.mark.long
+@pytest.mark.release
 @pytest.mark.parametrize("path", [f"{OWN}/mutex", f"{OWN}/clusters/prod/mutex"])
 async def test_one_at_a_time_has_the_mutex(three, connect, path):
     _, ports = three

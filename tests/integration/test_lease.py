@@ -43,7 +43,7 @@ async def codes(connection: Connection, topic_id: TopicId, number: int) -> list[
     return found
 
 
-@pytest.mark.long
+@pytest.mark.release
 @pytest.mark.parametrize("min_insync", ["1", "2"])
 async def test_a_leader_that_slept_through_its_session_acknowledges_nothing(
     new_cluster: ClusterFactory, min_insync: str

@@ -18,7 +18,7 @@ from tests.conformance.links.commands import LinkCommand
 from tests.conformance.links.kafka_clusters import write_properties
 from tests.secure_cluster import PASSWORD, SUPER, SecureCluster
 
-pytestmark = [pytest.mark.integration, pytest.mark.long, pytest.mark.timeout(300)]
+pytestmark = [pytest.mark.integration, pytest.mark.release, pytest.mark.timeout(300)]
 
 SECRET = "only-the-link-knows-this"
 

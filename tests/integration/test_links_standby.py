@@ -10,7 +10,7 @@ from tests.conformance.links.commands import SETTINGS, LinkCommand
 from tests.conformance.links.observer import PATIENCE_S, Observer, until
 from tests.conformance.links.workload import Member, TransactionalWriter, Writer, continued, workload
 
-pytestmark = [pytest.mark.integration, pytest.mark.long, pytest.mark.timeout(600)]
+pytestmark = [pytest.mark.integration, pytest.mark.release, pytest.mark.timeout(600)]
 
 TOPICS = ["payments", "events"]
 PAYMENTS = [("payments", partition) for partition in range(3)]

@@ -35,7 +35,7 @@ def partitions_in(directory: Path) -> set[int]:
     return {int(path.name.rpartition("-")[2]) for path in directory.glob("t-*")}
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_a_node_goes_on_without_one_of_its_log_directories(cluster: Cluster) -> None:
     gone = second_directory(cluster, 1)
     await cluster.stop(1)
@@ -74,7 +74,7 @@ async def test_a_node_goes_on_without_one_of_its_log_directories(cluster: Cluste
     assert partitions_in(cluster.place(1).directory) | partitions_in(gone) == {0, 1, 2, 3}
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_a_node_ends_when_the_directory_of_its_raft_files_is_gone(single: Cluster) -> None:
     """Even with no writes, the node must not vote or lead when its Raft state will be gone at the next start."""
     await single.create_topic("t")

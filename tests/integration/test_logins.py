@@ -12,7 +12,7 @@ from tests.clusters import Cluster
 from tests.kafka_link import Link
 from tests.secure_cluster import SecureCluster
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.release
 
 
 def first_answer(address: str, user: str, mechanism: str) -> bytes:

@@ -86,7 +86,7 @@ async def test_the_first_container_keeps_the_zookeeper(new_cluster, broker, zook
 
 
 @pytest.mark.usefixtures("in_containers")
-@pytest.mark.long
+@pytest.mark.release
 async def test_a_container_without_an_id_can_be_recreated_but_not_scaled(new_cluster, broker, zookeeper, monkeypatch):
     def container(host, *lines):
         monkeypatch.setattr(zookeeper_claim.socket, "gethostname", lambda: host)
@@ -121,7 +121,7 @@ def test_without_a_zookeeper_the_settings_decide(broker):
 
 
 @on_linux
-@pytest.mark.long
+@pytest.mark.release
 async def test_a_node_is_refused_only_while_it_has_no_cluster(new_cluster, broker, zookeeper):
     node = new_cluster(1, {"zookeeper.connect": zookeeper})
     with as_only_broker(broker("broker.id=0")):

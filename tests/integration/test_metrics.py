@@ -109,7 +109,7 @@ async def test_lag_of_a_group(cluster: Cluster) -> None:
     await cluster.eventually(as_expected, "the coordinator knows the lag")
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_what_a_broken_cluster_says(new_cluster: ClusterFactory) -> None:
     cluster = new_cluster(3)
     for node_id in cluster.node_ids:
@@ -212,7 +212,7 @@ async def test_what_http_refuses(single: Cluster) -> None:
     assert (await asyncio.to_thread(get, single, 1, "/" + "x" * 20_000))[0] == 431
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_a_node_without_a_majority_lives_but_is_not_ready(new_cluster: ClusterFactory) -> None:
     cluster = new_cluster(3)
     cluster.start(2)

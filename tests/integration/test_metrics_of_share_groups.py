@@ -7,7 +7,7 @@ import pytest
 from tests.failing_jobs import JOBS, QUEUE, create_letters, create_queue, send, work
 from tests.integration.test_metrics import scrape
 
-pytestmark = [pytest.mark.integration, pytest.mark.long]
+pytestmark = [pytest.mark.integration, pytest.mark.release]
 
 
 async def test_lag_outcomes_and_dead_letters(new_cluster):

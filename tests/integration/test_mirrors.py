@@ -372,7 +372,7 @@ async def test_bad_requests_are_refused(sites):
     assert await admin.list_topics() == []
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_replicas_follow_a_log_that_starts_at_a_very_high_offset():
     start = 100_000_000_000
     async with AsyncExitStack() as stack:
@@ -392,7 +392,7 @@ async def test_replicas_follow_a_log_that_starts_at_a_very_high_offset():
         assert [each.offset - start for each in await sites.here.records("t")] == [0, 1, 2]
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_a_promoted_log_start_survives_a_crash_of_every_replica():
     async with AsyncExitStack() as stack:
         there = await stack.enter_async_context(Cluster(topics={"t": 1}))
@@ -414,7 +414,7 @@ async def test_a_promoted_log_start_survives_a_crash_of_every_replica():
         assert starts == [1, 1]
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_a_silent_follower_holds_up_only_a_promotion_without_force(monkeypatch):
     monkeypatch.setattr(promotion, "SEALED_S", 0)
     async with AsyncExitStack() as stack:
@@ -442,7 +442,7 @@ async def test_a_silent_follower_holds_up_only_a_promotion_without_force(monkeyp
         assert not asked
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_a_throttle_holds_the_copy_back_until_it_is_lifted(sites):
     await sites.write(sites.there, *["x" * 200_000] * 5)
     await sites.link(throttled_rate=100)

@@ -133,7 +133,7 @@ async def test_the_http_api_applies_networks(secured: SecureCluster) -> None:
     assert [each["name"] for each in found["topics"]] == ["near"]
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_a_host_name_is_refused_with_the_remedy(secured: SecureCluster) -> None:
     remedy = "host names are not resolved: use an IP address"
     with pytest.raises(ApiError, match=remedy) as refused:
@@ -164,7 +164,7 @@ async def test_a_host_name_is_refused_with_the_remedy(secured: SecureCluster) ->
         assert not [each for each in await admin.describe_acls() if each.host == "localhost"]
 
 
-@pytest.mark.long
+@pytest.mark.release
 @pytest.mark.skipif(not has_ipv6(), reason="this machine has no IPv6")
 async def test_a_member_with_an_ipv6_address_is_shown_as_kafka_shows_it(new_cluster: ClusterFactory) -> None:
     cluster = new_cluster(1, {"group.initial.rebalance.delay.ms": "0"})

@@ -134,7 +134,7 @@ async def team():
         yield Team(cluster, admin)
 
 
-@pytest.mark.long
+@pytest.mark.release
 @pytest.mark.parametrize("options", CLASSIC, ids=lambda each: each["partition_assignment_strategy"])
 async def test_classic_members_stay_through_an_upgrade_and_a_downgrade(team, options):
     async with team.native("a", **options), team.native("b", **options):
@@ -151,7 +151,7 @@ async def test_classic_members_stay_through_an_upgrade_and_a_downgrade(team, opt
     assert (team.shared, team.lost, set(team.reads.values())) == ([], [], {1})
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_members_with_the_consumer_protocol_share_with_others_and_follow_the_topics(team):
     async with team.native("a", group_protocol="consumer"):
         await team.settled("consumer", "a", orders=6)
@@ -166,7 +166,7 @@ async def test_members_with_the_consumer_protocol_share_with_others_and_follow_t
     assert (await team.admin.describe_consumer_groups(["g"]))[0].state == "Empty"
 
 
-@pytest.mark.long
+@pytest.mark.release
 @pytest.mark.parametrize("error", ["FENCED_MEMBER_EPOCH", "UNKNOWN_MEMBER_ID", "NOT_COORDINATOR"])
 async def test_a_member_drops_its_partitions_only_if_it_is_out(team, error):
     async with team.native("a", group_protocol="consumer"):
@@ -177,7 +177,7 @@ async def test_a_member_drops_its_partitions_only_if_it_is_out(team, error):
     assert team.lost == ([] if error == "NOT_COORDINATOR" else ["a"])
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_a_static_member_restarts_without_a_rebalance(team):
     static = {"group_protocol": "consumer", "group_instance_id": "pod", "group_remote_assignor": "range"}
     async with team.native("a", group_protocol="consumer"):
@@ -191,7 +191,7 @@ async def test_a_static_member_restarts_without_a_rebalance(team):
     assert set(team.reads.values()) == {1}
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_a_member_that_stops_polling_leaves_and_joins_at_its_next_poll(team):
     options = {"group_id": "g", "group_protocol": "consumer", "max_poll_interval_ms": 1_000}
     async with Consumer(team.cluster.bootstrap, **options) as consumer:

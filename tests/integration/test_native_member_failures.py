@@ -12,7 +12,7 @@ from raftkafka.testing import BlockingCluster, Cluster
 from tests.clusters import eventually
 from tests.integration.test_native_consumer_protocol import Team
 
-pytestmark = [pytest.mark.integration, pytest.mark.long]
+pytestmark = [pytest.mark.integration, pytest.mark.release]
 
 NEW = {"group_protocol": "consumer"}
 PROPERTIES = {"auto.create.topics.enable": "false", "group.consumer.heartbeat.interval.ms": "100"}

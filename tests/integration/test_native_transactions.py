@@ -249,7 +249,7 @@ async def bill(cluster: Cluster, name: str, is_done: asyncio.Event) -> None:
                 await reader.seek_to_committed()
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_each_order_has_one_bill_while_nodes_are_killed(cluster: Cluster) -> None:
     """The second worker joins in the middle, so partitions move as well."""
     orders = [b"%d" % number for number in range(2_000)]

@@ -26,7 +26,7 @@ def only_three_vote(cluster: Cluster) -> None:
     cluster.configure(4, {"process.roles": "broker"})
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_an_observer_serves_as_a_broker(new_cluster: Callable[..., Cluster]) -> None:
     cluster = new_cluster(4, {"min.insync.replicas": "1"})
     only_three_vote(cluster)

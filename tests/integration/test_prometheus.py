@@ -27,7 +27,7 @@ def prometheus(cluster: Cluster, tmp_path: Path) -> Iterator[Prometheus]:
     server.close()
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_three_nodes_are_scraped_and_a_dead_one_is_told_of(cluster: Cluster, prometheus: Prometheus) -> None:
     await cluster.create_topic("t")
     await prometheus.start()

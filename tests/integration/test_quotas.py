@@ -29,7 +29,7 @@ def quota(client_id: str | None, **rates: float | None) -> QuotaAlteration:
     )
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_a_producer_and_a_consumer_are_slowed_down_to_their_rate_and_nobody_else_is(new_cluster):
     cluster = new_cluster(1, FAST)
     cluster.start()
@@ -70,7 +70,7 @@ async def test_a_producer_and_a_consumer_are_slowed_down_to_their_rate_and_nobod
         assert await admin.describe_client_quotas() == []
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_a_client_that_takes_too_much_of_the_event_loop_is_slowed_down(new_cluster):
     cluster = new_cluster(1, FAST)
     cluster.start()
@@ -98,7 +98,7 @@ async def throttled(cluster) -> dict[str, float]:
     }
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_quotas_are_kept_by_the_cluster_and_described(cluster):
     async with Admin(cluster.bootstrap) as admin:
         await admin.alter_client_quotas([quota("app", producer=1_000_000.0), quota(None, consumer=2_000_000.0)])

@@ -83,7 +83,7 @@ async def test_more_replicas_more_partitions_and_back_again(cluster: Cluster) ->
     await load.assert_nothing_lost(cluster)
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_leaders_return_by_themselves(new_cluster: ClusterFactory) -> None:
     cluster = new_cluster(3, {"leader.imbalance.check.interval.seconds": "1"})
     cluster.start()

@@ -9,7 +9,7 @@ import pytest
 
 from tests.clusters import Cluster
 
-pytestmark = [pytest.mark.integration, pytest.mark.long]
+pytestmark = [pytest.mark.integration, pytest.mark.release]
 
 
 class Containers(Cluster):

@@ -54,7 +54,7 @@ async def test_a_data_directory_in_use(single: Cluster) -> None:
     await single.create_topic("t")
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_the_data_directory_of_another_broker(new_cluster: ClusterFactory) -> None:
     single = new_cluster(1)
     single.start()
@@ -69,7 +69,7 @@ async def test_the_data_directory_of_another_broker(new_cluster: ClusterFactory)
 
 @pytest.mark.parametrize(
     "key",
-    ["listeners", *[pytest.param(key, marks=pytest.mark.long) for key in ("http.listener", "controller.listener")]],
+    ["listeners", *[pytest.param(key, marks=pytest.mark.release) for key in ("http.listener", "controller.listener")]],
 )
 async def test_a_port_in_use(cluster: Cluster, tmp_path: Path, key: str) -> None:
     other = elsewhere(cluster, tmp_path / "other")
@@ -85,17 +85,19 @@ async def test_a_port_in_use(cluster: Cluster, tmp_path: Path, key: str) -> None
     ("properties", "words"),
     [
         ({"lisstners": "PLAINTEXT://localhost:9092"}, ("unknown key 'lisstners'", "listeners")),
-        pytest.param({"broker.id": "one"}, ("broker.id", "one"), marks=pytest.mark.long),
+        pytest.param({"broker.id": "one"}, ("broker.id", "one"), marks=pytest.mark.release),
         pytest.param(
-            {"listeners": "PLAINTEXT://192.0.2.1:9092"}, ("allow.insecure.listeners",), marks=pytest.mark.long
+            {"listeners": "PLAINTEXT://192.0.2.1:9092"}, ("allow.insecure.listeners",), marks=pytest.mark.release
         ),
         pytest.param(
-            {"cluster.secret.file": "/no/such/file"}, ("cluster.secret.file", "/no/such/file"), marks=pytest.mark.long
+            {"cluster.secret.file": "/no/such/file"},
+            ("cluster.secret.file", "/no/such/file"),
+            marks=pytest.mark.release,
         ),
         pytest.param(
             {"controller.quorum.voters": "7@localhost:1,8@localhost:2,9@localhost:3"},
             ("controller.quorum.voters",),
-            marks=pytest.mark.long,
+            marks=pytest.mark.release,
         ),
         ({"log.dirs": "/dev/null/log"}, ("/dev/null/log",)),
     ],
@@ -110,7 +112,7 @@ async def test_settings_that_cannot_be(
     assert all(word in line for word in words), line
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_a_second_process_with_the_same_broker_id(cluster: Cluster, tmp_path: Path) -> None:
     await cluster.create_topic("t", partitions=3)
     async with cluster.load("t", 3) as load:
@@ -125,7 +127,7 @@ async def test_a_second_process_with_the_same_broker_id(cluster: Cluster, tmp_pa
     await load.assert_nothing_lost(cluster)
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_a_node_with_another_secret_stays_outside(new_cluster: ClusterFactory) -> None:
     cluster = new_cluster(3)
     wrong = cluster.directory / "wrong.secret"
@@ -147,7 +149,7 @@ async def test_a_node_with_another_secret_stays_outside(new_cluster: ClusterFact
     await cluster.ready()
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_a_node_of_another_cluster(new_cluster: ClusterFactory) -> None:
     both = ours, theirs = new_cluster(1), new_cluster(1)
     for each in both:

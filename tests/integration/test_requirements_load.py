@@ -64,7 +64,7 @@ async def read(consumer: Consumer, records: int, tail: Producer) -> int:
     return acknowledged
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_B2_a_batch_costs_the_broker_what_a_single_record_does(single: Cluster) -> None:
     """Both take one request, so batching a hundred records is far more than ten times cheaper."""
     await single.create_topic("t")
@@ -80,7 +80,7 @@ async def test_B2_a_batch_costs_the_broker_what_a_single_record_does(single: Clu
     assert 1 <= batched <= 2
 
 
-@pytest.mark.long
+@pytest.mark.release
 @linux_only
 async def test_C7_a_backlog_is_no_burden_for_the_node_nor_for_those_who_write(single: Cluster) -> None:
     """Ten times the backlog takes the same memory, and reading all of it does not block acknowledgements."""
@@ -95,7 +95,7 @@ async def test_C7_a_backlog_is_no_burden_for_the_node_nor_for_those_who_write(si
     assert large - small < 48 * MIB
 
 
-@pytest.mark.long
+@pytest.mark.release
 @linux_only
 async def test_C12_a_consumer_that_idles_costs_nothing_for_what_it_does_not_read(single: Cluster) -> None:
     await single.create_topic("t")

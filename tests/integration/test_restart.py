@@ -25,7 +25,7 @@ async def values_of(cluster: Cluster, topic: str) -> list[bytes | None]:
     return [value for _, value in (await cluster.read_all(topic))[0]]
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_a_clean_stop_keeps_everything(single: Cluster) -> None:
     values = [b"value %d" % number for number in range(5_000)]
     await single.create_topic("t")
@@ -46,7 +46,7 @@ async def test_a_clean_stop_keeps_everything(single: Cluster) -> None:
     assert await values_of(single, "t") == [*values, b"more"]
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_kill_9_of_a_single_node(single: Cluster) -> None:
     await single.create_topic("t", partitions=2)
     async with single.load("t", 2) as load:
@@ -62,7 +62,7 @@ async def test_kill_9_of_a_single_node(single: Cluster) -> None:
     await load.assert_nothing_lost(single)
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_a_clean_stop_moves_leaders_first(cluster: Cluster) -> None:
     """A rolling restart under load: no send fails, nothing is lost."""
     await cluster.create_topic("t", partitions=3)
@@ -82,7 +82,7 @@ async def test_a_clean_stop_moves_leaders_first(cluster: Cluster) -> None:
     cluster.assert_replicas_equal("t", 3)
 
 
-@pytest.mark.long
+@pytest.mark.release
 @pytest.mark.parametrize("clean", [True, False], ids=["stopped", "killed"])
 async def test_a_topic_made_anew_while_a_replica_was_away(cluster: Cluster, clean: bool) -> None:
     await cluster.create_topic("t")
@@ -119,7 +119,7 @@ async def test_a_topic_made_anew_while_a_replica_was_away(cluster: Cluster, clea
     cluster.assert_replicas_equal("t", 1)
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_a_topic_made_anew_without_the_replica(cluster: Cluster) -> None:
     await cluster.create_topic("t", replicas=2)
     await produce(cluster, "t", [b"old %d" % number for number in range(1_000)])

@@ -48,7 +48,7 @@ def settings(cluster: Cluster, node_id: int) -> Settings:
     return load_settings(properties(cluster, node_id))
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_copies_of_different_moments_become_another_cluster(new_cluster: ClusterFactory) -> None:
     cluster = new_cluster(3, {"metadata.log.max.record.entries.between.snapshots": "5"})
     cluster.start()
@@ -127,7 +127,7 @@ async def test_copies_of_different_moments_become_another_cluster(new_cluster: C
         await more.end()
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_what_is_no_copy_is_refused(new_cluster: ClusterFactory) -> None:
     cluster = new_cluster(1)
     with pytest.raises(StartupError, match="is not a log directory of a node"):

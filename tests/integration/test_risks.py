@@ -70,7 +70,7 @@ async def test_an_upgrade_needs_no_level(shared_single):
     assert f"feature level {SUPPORTED.highest}" in await rk("cluster upgrade", shared_single.bootstrap)
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_may_stop_tells_lasting_risks_from_passing_ones(cluster):
     await cluster.create_topic("orders")
     await cluster.create_topic("lonely", partitions=3, replicas=1)
@@ -86,7 +86,7 @@ async def test_may_stop_tells_lasting_risks_from_passing_ones(cluster):
     await rk("cluster may-stop 1 --wait 60", cluster.bootstrap)
 
 
-@pytest.mark.long
+@pytest.mark.release
 @pytest.mark.parametrize(("created", "way"), [("before", "add-voter"), ("after", "add-voter"), ("before", "rk up")])
 async def test_a_grown_cluster_protects_its_internal_topics(new_cluster, created, way):
     cluster = new_cluster(3, {"offsets.topic.num.partitions": "2", "transaction.state.log.num.partitions": "2"})

@@ -70,7 +70,7 @@ async def leads_what_it_should(cluster: Cluster) -> bool:
     return all(each.leader_id == each.replica_nodes[0] for each in (await cluster.topic("t")).partitions)
 
 
-@pytest.mark.long
+@pytest.mark.release
 @pytest.mark.timeout(400)
 async def test_three_nodes_are_restarted_in_turn_under_load(new_cluster: ClusterFactory) -> None:
     cluster: Cluster = new_cluster(3, PROPERTIES)

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from tests.cluster_fixtures import ClusterFactory
     from tests.clusters import Cluster
 
-pytestmark = [pytest.mark.integration, pytest.mark.long]
+pytestmark = [pytest.mark.integration, pytest.mark.release]
 
 SAFE: Final = {"default.replication.factor": "3", "min.insync.replicas": "2"}
 AUTOMATIC: Final = {**SAFE, "cluster.auto.balance.enable": "true"}

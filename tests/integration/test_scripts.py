@@ -129,7 +129,7 @@ def test_F3_F6_the_zookeeper_forms_say_what_to_write(run: Run, topic: str) -> No
     assert "does not take --zookeeper here: write --bootstrap-server 127.0.0.1:9092" in refused.stderr
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_a_topic_is_created_with_more_and_grows(run: Run, topic: str) -> None:
     topic = topic.replace("-", "_")
     create = f"kafka-topics.sh --bootstrap-server localhost:9092 --create --topic {topic}"
@@ -144,7 +144,7 @@ def test_a_topic_is_created_with_more_and_grows(run: Run, topic: str) -> None:
     run(f"{alter} 4 --replica-assignment 1,1,1,1")
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_topics_are_described(run: Run, topic: str) -> None:
     run(f"kafka-topics.sh --bootstrap-server localhost:9092 --create --topic {topic} --partitions 2")
     other = topic + "-2"
@@ -200,7 +200,7 @@ def test_F4_a_topic_that_was_never_created(run: Run, topic: str) -> None:
     assert consumed.stderr == "Processed a total of 4 messages\n"
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_F4_a_topic_that_may_not_be_created(new_cluster: ClusterFactory, topic: str) -> None:
     cluster = new_cluster(1, {"auto.create.topics.enable": "false"})
     cluster.start()
@@ -256,7 +256,7 @@ def test_a_consumer_that_is_told_to_stop_while_it_waits_for_its_topic(place: Nod
     assert (consumer.returncode, errors) in {(143, b"Processed a total of 0 messages\n"), (-signal.SIGTERM, b"")}
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_a_consumer_ends_when_nothing_has_come_for_long_enough(run: Run, topic: str) -> None:
     consumer = f"kafka-console-consumer.sh --bootstrap-server localhost:9092 --topic {topic} --timeout-ms 1500"
     assert run(consumer).stderr == "Processed a total of 0 messages\n"
@@ -265,7 +265,7 @@ def test_a_consumer_ends_when_nothing_has_come_for_long_enough(run: Run, topic: 
     assert (done.stdout, done.stderr) == ("a\n", "Processed a total of 1 messages\n")
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_keys_headers_and_nulls(run: Run, topic: str, tmp_path: Path) -> None:
     run(f"kafka-topics.sh --bootstrap-server localhost:9092 --create --topic {topic} --partitions 2")
     reader = tmp_path / "reader.properties"
@@ -295,7 +295,7 @@ def test_keys_headers_and_nulls(run: Run, topic: str, tmp_path: Path) -> None:
     assert f"Topic {topic} has no partition 7" in missing.stderr
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_times_of_the_broker_are_named_so(run: Run, topic: str) -> None:
     run(
         f"kafka-topics.sh --bootstrap-server localhost:9092 --create --topic {topic} "
@@ -309,7 +309,7 @@ def test_times_of_the_broker_are_named_so(run: Run, topic: str) -> None:
     assert re.fullmatch(r"LogAppendTime:\d{13}\ta\n", shown)
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_a_line_without_its_key_ends_the_producer_after_those_before(run: Run, topic: str) -> None:
     done = run(
         f"kafka-console-producer.sh --bootstrap-server localhost:9092 --topic {topic} --property parse.key=true",
@@ -326,7 +326,7 @@ def test_a_line_without_its_key_ends_the_producer_after_those_before(run: Run, t
     assert number.stderr == ("Processed a total of 0 messages\nSize of data received by LongDeserializer is not 8\n")
 
 
-@pytest.mark.long
+@pytest.mark.release
 @pytest.mark.parametrize("records", [1, 300_000], ids=["idle", "writing"])
 def test_a_reader_who_has_enough_is_no_failure(place: NodePlace, run: Run, topic: str, records: int) -> None:
     run(f"kafka-console-producer.sh --bootstrap-server localhost:9092 --topic {topic}", given="y\n" * records)
@@ -350,7 +350,7 @@ def test_a_reader_who_has_enough_is_no_failure(place: NodePlace, run: Run, topic
 # Groups and configs
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_a_group_reads_on_and_is_looked_after(place: NodePlace, run: Run, topic: str) -> None:
     group = f"group-of-{topic}"
     run(f"kafka-topics.sh --bootstrap-server localhost:9092 --create --topic {topic}")
@@ -397,7 +397,7 @@ def test_a_group_reads_on_and_is_looked_after(place: NodePlace, run: Run, topic:
     assert missing.stdout == f"\nError: Consumer group '{group}' does not exist.\n"
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_configs_and_quotas(run: Run, topic: str, tmp_path: Path) -> None:
     run(f"kafka-topics.sh --bootstrap-server localhost:9092 --create --topic {topic}")
     tool = "kafka-configs.sh --bootstrap-server localhost:9092"
@@ -453,7 +453,7 @@ def test_configs_and_quotas(run: Run, topic: str, tmp_path: Path) -> None:
 # Records, leaders, replicas
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_records_are_deleted(run: Run, topic: str, tmp_path: Path) -> None:
     run(f"kafka-console-producer.sh --bootstrap-server localhost:9092 --topic {topic}", given="a\nb\nc\n")
     file = tmp_path / "offsets.json"
@@ -469,7 +469,7 @@ def test_records_are_deleted(run: Run, topic: str, tmp_path: Path) -> None:
     assert run(line, code=1).stdout.startswith(f"{head}partition: {topic}-0\terror: OFFSET_OUT_OF_RANGE")
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_leaders_are_elected(run: Run, topic: str, tmp_path: Path) -> None:
     run(f"kafka-topics.sh --bootstrap-server localhost:9092 --create --topic {topic} --partitions 2")
     line = "kafka-leader-election.sh --bootstrap-server localhost:9092 --election-type preferred"
@@ -485,7 +485,7 @@ def test_leaders_are_elected(run: Run, topic: str, tmp_path: Path) -> None:
     assert failed.stderr == "1 replica(s) could not be elected\n"
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_replicas_are_reassigned(run: Run, topic: str, tmp_path: Path) -> None:
     """Nothing can move on one node, but the output and the files can still be checked."""
     run(f"kafka-topics.sh --bootstrap-server localhost:9092 --create --topic {topic} --partitions 2")
@@ -529,7 +529,7 @@ def test_replicas_are_reassigned(run: Run, topic: str, tmp_path: Path) -> None:
     assert unknown == "Error: unknown broker(s): 9\n"
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_preferred_replicas_are_elected_by_the_tool_of_kafka_2_4(run: Run, topic: str, tmp_path: Path) -> None:
     run(f"kafka-topics.sh --bootstrap-server localhost:9092 --create --topic {topic} --partitions 1")
     file = tmp_path / "partitions.json"
@@ -543,7 +543,7 @@ def test_preferred_replicas_are_elected_by_the_tool_of_kafka_2_4(run: Run, topic
     assert failed.stderr == "1 preferred replica(s) could not be elected\n"
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_replicas_move_and_are_verified(cluster: Cluster, tmp_path: Path) -> None:
     await cluster.create_topic("t", replicas=2)
     there = [int(node) for node in (await cluster.topic("t")).partitions[0].replica_nodes]
@@ -632,7 +632,7 @@ async def test_E8_zookeeper_first_then_the_broker_from_its_file(tmp_path: Path) 
     assert "Traceback" not in text
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_a_node_in_the_background(tmp_path: Path) -> None:
     [node] = plan(tmp_path, _free_ports(1))
     node.properties.write_text("broker.id=1\n")

@@ -56,7 +56,7 @@ async def test_offsets(shared_single: Cluster) -> None:
     assert await run(old, shared_single) == "bills:0:3\n"
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_versions_and_features(shared_single: Cluster) -> None:
     [address] = shared_single.bootstrap.split(",")
     shown = await run("kafka-broker-api-versions.sh S", shared_single)
@@ -72,7 +72,7 @@ async def test_versions_and_features(shared_single: Cluster) -> None:
     assert refused.startswith(f"Could not upgrade metadata.version to {level + 1}. ")
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_log_directories(shared_single: Cluster) -> None:
     await run("kafka-topics.sh S --create --topic orders --partitions 2", shared_single)
     asking, received, document = (
@@ -100,7 +100,7 @@ async def test_quorum_and_endpoints(shared_cluster: Cluster) -> None:
     assert sorted(int(line.split()[0]) for line in listed[1:]) == sorted(voters)
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_performance_of_producer_and_consumer(shared_single: Cluster) -> None:
     await run("kafka-topics.sh S --create --topic load --partitions 2", shared_single)
     produce = "kafka-producer-perf-test.sh S --topic load --throughput -1 --num-records"
@@ -120,7 +120,7 @@ async def test_performance_of_producer_and_consumer(shared_single: Cluster) -> N
     assert counts == sorted(counts)
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_newer_names_of_options(shared_single: Cluster, tmp_path: Path) -> None:
     await run("kafka-topics.sh S --create --topic orders --partitions 1", shared_single)
     (tmp_path / "client").write_text("client.id=unit-3\n")
@@ -145,7 +145,7 @@ async def test_moves_may_keep_the_number_of_replicas(shared_cluster: Cluster, tm
     assert "Successfully started partition reassignment for orders-0\n" in await run(execute, shared_cluster)
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_a_vote_is_taken_and_given_back(cluster: Cluster) -> None:
     controller = await cluster.controller()
     node = next(each for each in cluster.node_ids if each != controller)

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 
-@pytest.mark.long
+@pytest.mark.release
 @pytest.mark.parametrize("option", ["--transactional-id=perf", "--transaction-duration-ms=1"])
 def test_every_record_is_committed(rk_cluster, option):
     cluster = rk_cluster(topics=["t"])

@@ -75,7 +75,7 @@ async def test_F2_F3_F6_F7_a_topic_over_zookeeper_is_created_listed_deleted_and_
     assert await topics(create) == "Created topic x.\n"
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_F1_without_delete_topic_enable_a_topic_stays(script_of) -> None:
     topics: Script = await script_of(1, delete_topic_enable="False")
     await topics("--create --topic x --replica-assignment 1")
@@ -87,7 +87,7 @@ async def test_F1_without_delete_topic_enable_a_topic_stays(script_of) -> None:
     await eventually(unmarked, "the mark is gone and the topic is there")
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_F3_a_topic_over_zookeeper_is_described_and_altered(topics) -> None:
     assert await topics("--create --topic x --replica-assignment 1 --config retention.ms=5000") == "Created topic x.\n"
 
@@ -120,7 +120,7 @@ async def test_F3_a_topic_over_zookeeper_is_described_and_altered(topics) -> Non
     assert (await topics("--list")).splitlines() == ["x"]
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_configs_of_a_topic_over_zookeeper(topics) -> None:
     await topics("--create --topic x --replica-assignment 1 --config retention.ms=5000")
     script = "kafka-configs.sh"
@@ -139,7 +139,7 @@ async def test_configs_of_a_topic_over_zookeeper(topics) -> None:
     )
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_configs_of_brokers_users_and_clients_over_zookeeper(topics) -> None:
     async def configs(words: str, code: int = 0) -> str:
         return await topics(words, code, "kafka-configs.sh")
@@ -187,7 +187,7 @@ async def test_configs_of_brokers_users_and_clients_over_zookeeper(topics) -> No
     assert "KeeperErrorCode = BadArguments" in await configs(f"--alter {user} --add-config producer_byte_rate=x", 1)
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_replicas_over_zookeeper_are_moved_and_verified_and_lead_again(script_of, tmp_path: Path) -> None:
     script: Script = await script_of(3)
     await script("--create --topic x --replica-assignment 1:2,2:3")

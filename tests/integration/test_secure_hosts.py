@@ -82,7 +82,7 @@ class Machines:
             self.kill(number)
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_three_machines_beyond_loopback(hosts: Hosts, tmp_path: Path) -> None:
     machines = Machines(hosts, tmp_path)
     (tmp_path / "admin.properties").write_text("")

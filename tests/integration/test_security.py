@@ -90,7 +90,7 @@ def serial(address: str, authority: Path) -> int:
         return x509.load_der_x509_certificate(shown).serial_number
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_certificates_are_exchanged_under_load(tmp_path: Path) -> None:
     cluster = SecureCluster(tmp_path / "cluster", 3, {"default.replication.factor": "3", "min.insync.replicas": "2"})
     try:
@@ -206,7 +206,7 @@ async def test_certificates_of_clients_that_are_refused(fresh: SecureCluster, ma
     await serves(fresh)
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_refused_connections_do_not_make_a_sound_authority_look_damaged(fresh: SecureCluster) -> None:
     options = {"security_protocol": "SSL", "ssl_cafile": str(fresh.authority), "default_api_timeout_ms": 1_500}
 
@@ -289,7 +289,7 @@ async def test_tokens_that_are_refused(secured: SecureCluster, claims: dict[str,
     assert token not in secured.node_log(1)
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_a_login_is_renewed_before_it_ends(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """KIP-368: the connection stays open."""
     # Leave a busy machine two seconds to renew the login.

@@ -75,7 +75,7 @@ async def test_a_share_group_is_shown_redriven_reset_and_deleted(cluster, admin)
     assert [each.group_id for each in await admin.list_groups(types=["share"])] == ["g.redrive"]
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_a_redrive_takes_kafkas_letters_of_its_group_and_reports_those_that_it_cannot_send(cluster, admin):
     await admin.create_topic("jobs", configs={"max.message.bytes": "2000"})
     await admin.create_topic(LETTERS.topic)
@@ -113,7 +113,7 @@ async def test_a_redrive_takes_kafkas_letters_of_its_group_and_reports_those_tha
     assert {each.offset: reasons[each.offset] in each.reason for each in told} == dict.fromkeys(reasons, True)
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_a_redrive_continues_after_a_limit_a_refusal_an_interruption_and_a_restart(cluster, admin):
     await admin.create_topic("jobs")
     await admin.create_topic(LETTERS.topic, num_partitions=2)

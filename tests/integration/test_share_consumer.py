@@ -178,7 +178,7 @@ async def test_wrong_use_is_refused():
         await ShareConsumer(group_id="g").poll()
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_wrong_calls_are_refused(queue):
     async with ShareConsumer(queue.cluster.bootstrap, group_id="g") as consumer:
         with pytest.raises(NothingToReadError):
@@ -199,7 +199,7 @@ async def test_wrong_calls_are_refused(queue):
     assert await waiting == []
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_locks_are_renewed_while_a_blocking_handler_runs(queue):
     await queue.configure(SHORT_LOCK)
     await queue.put(2)
@@ -216,7 +216,7 @@ async def test_locks_are_renewed_while_a_blocking_handler_runs(queue):
     assert await queue.states() == [("accepted", 1)] * 2
 
 
-@pytest.mark.long
+@pytest.mark.release
 @pytest.mark.parametrize(
     ("configs", "options"), [({"share.renew.acknowledge.enable": "false"}, {}), ({}, {"max_hold_ms": 1})]
 )
@@ -235,7 +235,7 @@ async def test_without_renewals_a_slow_record_is_delivered_again_and_reported(qu
     assert [(each.offsets, each.error.code) for each in queue.failures] == [((1,), ErrorCode.INVALID_RECORD_STATE)]
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_a_worker_that_becomes_slow_gives_its_prefetch_to_the_others(queue):
     await queue.configure(SHORT_LOCK)
     await queue.put(3000)
@@ -257,7 +257,7 @@ async def test_a_worker_that_becomes_slow_gives_its_prefetch_to_the_others(queue
         assert (await queue.states())[1000] == ("acquired", 1)
 
 
-@pytest.mark.long
+@pytest.mark.release
 @pytest.mark.parametrize("flaw", ["cancelled", "stop_iteration", "generator", "not_awaited"])
 async def test_unfinished_work_is_released_and_the_worker_goes_on(queue, flaw):
     await queue.put(1)
@@ -282,7 +282,7 @@ async def test_unfinished_work_is_released_and_the_worker_goes_on(queue, flaw):
     assert await queue.states() == [("accepted", 2)]
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_draining_before_the_run_ends_it(queue):
     async with queue.member() as consumer, asyncio.timeout(PATIENCE_S):
         consumer.drain()
@@ -297,7 +297,7 @@ async def test_draining_before_the_run_ends_it(queue):
     assert await queue.states() == [("accepted", 1)]
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_draining_lets_the_handlers_finish_and_a_handler_may_stop_its_consumer(queue):
     await queue.put(3)
     async with queue.member() as consumer:
@@ -316,7 +316,7 @@ async def test_draining_lets_the_handlers_finish_and_a_handler_may_stop_its_cons
     assert await queue.states() == [("accepted", 1), ("available", 1), ("available", 0)]
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_polls_without_a_timeout_get_records_of_a_new_subscription(queue):
     await queue.put(1)
     async with queue.member() as consumer:
@@ -329,7 +329,7 @@ async def test_polls_without_a_timeout_get_records_of_a_new_subscription(queue):
     assert await queue.states() == [("accepted", 1)]
 
 
-@pytest.mark.long
+@pytest.mark.release
 @pytest.mark.parametrize(
     ("api", "error"),
     [
@@ -361,7 +361,7 @@ async def test_a_member_keeps_its_records_through_a_new_session_or_membership(qu
     assert queue.failures == []
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_acknowledgements_and_renewals_do_not_wait_for_slow_responses(queue):
     await queue.configure(SHORT_LOCK)
     await queue.put(3)
@@ -377,7 +377,7 @@ async def test_acknowledgements_and_renewals_do_not_wait_for_slow_responses(queu
     assert await queue.states() == [("accepted", 1)] * 3
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_a_passing_refusal_ends_run_after_its_handlers(queue):
     await queue.put(1)
 
@@ -393,7 +393,7 @@ async def test_a_passing_refusal_ends_run_after_its_handlers(queue):
         assert await queue.states() == [("accepted", 1)]
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_a_refusal_ends_run_with_its_reason(queue):
     async with Consumer(queue.cluster.bootstrap, group_id="g") as other:
         other.subscribe(["jobs"])
@@ -404,7 +404,7 @@ async def test_a_refusal_ends_run_with_its_reason(queue):
                 await consumer.run(accept)
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_offsets_that_compaction_has_removed_are_acknowledged_as_gaps(queue):
     configs = {"cleanup.policy": "compact", "segment.ms": "1000", "min.cleanable.dirty.ratio": "0.01"}
     await queue.cluster.create_topic("compacted", configs=configs)
@@ -429,7 +429,7 @@ async def test_offsets_that_compaction_has_removed_are_acknowledged_as_gaps(queu
             assert (await admin.list_share_group_offsets("g"))["compacted", 0][:2] == (5, 0)
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_quick_handlers_need_few_requests(queue):
     await queue.put(20_000)
     counters = [await queue.cluster.delay(api, 0) for api in ("ShareFetch", "ShareAcknowledge")]
@@ -445,7 +445,7 @@ async def test_quick_handlers_need_few_requests(queue):
     assert set(await queue.states()) == {("accepted", 1)}
 
 
-@pytest.mark.long
+@pytest.mark.release
 @pytest.mark.parametrize("processes", [False, True])
 async def test_workers_outlive_the_crash_of_each_node(processes):
     """Each node leads partitions, and one is the coordinator. A record comes again only after a reported failure."""
@@ -478,7 +478,7 @@ async def test_workers_outlive_the_crash_of_each_node(processes):
         assert {state for state, _ in await queue.states()} == {"finished" if processes else "accepted"}
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_a_worker_logs_in_over_tls(tmp_path):
     keystore = stranger(tmp_path, "node", hosts=("127.0.0.1",))
     container = KafkaContainer(listener_name="OUTSIDE", security_protocol="SASL_SSL").with_envs(

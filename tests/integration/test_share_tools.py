@@ -13,7 +13,7 @@ from tests.clusters import eventually
 from tests.integration.test_scripts_cluster import run
 from tests.share_queue import CONFIGS, JOBS, LETTERS, TAKES_LETTERS, busy_queue, configure, worker
 
-pytestmark = [pytest.mark.integration, pytest.mark.long]
+pytestmark = [pytest.mark.integration, pytest.mark.release]
 
 
 @pytest.fixture

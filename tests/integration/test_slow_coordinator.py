@@ -9,7 +9,7 @@ from raftkafka.client import Consumer, Producer, ShareConsumer
 from raftkafka.testing import Cluster
 from tests.clusters import PATIENCE_S, eventually
 
-pytestmark = [pytest.mark.integration, pytest.mark.long]
+pytestmark = [pytest.mark.integration, pytest.mark.release]
 
 DELAY_MS = 1_700
 """More than a short interval plus the second that librdkafka may take to notice a timeout."""

@@ -13,7 +13,7 @@ from raftkafka.client.source.connection import BrokerConnection, Options
 from raftkafka.wire.kafka import client as wire
 from tests.secure_cluster import SecureCluster
 
-pytestmark = [pytest.mark.integration, pytest.mark.long]
+pytestmark = [pytest.mark.integration, pytest.mark.release]
 
 LIFETIME_S = 2
 

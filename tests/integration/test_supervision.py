@@ -59,7 +59,7 @@ def ears(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Ears]:
     listening.socket.close()
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_a_node_is_ready_before_there_is_a_quorum(
     new_cluster: ClusterFactory, ears: Ears, monkeypatch: pytest.MonkeyPatch
 ) -> None:

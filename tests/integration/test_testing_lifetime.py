@@ -20,7 +20,7 @@ def run(program, tmp_path):
 
 
 @pytest.mark.parametrize(
-    "arguments", ["", *[pytest.param(each, marks=pytest.mark.long) for each in ("nodes=3", "processes=True")]]
+    "arguments", ["", *[pytest.param(each, marks=pytest.mark.release) for each in ("nodes=3", "processes=True")]]
 )
 def test_a_forked_child_can_connect_and_harms_nothing(tmp_path, arguments):
     program = f"""
@@ -54,7 +54,7 @@ def test_a_forked_child_can_connect_and_harms_nothing(tmp_path, arguments):
     assert value == "from the child"
 
 
-@pytest.mark.long
+@pytest.mark.release
 @pytest.mark.parametrize("start", ["KafkaContainer().start()", "BlockingCluster(processes=True).__enter__()"])
 def test_a_cluster_that_is_never_stopped_ends_with_the_interpreter(tmp_path, start):
     assert run(f"from raftkafka.testing import *; {start}; print('started')", tmp_path) == ["started"]

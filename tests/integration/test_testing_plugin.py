@@ -24,7 +24,7 @@ PLAIN: Final = ("-p", "no:randomly", "-p", "no:xdist", "-p", "no:cacheprovider",
 
 def _example(number: int, block: str) -> pytest.ParameterSet:
     name = re.findall(r"def (test_\w+)", block)[0]
-    return pytest.param(block, id=name, marks=() if number < CORE else pytest.mark.long)
+    return pytest.param(block, id=name, marks=() if number < CORE else pytest.mark.release)
 
 
 @pytest.fixture
@@ -51,7 +51,7 @@ def test_the_examples_of_the_page_run(run, pytester: pytest.Pytester, block: str
     result.assert_outcomes(passed=len(re.findall(r"^(?:async )?def test_", block, re.MULTILINE)))
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_it_serves_without_any_other_plugin(run, pytester: pytest.Pytester) -> None:
     pytester.makeini("[pytest]\n")
     pytester.makepyfile(
@@ -89,7 +89,7 @@ def test_it_serves_without_any_other_plugin(run, pytester: pytest.Pytester) -> N
     run(plugins=alone).assert_outcomes(passed=4)
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_a_failed_test_shows_what_its_processes_said(run, pytester: pytest.Pytester) -> None:
     pytester.makepyfile(
         """
@@ -103,7 +103,7 @@ def test_a_failed_test_shows_what_its_processes_said(run, pytester: pytest.Pytes
     result.stdout.fnmatch_lines(["*raftkafka node 1*", "*this broker is unfenced and may lead*"])
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_a_process_that_ends_of_its_own_is_told(run, pytester: pytest.Pytester) -> None:
     pytester.makepyfile(
         """
@@ -125,7 +125,7 @@ def test_a_process_that_ends_of_its_own_is_told(run, pytester: pytest.Pytester) 
     result.stdout.fnmatch_lines(["*ClusterError: node 1 ended: *"])
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_nothing_of_a_node_is_loaded_before_a_test_asks() -> None:
     """Importing the test clusters does not load pytest either."""
     loaded = "import sys, raftkafka.testing.plugin; print('raftkafka.node.lifecycle' in sys.modules)"
@@ -155,7 +155,7 @@ def test_its_topic_is_fresh(rk_bootstrap, rk_shared_cluster, rk_topic, name):
 """
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_a_failed_test_shows_its_own_story(run, pytester: pytest.Pytester) -> None:
     tests = """
 def test_breaks_the_shared_cluster(rk_shared_cluster):
@@ -181,7 +181,7 @@ def test_with_a_container():
     result.stdout.no_fnmatch_line("* writes to earlier")
 
 
-@pytest.mark.long
+@pytest.mark.release
 @pytest.mark.parametrize(("mode", "clusters"), [("worker", 2), ("shared", 1)])
 def test_workers_have_a_cluster_each_or_share_one(run, pytester: pytest.Pytester, mode: str, clusters: int) -> None:
     pytester.makepyfile(f"{WRITES}{FRESH}\ndef test_fails(rk_bootstrap):\n    assert write(rk_bootstrap, 'orders')")
@@ -191,7 +191,7 @@ def test_workers_have_a_cluster_each_or_share_one(run, pytester: pytest.Pytester
     assert len(list(pytester.path.glob("used-*"))) == clusters
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_two_suites_run_at_once(run, pytester: pytest.Pytester) -> None:
     meet = """
 def test_both_are_running(rk_bootstrap):
@@ -203,7 +203,7 @@ def test_both_are_running(rk_bootstrap):
     assert [each.wait() for each in suites] == [0, 0]
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_the_configuration_shapes_the_shared_cluster(run, pytester: pytest.Pytester) -> None:
     pytester.makeconftest("import pytest; pytest.register_assert_rewrite('raftkafka.node')")
     pytester.makepyfile(

@@ -16,7 +16,7 @@ from tests.clusters import eventually
 pytestmark = pytest.mark.integration
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_three_processes_break_and_mend(tmp_path: Path) -> None:
     async with Cluster(nodes=3, processes=True, topics=["t"], directory=tmp_path / "c") as cluster:
         bootstrap = cluster.bootstrap
@@ -47,7 +47,7 @@ async def test_three_processes_break_and_mend(tmp_path: Path) -> None:
         assert set(cluster.logs()) == {1, 2, 3}
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_a_process_that_cannot_start_is_told_and_nothing_is_left(tmp_path: Path) -> None:
     threads = threading.enumerate()
     cluster = BlockingCluster(processes=True, directory=tmp_path / "c")
@@ -58,7 +58,7 @@ def test_a_process_that_cannot_start_is_told_and_nothing_is_left(tmp_path: Path)
     assert threading.enumerate() == threads
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_cancelling_the_start_ends_what_was_started(tmp_path: Path) -> None:
     cluster = Cluster(processes=True, directory=tmp_path / "c")
     starting = asyncio.create_task(cluster.__aenter__())

@@ -11,7 +11,7 @@ import pytest
 
 from tests.secure_cluster import PASSWORD, SUPER, SecureCluster
 
-pytestmark = [pytest.mark.integration, pytest.mark.long]
+pytestmark = [pytest.mark.integration, pytest.mark.release]
 
 
 async def test_kafka_configs_reloads_the_keystore_of_each_broker(tmp_path):

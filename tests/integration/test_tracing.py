@@ -25,7 +25,7 @@ pytestmark = pytest.mark.integration
 SETTINGS = {"otel.traces.exporter": "otlp", "otel.traces.sampler.arg": "1", "broker.heartbeat.interval.ms": "200"}
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_a_record_from_its_producer_to_its_consumer(
     new_cluster: ClusterFactory, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -74,7 +74,7 @@ async def test_a_record_from_its_producer_to_its_consumer(
         assert all(int(str(each.attributes["raftkafka.raft.applied_index"])) > 0 for each in committed)
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_a_node_does_without_its_collector(new_cluster: ClusterFactory, monkeypatch: pytest.MonkeyPatch) -> None:
     """The collector is unreachable; the node starts, serves, logs the problem and shuts down cleanly."""
     monkeypatch.setenv("OTEL_BSP_SCHEDULE_DELAY", "100")
@@ -91,7 +91,7 @@ async def test_a_node_does_without_its_collector(new_cluster: ClusterFactory, mo
     await cluster.stop(1)
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_without_the_extra_a_node_says_what_to_install(new_cluster: ClusterFactory) -> None:
     cluster = new_cluster(1, SETTINGS)
     blocked = "import sys; sys.modules['opentelemetry'] = None; from raftkafka.cli.main import run; run()"

@@ -101,7 +101,7 @@ async def test_rk_shows_open_transactions_and_aborts_one(shared_single: Cluster)
     del producer
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_rk_finds_a_hanging_transaction_and_aborts_it(single: Cluster) -> None:
     await single.create_topic("orders")
     hanging = await leave_hanging(single, "orders")
@@ -121,7 +121,7 @@ async def test_rk_finds_a_hanging_transaction_and_aborts_it(single: Cluster) -> 
     await asyncio.to_thread(story)
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_the_script_of_kafka_shows_and_ends_transactions(shared_single: Cluster) -> None:
     await shared_single.create_topic("payments")
     producer = await open_transaction(shared_single, "paying", "payments")
@@ -156,7 +156,7 @@ async def test_the_script_of_kafka_shows_and_ends_transactions(shared_single: Cl
     del producer
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_metrics_count_transactions_and_find_a_hanging_one(new_cluster: ClusterFactory) -> None:
     limits = {
         "transaction.max.timeout.ms": "1000",

@@ -74,7 +74,7 @@ def test_a_killed_node_is_started_again(tmp_path):
         assert rk("consume", "orders", "--from-beginning", "--until-end") == "one\n"
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_a_node_grows_into_a_cluster_with_its_topics(tmp_path):
     with Up(tmp_path):
         rk("topic", "create", "orders", "--partitions", "2")
@@ -106,7 +106,7 @@ def test_a_node_grows_into_a_cluster_with_its_topics(tmp_path):
         ]
 
 
-@pytest.mark.long
+@pytest.mark.release
 @pytest.mark.timeout(400)
 def test_a_secured_cluster_prints_what_its_clients_need(tmp_path, monkeypatch):
     monkeypatch.delenv("RK_COMMAND_CONFIG", raising=False)

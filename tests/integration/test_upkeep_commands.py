@@ -17,7 +17,7 @@ from raftkafka.client import Admin, Consumer, Producer, TopicPartition
 from tests.clusters import eventually
 from tests.integration.test_observers import only_three_vote
 
-pytestmark = [pytest.mark.integration, pytest.mark.long]
+pytestmark = [pytest.mark.integration, pytest.mark.release]
 
 RK = Path(sys.executable).with_name("rk")
 PATIENCE_S = 600

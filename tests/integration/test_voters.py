@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 pytestmark = pytest.mark.integration
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_an_observer_takes_the_place_of_the_controller(new_cluster: Callable[..., Cluster]) -> None:
     cluster = new_cluster(4)
     lines = cluster.place(4).properties.read_text().splitlines()
@@ -58,7 +58,7 @@ async def test_an_observer_takes_the_place_of_the_controller(new_cluster: Callab
         assert [each.node_id for each in (await admin.describe_quorum()).voters] == rest
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_the_feature_level_is_shown_and_cannot_be_raised_beyond_what_brokers_know(
     shared_cluster: Cluster,
 ) -> None:

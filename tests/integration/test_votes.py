@@ -33,7 +33,7 @@ async def votes(cluster: Cluster) -> dict[int, bool]:
     return {each["node_id"]: each["has_vote"] for each in status["voters"]}
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_a_vote_outlives_new_log_dirs_and_comes_back_after_its_files_are_lost(cluster: Cluster) -> None:
     async def all_vote() -> bool:
         return await votes(cluster) == {1: True, 2: True, 3: True}

@@ -19,7 +19,7 @@ pytestmark = pytest.mark.integration
 ROOT = Path(__file__).parents[2]
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_a_killed_leader_is_the_reason_and_every_node_knows_it_after_a_restart(cluster):
     await cluster.create_topic("t", replicas=3)
     leader = int((await cluster.has_leaders("t")).partitions[0].leader_id)

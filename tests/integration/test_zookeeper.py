@@ -99,7 +99,7 @@ async def test_nodes_are_created_read_changed_and_deleted(served, client):
     await asyncio.to_thread(use)
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_transactions_are_whole_or_nothing(served, client):
     _, ports = await served()
 
@@ -125,7 +125,7 @@ async def test_transactions_are_whole_or_nothing(served, client):
     await asyncio.to_thread(use)
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_watches_of_one_client_hear_what_another_does(served, client):
     _, ports = await served(3)
 
@@ -155,7 +155,7 @@ async def test_watches_of_one_client_hear_what_another_does(served, client):
     await asyncio.to_thread(use)
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_ephemeral_nodes_go_with_their_session(served, client):
     _, ports = await served(3)
 
@@ -175,7 +175,7 @@ async def test_ephemeral_nodes_go_with_their_session(served, client):
     await asyncio.to_thread(use)
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_a_session_survives_the_death_of_its_node(served, client):
     cluster, ports = await served(3)
 
@@ -198,7 +198,7 @@ async def test_a_session_survives_the_death_of_its_node(served, client):
     assert KazooState.LOST not in states
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_a_client_that_is_gone_without_a_word_loses_its_session_in_time(served, client):
     _, ports = await served(1, **{"zookeeper.min.session.timeout.ms": "1000"})
 
@@ -226,7 +226,7 @@ async def test_a_client_that_is_gone_without_a_word_loses_its_session_in_time(se
     writer.close()
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_access_control_lists_are_kept(served, client):
     _, ports = await served()
 
@@ -262,7 +262,7 @@ async def test_topics_and_brokers_are_seen(served, client):
     await asyncio.to_thread(use)
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_tools_change_topics_by_writing_nodes(served, client):
     cluster, ports = await served(3)
 

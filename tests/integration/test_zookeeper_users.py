@@ -10,7 +10,7 @@ from tests.clusters import PATIENCE_S
 from tests.integration.test_scripts_zookeeper import SCRIPTS
 from tests.secure_cluster import AUTHORIZER
 
-pytestmark = [pytest.mark.integration, pytest.mark.long]
+pytestmark = [pytest.mark.integration, pytest.mark.release]
 
 ADD = "--add-config SCRAM-SHA-512=[password=egret],SCRAM-SHA-256=[iterations=8192,password=egret]"
 

@@ -27,7 +27,7 @@ _PARTS: Final = re.compile(
     r"<!-- on servers (?P<servers>[\d ]+) -->\s+```console\n(?P<text>.*?)^```$", re.DOTALL | re.MULTILINE
 )
 
-pytestmark = [pytest.mark.long, pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.release, pytest.mark.timeout(900)]
 
 
 class Servers(Hosts):

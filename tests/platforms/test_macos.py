@@ -38,18 +38,21 @@ def test_the_limit_on_descriptors_is_raised_as_far_as_macos_allows():
 
 @pytest.mark.parametrize(
     "scenario",
-    ["import_every_module", *[pytest.param(each, marks=pytest.mark.long) for each in ("fail_over", "many_partitions")]],
+    [
+        "import_every_module",
+        *[pytest.param(each, marks=pytest.mark.release) for each in ("fail_over", "many_partitions")],
+    ],
 )
 def test_in_one_process(scenario):
     python("-m", "tests.platforms.scenarios", scenario)
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_a_large_file_is_read_and_removed(tmp_path):
     python("-m", "tests.platforms.scenarios", "large_file", tmp_path)
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_rk_up_with_tls_keeps_records_when_a_node_is_killed(tmp_path, monkeypatch):
     with Up(tmp_path, "--nodes", "3", "--secure") as up:
         up.hears("export RK_COMMAND_CONFIG=")
@@ -63,7 +66,7 @@ def test_rk_up_with_tls_keeps_records_when_a_node_is_killed(tmp_path, monkeypatc
     assert not [each for each in logs if "Traceback" in each]
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_a_node_serves_metrics_and_exits_when_rk_up_is_killed(tmp_path):
     up = Up(tmp_path)
     try:

@@ -55,7 +55,7 @@ async def test_a_viewer_changes_nothing_else_and_sees_no_hidden_topic(play):
     assert counts["audited", "http"]
 
 
-@pytest.mark.long
+@pytest.mark.release
 @pytest.mark.timeout(900)
 async def test_random_acls_on_three_nodes(play):
     counts = await play(3, range(1, 21), races=20)

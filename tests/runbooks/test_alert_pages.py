@@ -51,7 +51,7 @@ def test_every_alert_has_a_page_of_one_form(name: str) -> None:
     assert f"]({name}.md)" in page("README")
 
 
-@pytest.mark.long
+@pytest.mark.release
 @pytest.mark.integration
 @pytest.mark.timeout(600)
 @pytest.mark.parametrize(
@@ -95,7 +95,7 @@ async def test_every_command_works(cluster: Cluster, tmp_path: Path, pages: list
         await cluster.wait_isr_full("orders")
 
 
-@pytest.mark.long
+@pytest.mark.release
 @pytest.mark.integration
 @pytest.mark.timeout(300)
 async def test_every_command_for_links_works(new_cluster, tmp_path: Path) -> None:

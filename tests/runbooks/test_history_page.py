@@ -16,7 +16,7 @@ from tests.runbooks.test_planned_pages import PARTITIONS, PROPERTIES, are_equal_
 
 __all__ = ["new_cluster", "pytest_runtest_makereport"]
 
-pytestmark = [pytest.mark.integration, pytest.mark.long, pytest.mark.timeout(600)]
+pytestmark = [pytest.mark.integration, pytest.mark.release, pytest.mark.timeout(600)]
 
 
 @pytest.mark.parametrize("was_in_sync", [True, False])

@@ -23,7 +23,7 @@ from tests.runbooks.test_planned_pages import run
 __all__ = ["new_cluster", "pytest_runtest_makereport"]
 
 pytestmark = [
-    pytest.mark.long,
+    pytest.mark.release,
     pytest.mark.integration,
     pytest.mark.timeout(900),
     pytest.mark.skipif(not (JAVA and shutil.which("jq")), reason="java or jq is missing"),

@@ -14,7 +14,7 @@ from tests.runbooks.test_planned_pages import PARTITIONS, PROPERTIES, commit, co
 
 __all__ = ["new_cluster", "pytest_runtest_makereport"]
 
-pytestmark = [pytest.mark.long, pytest.mark.integration, pytest.mark.timeout(600)]
+pytestmark = [pytest.mark.release, pytest.mark.integration, pytest.mark.timeout(600)]
 
 
 async def test_the_sites_change_roles_twice(new_cluster: ClusterFactory, tmp_path: Path) -> None:

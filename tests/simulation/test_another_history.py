@@ -165,7 +165,7 @@ _FORKS = list(
 
 @pytest.mark.parametrize(
     ("majority", "survivors", "length", "snapshot_entries"),
-    [pytest.param(*each, marks=[pytest.mark.long] if at % 7 else []) for at, each in enumerate(_FORKS)],
+    [pytest.param(*each, marks=[pytest.mark.release] if at % 7 else []) for at, each in enumerate(_FORKS)],
 )
 def test_a_voter_and_an_observer_refuse_another_history(
     majority: str, survivors: str, length: str, snapshot_entries: int

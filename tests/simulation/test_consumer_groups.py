@@ -104,7 +104,7 @@ def test_compaction_at_any_point_keeps_the_last_value_of_each_key() -> None:
     assert {2, 3, 9} <= {len(each) for each in logs}
 
 
-@pytest.mark.parametrize("seed", [1, 2, *[pytest.param(each, marks=pytest.mark.long) for each in range(3, 9)]])
+@pytest.mark.parametrize("seed", [1, 2, *[pytest.param(each, marks=pytest.mark.release) for each in range(3, 9)]])
 def test_a_seed_breaks_nothing(seed: int) -> None:
     outcome = simulate(seed, faults_s=4.0)
     assert not outcome.violations, f"make sim SCENARIO=groups SECONDS_OF_FAULTS=4 SEED={seed}: {outcome.violations}"
@@ -112,7 +112,7 @@ def test_a_seed_breaks_nothing(seed: int) -> None:
     assert outcome.actions["logs loaded and compared"]
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_one_seed_is_one_history() -> None:
     """This also holds with another hash seed: the coordinator must not depend on set iteration order."""
     code = "from tests.simulation.consumer_groups.scenario import simulate; print([simulate(n).hash for n in (1, 2)])"
@@ -135,6 +135,6 @@ def test_a_deliberate_bug_still_fits_the_code(name: str) -> None:
         pass
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_a_deliberate_bug_is_found() -> None:
     assert "G1" in detect("grant_what_is_not_released", 5).invariants

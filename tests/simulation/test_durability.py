@@ -15,7 +15,9 @@ from tests.simulation.durability import BLOWS, Case, lost_records
 
 PAGE = Path(__file__).parents[2] / "docs" / "durability.md"
 SEEDS = (1, 2, 3)
-seeds = pytest.mark.parametrize("seed", [SEEDS[0], *[pytest.param(seed, marks=pytest.mark.long) for seed in SEEDS[1:]]])
+seeds = pytest.mark.parametrize(
+    "seed", [SEEDS[0], *[pytest.param(seed, marks=pytest.mark.release) for seed in SEEDS[1:]]]
+)
 """A guarantee must hold for every seed; a case without one must lose records for at least one seed."""
 EVERYTHING = frozenset(BLOWS)
 
@@ -52,7 +54,7 @@ def test_kept(acks: str, policy: FlushPolicy, blow: str, arrangement: str, seed:
 
 
 @named(CELLS, KEPT, False)
-@pytest.mark.long
+@pytest.mark.release
 def test_may_be_lost(acks: str, policy: FlushPolicy, blow: str) -> None:
     arrangement = "pair" if acks == "all" else "lonely"
     case = Case(acks=acks, policy=policy, blow=blow, arrangement=arrangement)

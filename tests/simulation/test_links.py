@@ -118,26 +118,26 @@ def test_a_short_run_copies_promotes_and_writes() -> None:
     assert outcome.acknowledged
 
 
-@pytest.mark.long
+@pytest.mark.release
 @pytest.mark.parametrize("seed", [1, 2, 3])
 def test_a_transaction_ends_although_the_source_has_deleted_its_marker(seed: int) -> None:
     plot = Plot(1, 1, Ending.HASTY, outlasts_retention=True)
     assert simulate(seed, faults_s=1.0, faults=("reset",), plot=plot).violations == []
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_a_deliberate_bug_is_found() -> None:
     assert "L1" in detect("copy_no_markers", 5).invariants
 
 
-@pytest.mark.long
+@pytest.mark.release
 @pytest.mark.parametrize("seed", range(1, 7))
 def test_a_seed_breaks_nothing(seed: int) -> None:
     outcome = simulate(seed)
     assert not outcome.violations, f"make sim SCENARIO=links SEED={seed}: {outcome.violations}"
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_one_seed_is_one_history() -> None:
     """This also holds with another hash seed: no link may depend on set iteration order."""
     code = "from tests.simulation.links.run import simulate; print([simulate(n).hash for n in (1, 2, 3)])"

@@ -25,7 +25,7 @@ SEEDS_MAX = 60
     ("name", "first"),
     [
         pytest.param(
-            name, first, id=name, marks=() if name in {"skip_the_fsync", "accept_duplicates"} else pytest.mark.long
+            name, first, id=name, marks=() if name in {"skip_the_fsync", "accept_duplicates"} else pytest.mark.release
         )
         for name, first in QUICK.items()
     ],

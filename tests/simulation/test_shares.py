@@ -210,14 +210,14 @@ def test_a_node_that_is_deposed_as_leader_and_as_coordinator_delivers_nothing() 
     assert world.run(run()).unexpected == []
 
 
-@pytest.mark.parametrize("seed", [1, *[pytest.param(each, marks=pytest.mark.long) for each in range(3, 9)]])
+@pytest.mark.parametrize("seed", [1, *[pytest.param(each, marks=pytest.mark.release) for each in range(3, 9)]])
 def test_a_seed_breaks_nothing(seed: int) -> None:
     outcome = simulate(seed)
     assert not outcome.violations, f"make sim SCENARIO=shares SEED={seed}: {outcome.violations}"
     assert outcome.actions["lags read"]
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_one_seed_is_one_history() -> None:
     """This also holds with another hash seed: no leader may depend on set iteration order."""
     code = "from tests.simulation.shares.scenario import simulate; print([simulate(n).hash for n in (1, 2, 3)])"
@@ -234,6 +234,6 @@ def test_one_seed_is_one_history() -> None:
     assert hashes[0] == hashes[1]
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_a_deliberate_bug_is_found() -> None:
     assert "S6" in detect("confirm_before_it_is_stored", 5).invariants

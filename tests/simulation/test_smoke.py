@@ -22,7 +22,7 @@ def _explain(outcome: Outcome) -> str:
 
 
 @pytest.mark.parametrize(
-    "seed", [seed if seed < 3 else pytest.param(seed, marks=pytest.mark.long) for seed in SMOKE_SEEDS]
+    "seed", [seed if seed < 3 else pytest.param(seed, marks=pytest.mark.release) for seed in SMOKE_SEEDS]
 )
 def test_a_seed_breaks_nothing(seed: int) -> None:
     outcome = simulate(seed, faults_s=SMOKE_FAULTS_S)
@@ -37,7 +37,7 @@ def test_without_faults_everything_is_acknowledged_and_read() -> None:
     assert outcome.acknowledged > 50
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_one_seed_is_one_history() -> None:
     """The history is also the same in another process with another hash seed."""
     here = simulate(5, faults_s=4.0)

@@ -16,7 +16,7 @@ from tests.simulation.starvation import Starvation
 from tests.simulation.workload import Workload
 from tests.simulation.world import World
 
-long = pytest.mark.long
+long = pytest.mark.release
 
 
 def make(seed, **controller):

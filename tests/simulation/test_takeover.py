@@ -88,7 +88,7 @@ async def scenario(world: World, strategy: str, *, power: bool) -> None:
 
 @pytest.mark.parametrize("power", [False, True], ids=["killed", "unplugged"])
 @pytest.mark.parametrize("strategy", ["range", "cooperative-sticky"])
-@pytest.mark.parametrize("seed", [1, pytest.param(2, marks=pytest.mark.long)])
+@pytest.mark.parametrize("seed", [1, pytest.param(2, marks=pytest.mark.release)])
 def test_D9_every_member_that_dies_is_replaced_within_its_session_and_a_second(
     seed: int, strategy: str, power: bool
 ) -> None:

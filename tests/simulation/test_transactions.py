@@ -115,7 +115,9 @@ def test_a_sound_history_has_no_violation() -> None:
     assert checks.violations(history_of(seen=seen, offsets=offsets, markers=[MARKER])) == []
 
 
-@pytest.mark.parametrize("seed", [1, pytest.param(2, marks=pytest.mark.long), pytest.param(3, marks=pytest.mark.long)])
+@pytest.mark.parametrize(
+    "seed", [1, pytest.param(2, marks=pytest.mark.release), pytest.param(3, marks=pytest.mark.release)]
+)
 def test_a_seed_breaks_nothing(seed: int) -> None:
     outcome = simulate(seed, faults_s=4.0)
     assert not outcome.violations, (
@@ -124,7 +126,7 @@ def test_a_seed_breaks_nothing(seed: int) -> None:
     assert outcome.acknowledged
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_one_seed_is_one_history() -> None:
     """This also holds with another hash seed: the coordinator must not depend on set iteration order."""
     code = "from tests.simulation.transactions.scenario import simulate; print(simulate(4, faults_s=2.0).hash)"

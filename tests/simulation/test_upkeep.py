@@ -94,12 +94,12 @@ def test_the_controller_looks_after_the_cluster(first: int, fault: str, actions:
     pytest.fail(f"no seed has led to {actions}")
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_a_seed_replays_exactly() -> None:
     assert simulate(3).hash == simulate(3, readable=True).hash
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_a_deliberate_bug_is_found() -> None:
     assert len(MUTATIONS) >= 4
     assert "U5" in detect("repair_at_once").invariants

@@ -23,7 +23,7 @@ async def write(world: World) -> None:
 
 
 @pytest.mark.parametrize(
-    "seed", [seed if seed < 3 else pytest.param(seed, marks=pytest.mark.long) for seed in range(1, 9)]
+    "seed", [seed if seed < 3 else pytest.param(seed, marks=pytest.mark.release) for seed in range(1, 9)]
 )
 def test_after_a_kill_of_all_nodes_every_replica_learns_what_is_committed(seed: int) -> None:
     world = World(seed=seed)

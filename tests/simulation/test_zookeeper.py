@@ -92,7 +92,7 @@ def test_what_is_allowed_is_not_called_wrong(history: ZkHistory) -> None:
     assert checkers.violations(history) == []
 
 
-@pytest.mark.long
+@pytest.mark.release
 @pytest.mark.parametrize("seed", [2, 3])
 def test_clients_are_told_the_truth_under_faults(seed: int) -> None:
     world, history, wrong = simulate(seed)
@@ -105,13 +105,13 @@ def test_clients_are_told_the_truth_under_faults(seed: int) -> None:
     assert len(connections) > len(sessions)  # some sessions were resumed
 
 
-@pytest.mark.long
+@pytest.mark.release
 @pytest.mark.parametrize("bug", ["tell_events_later", "leave_ephemerals"])
 def test_a_deliberate_bug_is_found(bug: str) -> None:
     assert detect(bug, seeds_max=30, faults_s=5.0).seeds is not None
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_a_seed_tells_the_same_story_again() -> None:
     first, second = (simulate(4, faults_s=3.0) for _ in range(2))
     assert first[0].hash == second[0].hash

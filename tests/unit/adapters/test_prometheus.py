@@ -303,7 +303,7 @@ def test_the_zookeeper_port(probe: PrometheusProbe) -> None:
     assert scrape(probe)["raftkafka_zookeeper_nodes"].samples == []
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_the_number_of_series_is_bounded(probe: PrometheusProbe) -> None:
     probe.watch(lambda: statistics(*map(partition, range(PARTITIONS_WITH_SERIES_MAX + 5))))
     assert probe.expose().count(b"raftkafka_partition_is_leader{") == PARTITIONS_WITH_SERIES_MAX

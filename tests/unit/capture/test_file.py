@@ -25,7 +25,7 @@ def test_the_writer_still_writes_the_frozen_framing(tmp_path):
     assert (tmp_path / "c").stat().st_mode & 0o777 == 0o600
 
 
-@pytest.mark.parametrize("step", [41, pytest.param(1, marks=pytest.mark.long)])
+@pytest.mark.parametrize("step", [41, pytest.param(1, marks=pytest.mark.release)])
 def test_every_cut_and_every_changed_byte_is_noticed(tmp_path, step):
     for at in range(1, len(CONTENT), step):
         file = tmp_path / f"cut-{at}"

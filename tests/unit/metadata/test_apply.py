@@ -400,7 +400,7 @@ def test_nobody_but_a_leader_extends_an_isr(cluster):
 # The image as a whole
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_ten_thousand_changes_are_one_small_entry(cluster):
     topic_id = cluster.create("a", *[(1, 2, 3)] * 10_000)
     changes = [

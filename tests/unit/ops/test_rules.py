@@ -38,7 +38,7 @@ def test_promtool_finds_the_rules_sound() -> None:
     assert "valid prometheus config file" in promtool("check", "config", PROMETHEUS / "prometheus.yml")
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_the_tests_of_the_rules_pass() -> None:
     assert "FAILED" not in promtool("test", "rules", *sorted((PROMETHEUS / "tests").glob("*.yml")))
 

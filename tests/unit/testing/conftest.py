@@ -80,11 +80,11 @@ class Asynchronous:
     params=[
         pytest.param(Confluent(), id="confluent-kafka"),
         pytest.param(Asynchronous(native.Producer, native.Consumer, "poll"), id="native"),
-        pytest.param(KafkaPython(), id="kafka-python", marks=pytest.mark.long),
+        pytest.param(KafkaPython(), id="kafka-python", marks=pytest.mark.release),
         pytest.param(
             Asynchronous(aiokafka.AIOKafkaProducer, aiokafka.AIOKafkaConsumer, "getmany"),
             id="aiokafka",
-            marks=pytest.mark.long,
+            marks=pytest.mark.release,
         ),
     ]
 )

@@ -111,7 +111,7 @@ async def test_a_leader_that_is_killed_is_replaced() -> None:
         assert await read(cluster) == [b"before", b"after"]
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_a_leader_that_is_cut_off_is_replaced_and_follows_when_the_cut_is_healed() -> None:
     async with Cluster(nodes=3, topics=["t"]) as cluster:
         old = await cluster.leader("t")
@@ -132,7 +132,7 @@ async def test_a_leader_that_is_cut_off_is_replaced_and_follows_when_the_cut_is_
         await eventually(known_everywhere)
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_a_cut_between_a_leader_and_one_follower_is_survived_and_mended() -> None:
     """One of the two leaves the ISR or the third leads, depending on the controller. Clients may ask any node."""
     async with Cluster(nodes=3, topics=["t"], properties={"replica.lag.time.max.ms": "500"}) as cluster:

@@ -95,7 +95,7 @@ def test_the_node_and_the_cluster_get_their_ids(container, node_id, cluster_id, 
     assert not [each for each in recwarn if each.category is NoEffectWarning]
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_node_zero_can_be_cut_off():
     async def leaders():
         return {await cluster.leader("t", each) for each in range(3)}

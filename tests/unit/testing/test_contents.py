@@ -15,7 +15,7 @@ def commit(cluster, offset):
     consumer.close()
 
 
-@pytest.mark.parametrize("processes", [False, pytest.param(True, marks=pytest.mark.long)])
+@pytest.mark.parametrize("processes", [False, pytest.param(True, marks=pytest.mark.release)])
 def test_records_are_plain_values(rk_cluster, processes):
     cluster = rk_cluster(topics={"t": 3}, processes=processes)
     producer = Producer({"bootstrap.servers": cluster.bootstrap, "compression.type": "zstd"})

@@ -65,7 +65,7 @@ def test_other_clients_are_left_alone(broker, produce):
     assert fault.hits == 0
 
 
-@pytest.mark.long
+@pytest.mark.release
 @pytest.mark.parametrize(
     ("api", "error"),
     [

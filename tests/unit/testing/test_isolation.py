@@ -36,7 +36,7 @@ def test_recovery_turns_the_clock_back(broker, produce):
     assert len(broker.records("t")) == 1
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_nodes_restart_one_by_one_after_all_were_killed(rk_cluster):
     cluster = rk_cluster(nodes=3, topics=["t"])
     for step in (cluster.kill, cluster.restart):

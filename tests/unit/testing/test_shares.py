@@ -94,7 +94,7 @@ async def test_a_hold_reaches_a_waiting_fetch_and_costs_no_delivery(cluster, mem
     assert (await one(member))[-3:] == (b"held", (), 1)
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_failed_requests_change_nothing_and_keep_the_session(cluster, member):
     await put(cluster, "t", b"a")
     await put(cluster, "u", b"b")
@@ -115,7 +115,7 @@ async def test_failed_requests_change_nothing_and_keep_the_session(cluster, memb
     assert "SESSION" not in cluster.story()
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_a_delay_holds_back_the_confirmation_but_not_the_acknowledgement(cluster, member):
     await put(cluster, "t", b"a")
     member.subscribe(["t"])
@@ -131,7 +131,7 @@ async def test_a_delay_holds_back_the_confirmation_but_not_the_acknowledgement(c
     await member.commit()
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_records_before_the_start_of_a_group_are_skipped(cluster):
     await put(cluster, "t", b"a")
     async with ShareConsumer(cluster.bootstrap, group_id="late") as consumer:
@@ -143,7 +143,7 @@ async def test_records_before_the_start_of_a_group_are_skipped(cluster):
         await eventually(has_started, "the first fetch")
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_confluent_kafka_meets_faults_and_a_shared_cluster_shows_its_records(broker, produce):
     broker.configure_group("g", EARLIEST)
     produce("t", b"a", b"b")
@@ -162,7 +162,7 @@ def test_confluent_kafka_meets_faults_and_a_shared_cluster_shows_its_records(bro
     assert [(each.state, each.delivery_count) for each in remote.share_records("t", "g")] == [("finished", None)] * 2
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_a_consumer_group_has_no_share_records(broker, produce):
     produce("t", b"a")
     consumer = confluent_kafka.Consumer({"bootstrap.servers": broker.bootstrap, "group.id": "g"})

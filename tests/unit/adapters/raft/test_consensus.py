@@ -296,7 +296,7 @@ async def test_a_directory_that_disappears_stops_raft_with_nothing_to_write(tmp_
     cluster.disk.close()
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_many_small_entries_go_in_several_messages(tmp_path):
     # Three nodes share this loop: the time it spends on one node's entries must not cause an election.
     patient = ControllerSettings(snapshot_min_entries=30, election_timeout_min_ms=2_000, election_timeout_max_ms=4_000)

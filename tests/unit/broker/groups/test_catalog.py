@@ -167,7 +167,7 @@ def test_results_are_right_whatever_happens_in_pauses_and_the_cache_is_bounded(s
         assert catalog._cache_bytes == sum(each.charged_bytes for each in catalog._cache.values()) <= 110_000
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_a_node_without_regexes_does_not_load_re2():
     program = "import sys, raftkafka.node.main, raftkafka.broker.groups.catalog; sys.exit('re2' in sys.modules)"
     subprocess.run([sys.executable, "-c", program], check=True)

@@ -100,7 +100,7 @@ async def test_an_end_whose_outcome_is_unknown_is_tried_again(office):
     assert len(office.consensus.proposed) == proposed + 2
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_empty_containers_are_reaped(office):
     office.commit(
         Change(operation=Create(path="/c", data=None, acl=OPEN_ACL, mode=CreateMode.CONTAINER)),

@@ -167,7 +167,7 @@ def test_a_table_says_what_a_plain_list_of_watches_says(steps):
         assert table.count == len({each[:2] for each in plain})
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_fifty_thousand_watches_of_one_connection_are_cheap():
     paths = [
         f"/brokers/topics/topic-{topic}/partitions/{number}/state" for topic in range(1_000) for number in range(50)

@@ -209,7 +209,7 @@ async def test_a_request_that_was_written_in_part_is_sent_one_by_one(cluster):
     assert [each.offset for each in results] == [0, 1, 2]
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_nothing_is_sent_without_an_id_and_the_failure_says_so(cluster):
     cluster.add_topic("t", 1)
     none = InitProducerIdResponse(error_code=ErrorCode.COORDINATOR_LOAD_IN_PROGRESS, error_message="nobody leads")

@@ -136,7 +136,7 @@ def test_few_lines_run_between_two_marks(name, size, topics, partitions):
     assert max(lines) < 4 * max(size, topics, 200)
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_the_result_does_not_depend_on_the_hash_seed():
     program = """if True:
         from tests.group_shapes import assign, random_group

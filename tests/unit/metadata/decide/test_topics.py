@@ -169,7 +169,7 @@ def test_the_partitions_of_a_request_are_limited_over_all_topics(cluster):
     assert codes == [ErrorCode.NONE, ErrorCode.INVALID_PARTITIONS, ErrorCode.NONE]
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_the_partitions_of_the_cluster_are_limited(cluster):
     for at in range(10):
         cluster.create(f"t{at}", *[(1,)] * 9_999)

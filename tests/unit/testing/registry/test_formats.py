@@ -145,7 +145,7 @@ def test_protobuf_changes():
     assert found == [(f"M{n}", row[2]) for n, row in enumerate(PROTO3) if row[2]]
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_protobuf_changes_of_the_package_and_in_an_import():
     text = 'import "i.proto"; message M { optional I i = 1; }'
     writer = parse("PROTOBUF", text, (("i.proto", "message I {}"),))
@@ -179,7 +179,7 @@ message M { repeated .M.AEntry a = 1; message AEntry { option map_entry = true; 
 
 
 @pytest.mark.parametrize("text", [PROTO2, EDITION, EXPLICIT_MAP], ids=["proto2", "edition", "explicit map"])
-@pytest.mark.long
+@pytest.mark.release
 def test_a_descriptor_survives_being_stored_as_text(text):
     original = parse("PROTOBUF", text)
     restored = parse("PROTOBUF", original.formatted("serialized"))
@@ -230,7 +230,7 @@ VALUES = st.recursive(
     st.sampled_from([("AVRO", record(A)), ("AVRO", ENUM), ("AVRO", FIXED), ("JSON", {})]),
     st.dictionaries(WORDS, VALUES, max_size=2),
 )
-@pytest.mark.long
+@pytest.mark.release
 def test_any_document_is_invalid_or_compatible_with_its_stored_text(base, changes):
     kind, document = base
     try:

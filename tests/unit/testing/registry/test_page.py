@@ -20,7 +20,7 @@ def test_the_example_passes(rk_cluster):
     names["test_orders"](rk_cluster)
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_captured_schemas_keep_their_ids(running, client, rk_cluster, tmp_path):
     registered = client.register_schema_full_response("a", Schema('"int"'))
     file = tmp_path / "schemas.rkcap"

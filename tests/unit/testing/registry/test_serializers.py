@@ -58,7 +58,7 @@ def test_protobuf_with_references_and_well_known_imports(client, subject, round_
     assert "google/api/label.proto" in [each.subject for each in stored.references]
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_protobuf_registered_as_text(client, subject, round_trip):
     text = 'syntax = "proto3"; package google.rpc; message Status { int32 code = 1; }'
     client.register_schema(f"{subject}-value", Schema(text, "PROTOBUF"))

@@ -67,7 +67,7 @@ async def test_the_topic_of_another_registry_is_served(caplog):
     assert "first at offset 7: value must be an object" in caplog.text
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_only_writes_need_a_broker(monkeypatch):
     async with Cluster() as cluster, SchemaRegistry(cluster.bootstrap) as registry:
         first = await ask(registry, "/subjects/a/versions", '"int"')
@@ -97,7 +97,7 @@ async def test_it_ends_without_a_broker_and_leaves_nothing():
     assert not [each for each in threading.enumerate() if each.name.startswith("schema-registry")]
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_it_keeps_its_schemas_when_the_clock_advances():
     async with Cluster() as cluster, SchemaRegistry(cluster.bootstrap) as registry:
         await ask(registry, "/subjects/a/versions", '"int"')
@@ -107,7 +107,7 @@ async def test_it_keeps_its_schemas_when_the_clock_advances():
             assert await ask(second, "/subjects/a/versions") == [1, 2]
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_it_survives_the_death_of_the_leader():
     async with Cluster(nodes=3) as cluster, SchemaRegistry(cluster.bootstrap) as registry:
         await ask(registry, "/subjects/a/versions", '"int"')
