@@ -12,6 +12,8 @@ from hypothesis import HealthCheck, settings
 
 from tests.example_counts import examples
 
+pytest_plugins = ["tests.levels"]
+
 # Deadlines measure the machine, not the code; a failure prints the blob that replays it.
 settings.register_profile(
     "raftkafka",

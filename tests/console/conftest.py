@@ -2,9 +2,6 @@
 
 Any browser warning, error or content security policy violation fails the test that caused it. Screenshots are saved in
 tests/console/screenshots, which git ignores.
-
-`make test` runs the tests marked `core` if a browser is installed; the others count as `long`. `make test-console` runs
-all of them.
 """
 
 from __future__ import annotations
@@ -47,8 +44,6 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
         if item.path.is_relative_to(Path(__file__).parent):
             item.add_marker(pytest.mark.integration)
             item.add_marker(pytest.mark.asyncio(loop_scope="session"), append=False)
-            if item.get_closest_marker("core") is None:
-                item.add_marker(pytest.mark.release)
             if reason is not None:
                 item.add_marker(pytest.mark.skip(reason=reason))
 

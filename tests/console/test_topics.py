@@ -16,7 +16,7 @@ async def config_of(visitor: Visitor, topic: str, name: str) -> str | None:
     return next(each.value for each in configs if each.name == name)
 
 
-@pytest.mark.core
+@pytest.mark.long
 async def test_a_topic_is_created_with_its_settings(visitor: Visitor) -> None:
     await visitor.open("/topics")
     await visitor.button("Create topic").click()

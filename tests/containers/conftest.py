@@ -1,4 +1,4 @@
-"""All tests here are long: the first one builds the image."""
+"""These tests get more time, because the first one builds the image."""
 
 from pathlib import Path
 
@@ -12,7 +12,6 @@ from tests.containers.image import built_image, missing
 def pytest_collection_modifyitems(items):
     for item in items:
         if item.path.is_relative_to(Path(__file__).parent):
-            item.add_marker(pytest.mark.release)
             item.add_marker(pytest.mark.timeout(900))
 
 
