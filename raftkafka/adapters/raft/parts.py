@@ -175,6 +175,7 @@ class Parts:
             silence_s=given.settings.election_timeout_min_ms / 1000,
             random=given.random,
             send=given.network.send,
+            can_store=lambda: self.journal.refusal is None,
         )
         self.transport.attach(self.core, pre_vote, self.serializer.is_ready_for)
         self.driver = Driver(

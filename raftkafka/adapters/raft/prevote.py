@@ -2,7 +2,7 @@
 
 Layer 4, no I/O of its own. This is fix 8 of docs/adr/0002. Without it, a partitioned node returns with a high term and
 deposes a healthy leader. Invariants: requesting or granting a pre-vote changes no term and no vote; a voter in contact
-with a leader grants none.
+with a leader grants none; a voter that cannot store a vote requests none and grants none.
 """
 
 from __future__ import annotations
@@ -33,7 +33,9 @@ class PreVote:
         silence_s: float,
         random: Random,
         send: Callable[[NodeId, Message], object],
+        can_store: Callable[[], bool] = lambda: True,
     ) -> None:
+        self._can_store = can_store
         self._core = core
         self._own_id = core.own_id()
         self._quorum = quorum
@@ -51,13 +53,15 @@ class PreVote:
         core = self._core
         if core.is_leader or core.election_deadline() >= now:
             return
-        if not self._quorum.may_campaign(core.commit_index):
+        others = self._quorum.others
+        # With a full disk, this node would never send its vote requests, but its rising term would cancel the rounds of
+        # the voters that can win.
+        if not self._quorum.may_campaign(core.commit_index) or (others and not self._can_store()):
             # A node that may not campaign only notes that it has no leader.
             self._won = False
             core.set_election_deadline(now + core.next_election_timeout())
             core.forget_leader()
             return
-        others = self._quorum.others
         if not others:
             return
         if self._won:
@@ -98,6 +102,7 @@ class PreVote:
             request.term > core.term
             and (request.last_term, request.last_index) >= (last_term, last_index)
             and not core.is_leader
+            and self._can_store()
             and now - self._heard_at >= self._silence_s
         )
         self._send(voter, PreVoteAnswer(round=request.round, term=core.term, granted=granted))
