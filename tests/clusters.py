@@ -7,7 +7,6 @@ import contextlib
 import itertools
 import os
 import random
-import re
 import signal
 import socket
 import subprocess
@@ -30,8 +29,7 @@ PATIENCE_S: Final = 60.0
 POLL_S: Final = 0.05
 LAST_LINES: Final = 40
 PROGRAM: Final = ("-m", "raftkafka.cli.main")
-_PORTS_FIRST: Final = 12_000
-_PORTS_PER_WORKER: Final = 2_000
+_PORT_BLOCKS: Final = range(12_000, 28_000, 800)
 
 Entry = tuple[int, bytes | None]
 
@@ -42,20 +40,28 @@ signal.signal(signal.SIGINT, signal.default_int_handler)
 # Ports
 
 
+def _claim_block() -> int:
+    """Keep the first port of a block bound until this process ends, so that tests beside it use other blocks."""
+    for first in _PORT_BLOCKS:
+        with socket.socket() as claim, contextlib.suppress(OSError):
+            claim.bind((HOST, first))
+            claim.detach()
+            return first
+    return random.Random(os.getpid()).choice(_PORT_BLOCKS)
+
+
 def _numbers() -> Iterator[int]:
     """Ports below the kernel's ephemeral range, so a port stays free while its node is down."""
-    worker = int(re.sub(r"\D", "", os.environ.get("PYTEST_XDIST_WORKER", "")) or 0) % 8
-    first = _PORTS_FIRST + worker * _PORTS_PER_WORKER
-    start = random.Random(os.getpid()).randrange(_PORTS_PER_WORKER)
-    for number in itertools.count(start):
-        yield first + number % _PORTS_PER_WORKER
+    first, count = _claim_block() + 1, _PORT_BLOCKS.step - 1
+    for number in itertools.count(random.Random(os.getpid()).randrange(count)):
+        yield first + number % count
 
 
 _NUMBERS: Final = _numbers()
 
 
 def _free_port() -> int:
-    for number in itertools.islice(_NUMBERS, _PORTS_PER_WORKER):
+    for number in itertools.islice(_NUMBERS, _PORT_BLOCKS.step):
         with socket.socket() as probe, contextlib.suppress(OSError):
             probe.bind((HOST, number))
             return number
