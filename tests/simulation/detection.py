@@ -2,15 +2,24 @@
 
 from __future__ import annotations
 
-import argparse
-import multiprocessing
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable
 from contextlib import AbstractContextManager
 from functools import partial
 from typing import NamedTuple
 
-Mutation = Callable[[], AbstractContextManager[None]]
-"""Switches a bug on."""
+from tests.simulation.run import Scenario
+
+Bug = AbstractContextManager[None]
+"""A deliberate bug, which is present while the context is open."""
+
+
+class Hunt(NamedTuple):
+    """A bug, and the runs that search for it. With an `invariant`, only a seed that violates this one counts."""
+
+    bug: Callable[[], Bug]
+    invariant: str = ""
+    faults: tuple[str, ...] | None = None
+    seed_step: int = 1
 
 
 class Detection(NamedTuple):
@@ -25,38 +34,34 @@ class MutationOutOfDateError(Exception):
     """The mutation no longer fits the code: it raises instead of misbehaving."""
 
 
-def search(
-    name: str, mutation: Mutation, violations: Callable[[int], Iterable[str]], *, seeds_max: int, first: int
-) -> Detection:
-    """Run seeds with the bug enabled until a checker finds it. `violations` runs the scenario for one seed.
+class Hunts:
+    """The bugs that one scenario must find, each within `seeds_max` seeds."""
 
-    Raises:
-        MutationOutOfDateError: a violation only shows that the mutation no longer fits the code.
-    """
-    for count, seed in enumerate(range(first, first + seeds_max), start=1):
-        with mutation():
-            found = list(violations(seed))
-        misfits = [each for each in found if "TypeError(" in each or "AttributeError(" in each]
-        if misfits:
-            raise MutationOutOfDateError(f"{name}: {misfits[0]}")
-        if found:
-            return Detection(name, count, tuple(dict.fromkeys(each.split(":")[0] for each in found)))
-    return Detection(name, None, ())
+    def __init__(
+        self, scenario: Scenario, *bugs: Hunt | Callable[[], Bug], seeds_max: int = 200, faults_s: float | None = None
+    ) -> None:
+        hunts = [each if isinstance(each, Hunt) else Hunt(each) for each in bugs]
+        self.scenario = scenario
+        self.by_name = {each.bug.__name__: each for each in hunts}
+        self._seeds_max = seeds_max
+        self._faults_s = faults_s
 
+    def detect(
+        self, name: str, seeds_max: int | None = None, *, first: int = 1, faults_s: float | None = None
+    ) -> Detection:
+        """Run seeds with the bug until a checker finds it.
 
-def print_table(
-    prog: str, mutations: Mapping[str, Mutation], detect: Callable[[str, int], Detection], *, seeds_max: int
-) -> int:
-    """Print one row per bug; return 1 if any was missed. `detect` takes a name and the maximum number of seeds."""
-    parser = argparse.ArgumentParser(prog=prog)
-    parser.add_argument("names", nargs="*", metavar="name", help=", ".join(mutations))
-    parser.add_argument("--seeds", type=int, default=seeds_max, help="for each bug, at most")
-    parser.add_argument("--jobs", type=int, default=1, help="processes, each with a bug of its own")
-    options = parser.parse_args()
-    missed = 0
-    with multiprocessing.get_context("fork").Pool(options.jobs, maxtasksperchild=1) as pool:
-        for found in pool.imap(partial(detect, seeds_max=options.seeds), options.names or mutations):
-            missed += found.seeds is None
-            name = found.name.replace("_", " ")
-            print(f"| {name} | {found.seeds or 'not found'} | {', '.join(found.invariants)} |", flush=True)
-    return 1 if missed else 0
+        Raises:
+            MutationOutOfDateError: a violation only shows that the mutation no longer fits the code.
+        """
+        hunt = self.by_name[name]
+        simulate = partial(self.scenario.simulate, faults_s=faults_s or self._faults_s, faults=hunt.faults)
+        for count in range(seeds_max or self._seeds_max):
+            with hunt.bug():
+                found = simulate((first + count) * hunt.seed_step).violations
+            if misfits := [each for each in found if "TypeError(" in each or "AttributeError(" in each]:
+                raise MutationOutOfDateError(f"{name}: {misfits[0]}")
+            invariants = tuple(dict.fromkeys(each.split(":")[0] for each in found))
+            if hunt.invariant in invariants or (found and not hunt.invariant):
+                return Detection(name, count + 1, invariants)
+        return Detection(name, None, ())

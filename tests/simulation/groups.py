@@ -30,8 +30,10 @@ from raftkafka.model.api.group_members import (
 from raftkafka.model.api.groups import FindCoordinator
 from raftkafka.model.errors import ErrorCode, RaftKafkaError
 from raftkafka.model.ids import NO_MEMBER, GenerationId, GroupId, MemberId, Offset, PartitionIndex
+from raftkafka.model.topics import OFFSETS_TOPIC
 from tests.simulation import kafka_protocol
 from tests.simulation.history import Assigned, CommittedTo, FoundCommitted
+from tests.simulation.run import Feature, Run, StuckError
 
 if TYPE_CHECKING:
     from tests.simulation.world import World
@@ -51,7 +53,8 @@ class OutOfTurnError(Exception):
 class Member:
     """One application process that is a member of the group, from its first join until it ends."""
 
-    def __init__(self, world: World, name: str, topic: str, partitions: int, random: Random) -> None:
+    def __init__(self, world: World, name: str, topic: str, partitions: int, random: Random, group_id: GroupId) -> None:
+        self.group_id = group_id
         self.world = world
         self.name = name
         self.topic = topic
@@ -93,7 +96,7 @@ class Member:
             raise OutOfTurnError(f"join: {joined.error_code.name}")
         self._member, self._generation = joined.member_id, joined.generation_id
         sync = SyncGroup(
-            group_id=GROUP,
+            group_id=self.group_id,
             generation_id=self._generation,
             member_id=self._member,
             assignments=self._shared_out([each.member_id for each in joined.members]),
@@ -122,7 +125,7 @@ class Member:
     async def _find(self, owned: tuple[int, ...]) -> dict[int, int]:
         """Fetch the offsets that the previous owners committed."""
         asked_at = self.world.loop.now
-        answer = await self._ask(OffsetFetch(groups=(OffsetFetchGroup(group_id=GROUP),)))
+        answer = await self._ask(OffsetFetch(groups=(OffsetFetchGroup(group_id=self.group_id),)))
         (group,) = answer.groups
         if group.error_code is not ErrorCode.NONE:
             raise OutOfTurnError(f"fetch: {group.error_code.name}")
@@ -149,7 +152,7 @@ class Member:
                 # Pause for longer than the session timeout, then continue with stale state.
                 await asyncio.sleep(random.uniform(1, 3) * SESSION_MS / 1000)
                 await self._commit()
-            beat = Heartbeat(group_id=GROUP, generation_id=self._generation, member_id=self._member)
+            beat = Heartbeat(group_id=self.group_id, generation_id=self._generation, member_id=self._member)
             if (code := (await self._ask(beat)).error_code) is not ErrorCode.NONE:
                 if code is ErrorCode.REBALANCE_IN_PROGRESS and random.random() < 0.5:
                     await self._commit()
@@ -168,7 +171,7 @@ class Member:
             for partition, offset in committed.items()
         )
         request = OffsetCommit(
-            group_id=GROUP,
+            group_id=self.group_id,
             generation_id=self._generation,
             member_id=self._member,
             topics=(OffsetCommitTopic(name=self.topic, partitions=rows),),
@@ -189,7 +192,7 @@ class Member:
         try:
             if self._member:
                 await self._connect()
-                await self._ask(LeaveGroup(group_id=GROUP, members=(LeavingMember(member_id=self._member),)))
+                await self._ask(LeaveGroup(group_id=self.group_id, members=(LeavingMember(member_id=self._member),)))
         except (RaftKafkaError, OutOfTurnError) as error:
             self.world.trace("member", self.name, str(error))
         await self._disconnect()
@@ -198,7 +201,7 @@ class Member:
 
     def _joining(self) -> JoinGroup:
         return JoinGroup(
-            group_id=GROUP,
+            group_id=self.group_id,
             session_timeout_ms=SESSION_MS,
             rebalance_timeout_ms=REBALANCE_MS,
             member_id=self._member,
@@ -213,7 +216,7 @@ class Member:
         asked = self.random.choice(sorted(self.world.nodes))
         guide = await self._open(self.world.nodes[asked].host, 9092)
         try:
-            answer = await guide.request(FindCoordinator(coordinator_keys=(GROUP,)), timeout_s=REQUEST_S)
+            answer = await guide.request(FindCoordinator(coordinator_keys=(self.group_id,)), timeout_s=REQUEST_S)
         finally:
             await guide.close()
         (found,) = answer.coordinators  # type: ignore[union-attr]
@@ -240,13 +243,13 @@ class Member:
 class Group:
     """Several members, plus one that checks the group at the end."""
 
-    def __init__(self, world: World, random: Random, *, topic: str, partitions: int) -> None:
+    def __init__(self, world: World, random: Random, *, topic: str, partitions: int, group_id: GroupId = GROUP) -> None:
         self.world = world
         self._members = [
-            Member(world, f"m{number}", topic, partitions, Random(random.getrandbits(64)))
+            Member(world, f"m{number}", topic, partitions, Random(random.getrandbits(64)), group_id)
             for number in range(random.choice([2, 3, 4]))
         ]
-        self._last = Member(world, "last", topic, partitions, Random(random.getrandbits(64)))
+        self._last = Member(world, "last", topic, partitions, Random(random.getrandbits(64)), group_id)
         self._tasks: list[asyncio.Task[None]] = []
 
     def start(self) -> None:
@@ -270,3 +273,21 @@ class Group:
                 await self._last._disconnect()
                 await asyncio.sleep(0.2)
         return False
+
+
+class ClassicGroup(Feature):
+    """A `Group` in each run whose seed is a multiple of `every`. I11 and I12 check it."""
+
+    def __init__(self, run: Run, *, every: int = 1, **of_group: Any) -> None:
+        super().__init__(run)
+        self._group = None if run.seed % every else Group(self.world, Random(run.seed ^ 0x6209), **of_group)
+
+    async def start(self) -> None:
+        if self._group is not None:
+            self.run.history.compacted.add(OFFSETS_TOPIC)
+            self._group.start()
+
+    async def stop(self) -> None:
+        self.actions["commits of the classic group"] = len(self.run.history.committed_to)
+        if self._group is not None and not await self.run.client(self._group.stop(timeout_s=20)):
+            raise StuckError("the group does not come together again")

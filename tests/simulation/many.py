@@ -8,6 +8,7 @@ from __future__ import annotations
 import gc
 import json
 import multiprocessing
+import shlex
 import signal
 import subprocess
 import sys
@@ -19,34 +20,21 @@ from contextlib import contextmanager
 from dataclasses import dataclass, field
 from functools import partial
 from pathlib import Path
-from typing import Any
 
-from tests.simulation.consumer_groups import scenario as groups
-from tests.simulation.containment import scenario as containment
-from tests.simulation.links import run as links
-from tests.simulation.run import FAULTS_S, Outcome, replay_command, report, simulate
-from tests.simulation.shares import scenario as shares
-from tests.simulation.upkeep import scenario as upkeep
+from tests.simulation.appends import both_ways
+from tests.simulation.run import Outcome
+from tests.simulation.scenarios import DEFAULT, SCENARIOS
 
 SEEDS_PER_PROCESS = 16
 """A process exits after this many seeds and never collects their garbage, which would cost more."""
-REAL_S_MAX = 600
-"""A seed that takes longer is looping without advancing simulated time, or the host is very slow."""
+PROCESSOR_S_MAX = 600
+"""A seed that takes more processor time is looping. The load of the machine does not count."""
 TELL_EVERY = 50
-ORDINARY = "cluster"
-TRANSACTIONS = "transactions"
-UPKEEP = "upkeep"
-GROUPS = "groups"
-SHARES = "shares"
-LINKS = "links"
-CONTAINMENT = "containment"
-_MODULES = {UPKEEP: upkeep, GROUPS: groups, SHARES: shares, LINKS: links, CONTAINMENT: containment}
-SCENARIOS = (ORDINARY, TRANSACTIONS, *_MODULES)
 
 
 @dataclass(frozen=True, kw_only=True)
 class Plan:
-    """What to run; the fields are named after the arguments of `simulate`."""
+    """What to run; the fields are named after the arguments of `Run`."""
 
     seeds: range
     jobs: int = 1
@@ -54,7 +42,8 @@ class Plan:
     """None leaves the duration to the scenario."""
     faults: tuple[str, ...] | None = None
     without: tuple[str, ...] = ()
-    scenario: str = ORDINARY
+    scenario: str = DEFAULT
+    both_appends: bool = False
 
 
 @dataclass(kw_only=True)
@@ -105,6 +94,7 @@ def run_many(plan: Plan, *, report_to: Path | None = None) -> int:
                 flush=True,
             )
     real_s = time.perf_counter() - began
+    print(f"{plan.scenario}: ", end="")
     _tell(totals, real_s)
     if report_to is not None:
         report_to.write_text(json.dumps(as_report(plan, totals, real_s), indent=2) + "\n")
@@ -112,35 +102,49 @@ def run_many(plan: Plan, *, report_to: Path | None = None) -> int:
 
 
 def replay_of(plan: Plan, seed: int) -> str:
-    replay = replay_command(seed, faults_s=plan.faults_s, faults=plan.faults, without=plan.without)
-    return replay if plan.scenario == ORDINARY else f"{replay} SCENARIO={plan.scenario}"
+    words = ["python -m tests.simulation", f"--scenario {plan.scenario}", f"--seed {seed}"]
+    if plan.faults_s is not None:
+        words.append(f"--seconds {plan.faults_s:g}")
+    for option, names in (("--faults", plan.faults), ("--without", plan.without)):
+        if names:
+            words += [option, shlex.quote(",".join(names))]
+    return " ".join(words + ["--both-appends"] * plan.both_appends)
 
 
-def simulate_one(scenario: str, seed: int, *, faults_s: float | None = None, **chosen: Any) -> Outcome:
-    if faults_s is not None:
-        chosen["faults_s"] = faults_s
-    if scenario in _MODULES:
-        return _MODULES[scenario].simulate(seed, **chosen)
-    if scenario == TRANSACTIONS:
-        from tests.simulation.transactions.scenario import simulate as simulate_transactions
+def report(outcome: Outcome, replay: str) -> None:
+    print(
+        f"seed {outcome.seed}: {len(outcome.violations)} violations, {outcome.acknowledged} acknowledged, "
+        f"{outcome.unacknowledged} not, {outcome.read} read, trace {outcome.hash:08x}, "
+        f"{outcome.virtual_s:.0f} s in {outcome.real_s:.1f} s"
+    )
+    for violation in outcome.violations:
+        print(f"  {violation[:400]}")
+    if outcome.violations:
+        print(f"  replay: {replay}")
+    sys.stdout.flush()
 
-        return simulate_transactions(seed, **chosen)
-    return simulate(seed, **chosen)
+
+def simulate(plan: Plan, seed: int, *, readable: bool = False) -> Outcome:
+    def once() -> Outcome:
+        return SCENARIOS[plan.scenario].simulate(
+            seed, readable=readable, faults_s=plan.faults_s, faults=plan.faults, without=plan.without
+        )
+
+    return both_ways(once) if plan.both_appends else once()
 
 
 def _outcomes(plan: Plan) -> Iterator[Outcome]:
-    run = partial(_guarded, plan.scenario, faults_s=plan.faults_s, faults=plan.faults, without=plan.without)
     context = multiprocessing.get_context("fork")
     with context.Pool(plan.jobs, initializer=gc.disable, maxtasksperchild=SEEDS_PER_PROCESS) as pool:
-        yield from pool.imap_unordered(run, plan.seeds)
+        yield from pool.imap_unordered(partial(_guarded, plan), plan.seeds)
 
 
-def _guarded(scenario: str, seed: int, **chosen: Any) -> Outcome:
+def _guarded(plan: Plan, seed: int) -> Outcome:
     """If the simulator itself fails on a seed, that seed counts as failed and the others still run."""
-    began = time.perf_counter()
+    began = time.process_time()
     try:
-        with _at_most(REAL_S_MAX):
-            return simulate_one(scenario, seed, **chosen)
+        with _at_most(PROCESSOR_S_MAX):
+            return simulate(plan, seed)
     except (Exception, TooLongError) as error:  # noqa: BLE001 - the report names it
         where = "".join(traceback.format_exception(error)[-4:])
         return Outcome(
@@ -154,28 +158,30 @@ def _guarded(scenario: str, seed: int, **chosen: Any) -> Outcome:
             read=0,
             stranded=False,
             virtual_s=0.0,
-            real_s=time.perf_counter() - began,
+            real_s=time.process_time() - began,
         )
 
 
 @contextmanager
-def _at_most(seconds: int) -> Iterator[None]:
+def _at_most(seconds: float) -> Iterator[None]:
     def on_alarm(*_: object) -> None:
-        raise TooLongError(f"more than {seconds} s of real time")
+        raise TooLongError(f"more than {seconds} s of processor time")
 
-    before = signal.signal(signal.SIGALRM, on_alarm)
-    signal.alarm(seconds)
+    before = signal.signal(signal.SIGPROF, on_alarm)
+    signal.setitimer(signal.ITIMER_PROF, seconds)
     try:
         yield
     finally:
-        signal.alarm(0)
-        signal.signal(signal.SIGALRM, before)
+        signal.setitimer(signal.ITIMER_PROF, 0)
+        signal.signal(signal.SIGPROF, before)
 
 
 def _tell(totals: Totals, real_s: float) -> None:
     print(f"{totals.seeds} seeds, {len(totals.failures)} failed: {sorted(each.seed for each in totals.failures)}")
     speed = totals.virtual_s / max(real_s, 1e-9)
-    print(f"{totals.virtual_s:.0f} simulated seconds in {real_s:.0f} s ({speed:.1f} per second)")
+    print(
+        f"{totals.virtual_s:.0f} simulated seconds in {real_s:.0f} s ({speed:.1f} per second), {totals.cpu_s:.0f} s of processor time"
+    )
     print(
         f"{totals.acknowledged} records acknowledged, {totals.read} read; faults: {dict(sorted(totals.faults.items()))}"
     )
@@ -183,12 +189,6 @@ def _tell(totals: Totals, real_s: float) -> None:
         print(f"actions: {dict(sorted(totals.actions.items()))}")
     print(f"{totals.stranded} runs ended with a partition stranded on a damaged disk")
     sys.stdout.flush()
-
-
-def _faults_s(plan: Plan) -> float:
-    if plan.faults_s is not None:
-        return plan.faults_s
-    return _MODULES[plan.scenario].FAULTS_S if plan.scenario in _MODULES else FAULTS_S
 
 
 def as_report(plan: Plan, totals: Totals, real_s: float) -> dict[str, object]:
@@ -199,7 +199,7 @@ def as_report(plan: Plan, totals: Totals, real_s: float) -> dict[str, object]:
         "first_seed": plan.seeds.start,
         "seeds": totals.seeds,
         "jobs": plan.jobs,
-        "seconds_of_faults": _faults_s(plan),
+        "seconds_of_faults": SCENARIOS[plan.scenario].faults_s if plan.faults_s is None else plan.faults_s,
         "only_faults": plan.faults,
         "without_faults": [name for name in plan.without if name],
         "virtual_seconds": round(totals.virtual_s),

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 
 from raftkafka.client import Admin, ElectionType, NewPartitions, TopicPartition
 from raftkafka.model.errors import RaftKafkaError
+from tests.simulation.run import Feature
 
 if TYPE_CHECKING:
     from tests.simulation.world import World
@@ -67,3 +68,18 @@ class Moves:
             count = random.randrange(2, 4)
             world.tell(f"the operator gives {name} {count} partitions")
             await admin.create_partitions([NewPartitions(name=name, count=count)])
+
+
+class Reassignments(Feature):
+    """Most runs have `Moves`. A subclass chooses them."""
+
+    def choose(self) -> Moves:
+        raise NotImplementedError
+
+    async def start(self) -> None:
+        self.moves = self.choose()
+        if self.random.random() < 0.6:
+            self.moves.start()
+
+    async def recover(self) -> None:
+        await self.moves.stop()

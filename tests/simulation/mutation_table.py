@@ -2,46 +2,40 @@
 
 from __future__ import annotations
 
+import argparse
+import multiprocessing
 import sys
+from functools import partial
 
-from tests.simulation.detection import Detection, print_table, search
-from tests.simulation.mutations import MUTATIONS
-from tests.simulation.run import GROUP_EVERY, simulate
-
-SEEDS_MAX = 500
-FAULTS_S = 20.0
-
-_FAILOVERS = ("kill", "stop", "slow_disks", "lag")
-FAULTS_OF = {
-    "believe_that_everything_is_committed": ("isolate", "power", "slow_disk"),
-    "forget_the_vote": ("blackout", "slow_disks", "lag", "reset"),
-    "serve_damaged_bytes": ("bit_flip", "stop"),
-    "serve_groups_before_they_are_read": _FAILOVERS,
-    "acknowledge_commits_before_they_are_replicated": ("isolate", "blackout", "slow_disks"),
-    "assign_before_it_is_stored": ("isolate", "blackout", "slow_disks"),
-    "take_a_lost_log_for_a_new_one": ("lost_log", "kill_several"),
-    "take_slow_for_dead": ("starve",),
-}
-"""With faults that the seed chooses, these bugs need up to hundreds of seeds, which is too long for a run of CI."""
-OF_GROUPS = {
-    "serve_groups_before_they_are_read",
-    "acknowledge_commits_before_they_are_replicated",
-    "take_commits_of_any_generation",
-    "assign_before_it_is_stored",
-}
+from tests.simulation.detection import Detection
+from tests.simulation.scenarios import DEFAULT, HUNTS, SELECTIONS
 
 
-def detect(name: str, seeds_max: int = SEEDS_MAX, *, first: int = 1, faults_s: float = FAULTS_S) -> Detection:
-    """See `detection.search`."""
-    step = GROUP_EVERY if name in OF_GROUPS else 1
-    return search(
-        name,
-        MUTATIONS[name],
-        lambda seed: simulate(seed * step, faults_s=faults_s, faults=FAULTS_OF.get(name)).violations,
-        seeds_max=seeds_max,
-        first=first,
-    )
+def _detect(row: tuple[str, str], seeds_max: int | None) -> tuple[str, Detection]:
+    return row[0], HUNTS[row[0]].detect(row[1], seeds_max)
+
+
+def main(arguments: list[str] | None = None) -> int:
+    """Print one row per bug; return 1 if any was missed."""
+    parser = argparse.ArgumentParser(prog="python -m tests.simulation.mutation_table")
+    parser.add_argument("names", nargs="*", metavar="name", help="these bugs only")
+    parser.add_argument("--scenario", choices=SELECTIONS, default=DEFAULT)
+    parser.add_argument("--seeds", type=int, help="for each bug, at most; each scenario has a default")
+    parser.add_argument("--jobs", type=int, default=1, help="processes, each with a bug of its own")
+    options = parser.parse_args(arguments)
+    rows = [(each, name) for each in SELECTIONS[options.scenario] for name in HUNTS[each].by_name]
+    known = [name for _, name in rows]
+    if not set(options.names) <= set(known):
+        parser.error(f"the bugs are {', '.join(known)}")
+    rows = [each for each in rows if each[1] in (options.names or known)]
+    missed = 0
+    with multiprocessing.get_context("fork").Pool(options.jobs, maxtasksperchild=1) as pool:
+        for scenario, found in pool.imap(partial(_detect, seeds_max=options.seeds), rows):
+            missed += found.seeds is None
+            name = found.name.replace("_", " ")
+            print(f"| {scenario} | {name} | {found.seeds or 'not found'} | {', '.join(found.invariants)} |", flush=True)
+    return 1 if missed else 0
 
 
 if __name__ == "__main__":
-    sys.exit(print_table("python -m tests.simulation.mutation_table", MUTATIONS, detect, seeds_max=SEEDS_MAX))
+    sys.exit(main())

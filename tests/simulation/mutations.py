@@ -36,7 +36,10 @@ from raftkafka.replica import follower
 from raftkafka.replica.leader import LeaderState
 from raftkafka.replica.producers import ProducerTable
 from raftkafka.storage import batches, runs, scan
+from tests.simulation.appends import in_python
+from tests.simulation.detection import Bug, Hunt, Hunts
 from tests.simulation.disk import ProcessDisk
+from tests.simulation.ordinary import GROUP_EVERY, SCENARIO
 
 
 @contextlib.contextmanager
@@ -53,7 +56,7 @@ async def _do_not_wait(self: Any) -> None:
     """Replaces a wait for the disk."""
 
 
-def skip_the_fsync() -> contextlib.AbstractContextManager[None]:
+def skip_the_fsync() -> Bug:
     """A sync returns without syncing."""
 
     async def sync(self: ProcessDisk, files: Any) -> None:
@@ -62,7 +65,7 @@ def skip_the_fsync() -> contextlib.AbstractContextManager[None]:
     return _replaced(ProcessDisk, "sync", lambda _: sync)
 
 
-def acknowledge_before_the_sync() -> contextlib.AbstractContextManager[None]:
+def acknowledge_before_the_sync() -> Bug:
     """Leaders and followers count written records as synced."""
 
     @contextlib.contextmanager
@@ -84,7 +87,7 @@ def acknowledge_before_the_sync() -> contextlib.AbstractContextManager[None]:
     return both()
 
 
-def acknowledge_before_the_isr() -> contextlib.AbstractContextManager[None]:
+def acknowledge_before_the_isr() -> Bug:
     """The leader commits a record without waiting for the ISR."""
 
     def advance(self: LeaderState) -> bool:
@@ -96,7 +99,7 @@ def acknowledge_before_the_isr() -> contextlib.AbstractContextManager[None]:
     return _replaced(LeaderState, "_advance", lambda _: advance)
 
 
-def truncate_to_the_watermark() -> contextlib.AbstractContextManager[None]:
+def truncate_to_the_watermark() -> Bug:
     """A follower truncates to its high watermark on a leader change, as brokers did before KIP-101."""
 
     def make(original: Any) -> Any:
@@ -112,7 +115,7 @@ def truncate_to_the_watermark() -> contextlib.AbstractContextManager[None]:
     return _replaced(Partition, "follow", make)
 
 
-def ignore_the_leader_epoch() -> contextlib.AbstractContextManager[None]:
+def ignore_the_leader_epoch() -> Bug:
     """A leader answers requests of any epoch and never detects diverging logs."""
 
     @contextlib.contextmanager
@@ -132,7 +135,7 @@ def ignore_the_leader_epoch() -> contextlib.AbstractContextManager[None]:
     return both()
 
 
-def forget_the_proposed_isr() -> contextlib.AbstractContextManager[None]:
+def forget_the_proposed_isr() -> Bug:
     """The leader treats a proposed ISR as committed and does not wait for a member that is about to leave."""
 
     def choose(self: LeaderState) -> None:
@@ -142,13 +145,13 @@ def forget_the_proposed_isr() -> contextlib.AbstractContextManager[None]:
     return _replaced(LeaderState, "_choose_in_sync", lambda _: choose)
 
 
-def count_nobody_missing() -> contextlib.AbstractContextManager[None]:
+def count_nobody_missing() -> Bug:
     """Commit although the ISR is smaller than min.insync.replicas."""
 
     return _replaced(LeaderState, "can_commit", lambda _: property(lambda self: True, lambda self, value: None))
 
 
-def elect_anybody() -> contextlib.AbstractContextManager[None]:
+def elect_anybody() -> Bug:
     """The first live replica leads, whether it is in sync or not."""
 
     def make(original: Any) -> Any:
@@ -163,7 +166,7 @@ def elect_anybody() -> contextlib.AbstractContextManager[None]:
     return _replaced(election, "_settled", make)
 
 
-def join_the_isr_at_once() -> contextlib.AbstractContextManager[None]:
+def join_the_isr_at_once() -> Bug:
     """Every follower that fetches counts as in sync."""
 
     def belongs(self: LeaderState, node_id: Any, now: float, is_eligible: Any) -> bool:
@@ -172,7 +175,7 @@ def join_the_isr_at_once() -> contextlib.AbstractContextManager[None]:
     return _replaced(LeaderState, "_belongs", lambda _: belongs)
 
 
-def apply_twice() -> contextlib.AbstractContextManager[None]:
+def apply_twice() -> Bug:
     """Every fortieth command is applied once more."""
 
     def make(original: Any) -> Any:
@@ -186,7 +189,7 @@ def apply_twice() -> contextlib.AbstractContextManager[None]:
     return _replaced(RaftCore, "_SyncObj__doApplyCommand", make)
 
 
-def serve_beyond_the_watermark() -> contextlib.AbstractContextManager[None]:
+def serve_beyond_the_watermark() -> Bug:
     """Consumers read what is not committed."""
     return _replaced(
         LeaderState,
@@ -195,7 +198,7 @@ def serve_beyond_the_watermark() -> contextlib.AbstractContextManager[None]:
     )
 
 
-def truncate_nothing() -> contextlib.AbstractContextManager[None]:
+def truncate_nothing() -> Bug:
     """A diverging follower does not truncate its log."""
 
     def cut(*, epochs: Any, log_end_offset: Any, diverging: Any) -> Any:
@@ -204,7 +207,7 @@ def truncate_nothing() -> contextlib.AbstractContextManager[None]:
     return _replaced(follower, "truncation_offset", lambda _: cut)
 
 
-def believe_that_everything_is_committed() -> contextlib.AbstractContextManager[None]:
+def believe_that_everything_is_committed() -> Bug:
     """A follower uses its log end as the high watermark, so its consumers see records that may be truncated."""
 
     def believe(self: Partition, leader_watermark: Any) -> None:
@@ -214,7 +217,7 @@ def believe_that_everything_is_committed() -> contextlib.AbstractContextManager[
     return _replaced(Partition, "set_follower_watermark", lambda _: believe)
 
 
-def lead_for_ever() -> contextlib.AbstractContextManager[None]:
+def lead_for_ever() -> Bug:
     """A leader keeps leading without contact to the controller, and its leader epoch stays 0."""
 
     @contextlib.contextmanager
@@ -232,7 +235,7 @@ def lead_for_ever() -> contextlib.AbstractContextManager[None]:
     return both()
 
 
-def forget_what_was_fetched() -> contextlib.AbstractContextManager[None]:
+def forget_what_was_fetched() -> Bug:
     """A follower reports its fetch offset as synced without waiting for the sync."""
 
     @contextlib.contextmanager
@@ -253,7 +256,7 @@ def forget_what_was_fetched() -> contextlib.AbstractContextManager[None]:
     return both()
 
 
-def forget_the_vote() -> contextlib.AbstractContextManager[None]:
+def forget_the_vote() -> Bug:
     """Raft without votedFor: a node votes for every candidate that asks in a term."""
 
     def make(original: Any) -> Any:
@@ -266,12 +269,12 @@ def forget_the_vote() -> contextlib.AbstractContextManager[None]:
     return _replaced(RaftCore, "receive", make)
 
 
-def believe_a_failed_sync() -> contextlib.AbstractContextManager[None]:
+def believe_a_failed_sync() -> Bug:
     """After a failed sync, the node rereads and trusts cached pages that never reached the disk."""
     return _replaced(ProcessDisk, "drop_cached", lambda _: lambda self, path: None)
 
 
-def count_a_stale_member() -> contextlib.AbstractContextManager[None]:
+def count_a_stale_member() -> Bug:
     """A replica joins the ISR based on its previous incarnation, even if it has lost data since (see KIP-903)."""
 
     def make(original: Any) -> Any:
@@ -318,16 +321,16 @@ def serve_damaged_bytes() -> Iterator[None]:
     def make(_: Any) -> Any:
         return lambda content: Anything()
 
-    with _replaced(batches, "crc32c", make), _replaced(runs, "crc32c", make):
+    with in_python(), _replaced(batches, "crc32c", make), _replaced(runs, "crc32c", make):
         yield
 
 
-def call_the_unknown_refused() -> contextlib.AbstractContextManager[None]:
+def call_the_unknown_refused() -> Bug:
     """A producer reports a rejected retry as a failure, although the first request succeeded."""
     return _replaced(Sender, "_verdict", lambda _: staticmethod(lambda batch, error: error))
 
 
-def let_waits_pile_up() -> contextlib.AbstractContextManager[None]:
+def let_waits_pile_up() -> Bug:
     """A notified waiter stays on the partition's list and is added again for the next notification."""
 
     class Again:
@@ -357,12 +360,12 @@ def let_waits_pile_up() -> contextlib.AbstractContextManager[None]:
     return all_four()
 
 
-def accept_duplicates() -> contextlib.AbstractContextManager[None]:
+def accept_duplicates() -> Bug:
     """The leader does not check producer sequence numbers."""
     return _replaced(ProducerTable, "check", lambda _: lambda self, headers: None)
 
 
-def forget_producers_at_fail_over() -> contextlib.AbstractContextManager[None]:
+def forget_producers_at_fail_over() -> Bug:
     """A new leader forgets the producer state and treats every batch as new."""
 
     def make(original: Any) -> Any:
@@ -376,7 +379,7 @@ def forget_producers_at_fail_over() -> contextlib.AbstractContextManager[None]:
     return _replaced(Partition, "lead", make)
 
 
-def forget_producers_at_a_restart() -> contextlib.AbstractContextManager[None]:
+def forget_producers_at_a_restart() -> Bug:
     """A restarted node restores producer state from the snapshot only, not from its log."""
 
     def note(table: ProducerTable, batch: Any, buffer: Any) -> None:
@@ -385,7 +388,7 @@ def forget_producers_at_a_restart() -> contextlib.AbstractContextManager[None]:
     return _replaced(scan, "note_batch", lambda _: note)
 
 
-def answer_repetitions_at_once() -> contextlib.AbstractContextManager[None]:
+def answer_repetitions_at_once() -> Bug:
     """A duplicate of a batch in the leader's log is acknowledged as if it were committed."""
 
     @contextlib.contextmanager
@@ -401,7 +404,7 @@ def answer_repetitions_at_once() -> contextlib.AbstractContextManager[None]:
         def hasty(original: Any) -> Any:
             def await_commit(self: Commits, partition: Any, position: int, end: int) -> None:
                 original(self, partition, position, end)
-                if partition.repeats:
+                if vars(partition).pop("repeats", False):  # compiled code appends the fresh batches
                     partition.waiting_commits.discard(self._done, position)
                     asyncio.get_running_loop().call_soon(self._done, position, ErrorCode.NONE)
 
@@ -413,7 +416,7 @@ def answer_repetitions_at_once() -> contextlib.AbstractContextManager[None]:
     return both()
 
 
-def number_anew_at_every_try() -> contextlib.AbstractContextManager[None]:
+def number_anew_at_every_try() -> Bug:
     """A producer assigns new sequence numbers on every retry."""
 
     def make(original: Any) -> Any:
@@ -428,12 +431,12 @@ def number_anew_at_every_try() -> contextlib.AbstractContextManager[None]:
     return _replaced(PartitionQueue, "put_back", make)
 
 
-def serve_groups_before_they_are_read() -> contextlib.AbstractContextManager[None]:
+def serve_groups_before_they_are_read() -> Bug:
     """A new coordinator reads what it knows to be committed, and does not wait for the rest of its log."""
     return _replaced(CoordinatorLog, "when_committed", lambda _: lambda self, settle: settle(ErrorCode.NONE))
 
 
-def acknowledge_commits_before_they_are_replicated() -> contextlib.AbstractContextManager[None]:
+def acknowledge_commits_before_they_are_replicated() -> Bug:
     """The coordinator acknowledges an offset commit before it is replicated."""
 
     def make(original: Any) -> Any:
@@ -447,12 +450,12 @@ def acknowledge_commits_before_they_are_replicated() -> contextlib.AbstractConte
     return _replaced(CoordinatorLog, "append", make)
 
 
-def take_commits_of_any_generation() -> contextlib.AbstractContextManager[None]:
+def take_commits_of_any_generation() -> Bug:
     """The coordinator accepts commits from any client that knows the group's name."""
     return _replaced(ClassicMembership, "may_commit", lambda _: lambda self, *given, **named: ErrorCode.NONE)
 
 
-def assign_before_it_is_stored() -> contextlib.AbstractContextManager[None]:
+def assign_before_it_is_stored() -> Bug:
     """Members receive an assignment before it is stored, so the next coordinator may not know it."""
 
     def make(original: Any) -> Any:
@@ -465,7 +468,7 @@ def assign_before_it_is_stored() -> contextlib.AbstractContextManager[None]:
     return _replaced(ClassicGroups, "_store", make)
 
 
-def take_a_lost_log_for_a_new_one() -> contextlib.AbstractContextManager[None]:
+def take_a_lost_log_for_a_new_one() -> Bug:
     """An empty log silently replaces a lost one, while the cluster still relies on the lost records."""
     return _replaced(FoundLogs, "admit_losses", lambda _: lambda self, image: False)
 
@@ -481,45 +484,50 @@ def take_slow_for_dead() -> Iterator[None]:
         yield
 
 
-def renew_leases_unconfirmed() -> contextlib.AbstractContextManager[None]:
+def renew_leases_unconfirmed() -> Bug:
     """A controller answers heartbeats for as long as it believes that it leads."""
     return _replaced(Controller, "_confirm_office", lambda _: lambda self, broker_id: _do_not_wait(self))
 
 
-MUTATIONS: dict[str, Callable[[], contextlib.AbstractContextManager[None]]] = {
-    each.__name__: each
-    for each in (
-        skip_the_fsync,
-        acknowledge_before_the_sync,
-        acknowledge_before_the_isr,
-        truncate_to_the_watermark,
-        ignore_the_leader_epoch,
-        forget_the_proposed_isr,
-        count_nobody_missing,
-        elect_anybody,
-        join_the_isr_at_once,
-        apply_twice,
-        serve_beyond_the_watermark,
-        truncate_nothing,
-        believe_that_everything_is_committed,
-        lead_for_ever,
-        forget_what_was_fetched,
-        forget_the_vote,
-        believe_a_failed_sync,
-        count_a_stale_member,
-        serve_damaged_bytes,
-        call_the_unknown_refused,
-        let_waits_pile_up,
-        accept_duplicates,
-        forget_producers_at_fail_over,
-        forget_producers_at_a_restart,
-        number_anew_at_every_try,
-        answer_repetitions_at_once,
-        serve_groups_before_they_are_read,
+# A bug has its own faults if those that the seed chooses need up to hundreds of seeds.
+HUNTS = Hunts(
+    SCENARIO,
+    skip_the_fsync,
+    acknowledge_before_the_sync,
+    acknowledge_before_the_isr,
+    truncate_to_the_watermark,
+    ignore_the_leader_epoch,
+    forget_the_proposed_isr,
+    count_nobody_missing,
+    elect_anybody,
+    join_the_isr_at_once,
+    apply_twice,
+    serve_beyond_the_watermark,
+    truncate_nothing,
+    Hunt(believe_that_everything_is_committed, faults=("isolate", "power", "slow_disk")),
+    lead_for_ever,
+    forget_what_was_fetched,
+    Hunt(forget_the_vote, faults=("blackout", "slow_disks", "lag", "reset")),
+    believe_a_failed_sync,
+    count_a_stale_member,
+    Hunt(serve_damaged_bytes, faults=("bit_flip", "stop")),
+    call_the_unknown_refused,
+    let_waits_pile_up,
+    accept_duplicates,
+    forget_producers_at_fail_over,
+    forget_producers_at_a_restart,
+    number_anew_at_every_try,
+    answer_repetitions_at_once,
+    Hunt(serve_groups_before_they_are_read, faults=("kill", "stop", "slow_disks", "lag"), seed_step=GROUP_EVERY),
+    Hunt(
         acknowledge_commits_before_they_are_replicated,
-        take_commits_of_any_generation,
-        assign_before_it_is_stored,
-        take_a_lost_log_for_a_new_one,
-        take_slow_for_dead,
-    )
-}
+        faults=("isolate", "blackout", "slow_disks"),
+        seed_step=GROUP_EVERY,
+    ),
+    Hunt(take_commits_of_any_generation, seed_step=GROUP_EVERY),
+    Hunt(assign_before_it_is_stored, faults=("isolate", "blackout", "slow_disks"), seed_step=GROUP_EVERY),
+    Hunt(take_a_lost_log_for_a_new_one, faults=("lost_log", "kill_several")),
+    Hunt(take_slow_for_dead, faults=("starve",)),
+    seeds_max=1_000,
+    faults_s=20.0,
+)

@@ -7,8 +7,9 @@ The wrappers call the shipped methods and record their arguments in the history.
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Iterator
+from collections.abc import Callable, Collection, Iterator
 from typing import TYPE_CHECKING, Any
+from unittest.mock import patch
 
 from raftkafka.broker.membership.metadata_store import MetadataStore
 from raftkafka.broker.partitions.partition import Partition
@@ -38,6 +39,20 @@ from tests.simulation.loop import OWNER
 
 if TYPE_CHECKING:
     from tests.simulation.world import SimNode, World
+
+
+@contextlib.contextmanager
+def replaced_on(hosts: Collection[str], kind: type, name: str, make: Callable[[Any], Any]) -> Iterator[None]:
+    """Replace a method for the processes on these hosts. `make` gets the original."""
+    original = getattr(kind, name)
+    replacement = make(original)
+
+    def either(*given: Any, **named: Any) -> Any:
+        owner = OWNER.get()
+        return (replacement if owner is not None and owner.host in hosts else original)(*given, **named)
+
+    with patch.object(kind, name, either):
+        yield
 
 
 @contextlib.contextmanager

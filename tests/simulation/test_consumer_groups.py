@@ -2,9 +2,6 @@
 
 from __future__ import annotations
 
-import os
-import subprocess
-import sys
 from dataclasses import replace
 from random import Random
 from typing import Any
@@ -27,8 +24,8 @@ from tests.simulation.consumer_groups.history import (
     Target,
 )
 from tests.simulation.consumer_groups.log import Entry, compacted
-from tests.simulation.consumer_groups.mutations import MUTATIONS, detect
-from tests.simulation.consumer_groups.scenario import simulate
+from tests.simulation.consumer_groups.mutations import HUNTS
+from tests.simulation.consumer_groups.scenario import SCENARIO
 
 E = ErrorCode
 PLACE = Place(TopicId(b"t" * 16), 0)
@@ -106,35 +103,11 @@ def test_compaction_at_any_point_keeps_the_last_value_of_each_key() -> None:
 
 @pytest.mark.parametrize("seed", [1, 2, *[pytest.param(each, marks=pytest.mark.release) for each in range(3, 9)]])
 def test_a_seed_breaks_nothing(seed: int) -> None:
-    outcome = simulate(seed, faults_s=4.0)
+    outcome = SCENARIO.simulate(seed, faults_s=4.0)
     assert not outcome.violations, f"make sim SCENARIO=groups SECONDS_OF_FAULTS=4 SEED={seed}: {outcome.violations}"
     assert outcome.actions["grants"]
     assert outcome.actions["logs loaded and compared"]
 
 
-@pytest.mark.release
-def test_one_seed_is_one_history() -> None:
-    """This also holds with another hash seed: the coordinator must not depend on set iteration order."""
-    code = "from tests.simulation.consumer_groups.scenario import simulate; print([simulate(n).hash for n in (1, 2)])"
-    hashes = [
-        subprocess.run(
-            [sys.executable, "-c", code],
-            env={**os.environ, "PYTHONHASHSEED": hash_seed, "PYTHONPATH": os.pathsep.join([os.getcwd(), *sys.path])},
-            capture_output=True,
-            text=True,
-            check=True,
-        ).stdout
-        for hash_seed in ("1", "2")
-    ]
-    assert hashes[0] == hashes[1]
-
-
-@pytest.mark.parametrize("name", MUTATIONS)
-def test_a_deliberate_bug_still_fits_the_code(name: str) -> None:
-    with MUTATIONS[name]():
-        pass
-
-
-@pytest.mark.release
 def test_a_deliberate_bug_is_found() -> None:
-    assert "G1" in detect("grant_what_is_not_released", 5).invariants
+    assert "G1" in HUNTS.detect("grant_what_is_not_released", 5).invariants

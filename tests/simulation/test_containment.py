@@ -3,14 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
+from random import Random
 
 import pytest
 
 from raftkafka.model.errors import DiskFullError
 from tests.simulation.containment.cluster import TightCluster
 from tests.simulation.containment.copies import Copies
-from tests.simulation.containment.mutations import detect
-from tests.simulation.containment.scenario import simulate
+from tests.simulation.containment.mutations import HUNTS
+from tests.simulation.containment.scenario import SCENARIO
 from tests.simulation.containment.space import Space
 from tests.simulation.disk import ProcessDisk
 from tests.simulation.history import Acknowledged
@@ -22,7 +23,7 @@ VALUE = b"i0-000001..."
 
 @pytest.fixture
 def cluster() -> Iterator[TightCluster]:
-    made = TightCluster(1)
+    made = TightCluster(1, Random(1 ^ SCENARIO.salt))
     yield made
     made.loop.close()
 
@@ -94,7 +95,7 @@ def test_only_the_last_synced_copy_must_stay(cluster: TightCluster, delete: Call
 def test_a_fault_takes_nothing_with_it(first: int, fault: str, action: str) -> None:
     """Histories change with each commit, so the seeds from `first` on are run until one has the action."""
     for seed in range(first, first + 30):
-        outcome = simulate(seed, faults=(fault,))
+        outcome = SCENARIO.simulate(seed, faults=(fault,))
         assert not outcome.violations, f"make sim SCENARIO=containment SEED={seed} FAULTS={fault}"
         if action in outcome.actions:
             return
@@ -104,10 +105,10 @@ def test_a_fault_takes_nothing_with_it(first: int, fault: str, action: str) -> N
 @pytest.mark.release
 def test_a_seed_replays_exactly() -> None:
     faults = ("gone", "disk_fills", "task_failure", "wiped_majority")
-    assert simulate(3, faults=faults).hash == simulate(3, faults=faults, readable=True).hash
+    assert SCENARIO.simulate(3, faults=faults).hash == SCENARIO.simulate(3, faults=faults, readable=True).hash
 
 
 @pytest.mark.release
 @pytest.mark.parametrize(("bug", "invariant"), [("copy_into_the_margin", "C1"), ("trust_the_cluster_id", "C2")])
 def test_a_deliberate_bug_is_found(bug: str, invariant: str) -> None:
-    assert invariant in detect(bug).invariants
+    assert invariant in HUNTS.detect(bug).invariants

@@ -7,12 +7,13 @@ from random import Random
 
 from raftkafka.model.ids import MemberId
 from tests.simulation.groups import Group
-from tests.simulation.run import make_world
+from tests.simulation.ordinary import SCENARIO
+from tests.simulation.run import Run
 from tests.simulation.workload import PARTITIONS, TOPIC, Workload
 
 
 def test_a_member_that_the_coordinator_has_forgotten_joins_as_somebody_new() -> None:
-    world = make_world(3)
+    world = Run(SCENARIO, 3).world
     came: list[bool] = []
 
     async def scenario() -> None:

@@ -2,9 +2,6 @@
 
 from __future__ import annotations
 
-import os
-import subprocess
-import sys
 from dataclasses import replace
 from struct import pack
 
@@ -14,8 +11,8 @@ from raftkafka.model.api.links import MirrorState
 from raftkafka.model.topics import OFFSETS_TOPIC
 from tests.simulation.links import checks
 from tests.simulation.links.history import Batch, Content, Ending, Line, LinkHistory, Promotion, Read, Written
-from tests.simulation.links.mutations import detect
-from tests.simulation.links.run import simulate
+from tests.simulation.links.mutations import HUNTS
+from tests.simulation.links.scenario import SCENARIO, scenario_of
 from tests.simulation.links.sites import Plot
 from tests.simulation.transactions.history import Ended, Outcome, TxnHistory
 
@@ -111,44 +108,26 @@ def test_what_a_link_may_do_is_no_violation(name: str) -> None:
     assert checks.violations(replace(SOUND, **ALLOWED[name])) == []
 
 
+@pytest.mark.core
 def test_a_short_run_copies_promotes_and_writes() -> None:
-    outcome = simulate(1, faults_s=0.5, faults=("reset",), plot=Plot(1, 1, Ending.HASTY))
+    outcome = scenario_of(lambda _: Plot(1, 1, Ending.HASTY)).simulate(1, faults_s=0.5, faults=("reset",))
     assert outcome.violations == []
     assert outcome.actions["records copied"]
     assert outcome.acknowledged
 
 
-@pytest.mark.release
 @pytest.mark.parametrize("seed", [1, 2, 3])
 def test_a_transaction_ends_although_the_source_has_deleted_its_marker(seed: int) -> None:
     plot = Plot(1, 1, Ending.HASTY, outlasts_retention=True)
-    assert simulate(seed, faults_s=1.0, faults=("reset",), plot=plot).violations == []
+    assert scenario_of(lambda _: plot).simulate(seed, faults_s=1.0, faults=("reset",)).violations == []
 
 
-@pytest.mark.release
 def test_a_deliberate_bug_is_found() -> None:
-    assert "L1" in detect("copy_no_markers", 5).invariants
+    assert "L1" in HUNTS.detect("copy_no_markers", 5).invariants
 
 
 @pytest.mark.release
 @pytest.mark.parametrize("seed", range(1, 7))
 def test_a_seed_breaks_nothing(seed: int) -> None:
-    outcome = simulate(seed)
+    outcome = SCENARIO.simulate(seed)
     assert not outcome.violations, f"make sim SCENARIO=links SEED={seed}: {outcome.violations}"
-
-
-@pytest.mark.release
-def test_one_seed_is_one_history() -> None:
-    """This also holds with another hash seed: no link may depend on set iteration order."""
-    code = "from tests.simulation.links.run import simulate; print([simulate(n).hash for n in (1, 2, 3)])"
-    hashes = [
-        subprocess.run(
-            [sys.executable, "-c", code],
-            env={**os.environ, "PYTHONHASHSEED": hash_seed, "PYTHONPATH": os.pathsep.join([os.getcwd(), *sys.path])},
-            capture_output=True,
-            text=True,
-            check=True,
-        ).stdout
-        for hash_seed in ("1", "2")
-    ]
-    assert hashes[0] == hashes[1]

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
-from importlib import import_module
+import contextlib
+from types import SimpleNamespace
 
 import pytest
 
-from tests.simulation.mutation_table import detect
-from tests.simulation.mutations import MUTATIONS
+from tests.simulation import mutation_table, scenarios
+from tests.simulation.detection import Hunt, Hunts
+from tests.simulation.mutations import HUNTS
 
 QUICK = {
     "skip_the_fsync": 9,
@@ -21,28 +23,30 @@ SEEDS_MAX = 60
 """Histories change with each commit: enough seeds not to miss a bug that one in three shows. A hit ends the search."""
 
 
-@pytest.mark.parametrize(
-    ("name", "first"),
-    [
-        pytest.param(
-            name, first, id=name, marks=() if name in {"skip_the_fsync", "accept_duplicates"} else pytest.mark.release
-        )
-        for name, first in QUICK.items()
-    ],
-)
+@pytest.mark.parametrize(("name", "first"), QUICK.items())
 def test_a_deliberate_bug_is_found(name: str, first: int) -> None:
-    assert detect(name, seeds_max=SEEDS_MAX, first=first, faults_s=12.0).seeds is not None
+    assert HUNTS.detect(name, seeds_max=SEEDS_MAX, first=first, faults_s=12.0).seeds is not None
 
 
 def test_there_are_at_least_twenty() -> None:
-    assert len(MUTATIONS) >= 20
+    assert len(HUNTS.by_name) >= 20
+
+
+@pytest.mark.core
+@pytest.mark.parametrize("scenario", scenarios.HUNTS)
+def test_every_bug_still_fits_the_code(scenario: str) -> None:
+    """A bug replaces code by its name, and the search for all bugs runs only before a release."""
+    for hunt in scenarios.HUNTS[scenario].by_name.values():
+        with hunt.bug():
+            pass
 
 
 @pytest.mark.parametrize(
-    "module", ["", "transactions.", "upkeep.", "containment.", "consumer_groups.", "shares.", "links.", "zookeeper_"]
+    ("invariant", "status", "row"), [("", 0, "2 | I1"), ("I2", 0, "3 | I2"), ("I3", 1, "not found")]
 )
-def test_every_bug_still_fits_the_code(module: str) -> None:
-    """A bug replaces code by its name, and the search for all bugs runs only in some CI runs."""
-    for mutation in import_module(f"tests.simulation.{module}mutations").MUTATIONS.values():
-        with mutation():
-            pass
+def test_the_table_counts_the_seeds_until_the_bugs_own_invariant_fails(monkeypatch, capfd, invariant, status, row):
+    found = {1: [], 2: ["I1: lost"], 3: ["I2: two leaders"]}
+    scenario = SimpleNamespace(simulate=lambda seed, **_: SimpleNamespace(violations=found[seed]))
+    monkeypatch.setitem(scenarios.HUNTS, "links", Hunts(scenario, Hunt(contextlib.nullcontext, invariant), seeds_max=3))
+    assert mutation_table.main(["--scenario", "links"]) == status
+    assert f"| links | nullcontext | {row} |" in capfd.readouterr().out

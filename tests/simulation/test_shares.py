@@ -3,10 +3,8 @@
 from __future__ import annotations
 
 import asyncio
-import os
-import subprocess
-import sys
 from dataclasses import replace
+from functools import partial
 from math import inf
 from random import Random
 from typing import Any
@@ -20,6 +18,7 @@ from raftkafka.model.api.share_groups import ShareGroupHeartbeat
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.ids import MemberId
 from raftkafka.model.topics import OFFSETS_TOPIC
+from tests.simulation.run import Run
 from tests.simulation.shares import checks
 from tests.simulation.shares.history import (
     Acknowledged,
@@ -36,10 +35,10 @@ from tests.simulation.shares.history import (
     Stored,
     Unfinished,
 )
-from tests.simulation.shares.mutations import detect
+from tests.simulation.shares.mutations import HUNTS
 from tests.simulation.shares.operator import Operator
-from tests.simulation.shares.queue import GROUP, TOPIC, Coordinator, Queue
-from tests.simulation.shares.scenario import make_world, simulate
+from tests.simulation.shares.queue import GROUP, TOPIC, Coordinator
+from tests.simulation.shares.scenario import SCENARIO, ShareGroup
 from tests.simulation.shares.session import ShareSession
 
 A, E = AcknowledgeType, ErrorCode
@@ -165,8 +164,8 @@ def test_what_the_protocol_allows_is_no_violation(name: str) -> None:
 def test_a_node_that_is_deposed_as_leader_and_as_coordinator_delivers_nothing() -> None:
     """Its lease is still valid, so only a write shows that it has a successor."""
     rules = Rules(lock_s=2.0)
-    world = make_world(1, rules)
-    queue = Queue(world=world, history=ShareHistory(rules=rules), mischief=0.0)
+    queue = Run(replace(SCENARIO, features=(partial(ShareGroup, **rules._asdict()),)), 1).feature(ShareGroup).queue
+    world, queue.mischief = queue.world, 0.0
     random, first = Random(1), frozenset([0])
     both = [TopicPartition(TOPIC, 0), TopicPartition(OFFSETS_TOPIC, 0)]
 
@@ -212,28 +211,10 @@ def test_a_node_that_is_deposed_as_leader_and_as_coordinator_delivers_nothing() 
 
 @pytest.mark.parametrize("seed", [1, *[pytest.param(each, marks=pytest.mark.release) for each in range(3, 9)]])
 def test_a_seed_breaks_nothing(seed: int) -> None:
-    outcome = simulate(seed)
+    outcome = SCENARIO.simulate(seed)
     assert not outcome.violations, f"make sim SCENARIO=shares SEED={seed}: {outcome.violations}"
     assert outcome.actions["lags read"]
 
 
-@pytest.mark.release
-def test_one_seed_is_one_history() -> None:
-    """This also holds with another hash seed: no leader may depend on set iteration order."""
-    code = "from tests.simulation.shares.scenario import simulate; print([simulate(n).hash for n in (1, 2, 3)])"
-    hashes = [
-        subprocess.run(
-            [sys.executable, "-c", code],
-            env={**os.environ, "PYTHONHASHSEED": hash_seed, "PYTHONPATH": os.pathsep.join([os.getcwd(), *sys.path])},
-            capture_output=True,
-            text=True,
-            check=True,
-        ).stdout
-        for hash_seed in ("1", "2")
-    ]
-    assert hashes[0] == hashes[1]
-
-
-@pytest.mark.release
 def test_a_deliberate_bug_is_found() -> None:
-    assert "S6" in detect("confirm_before_it_is_stored", 5).invariants
+    assert "S6" in HUNTS.detect("confirm_before_it_is_stored", 5).invariants

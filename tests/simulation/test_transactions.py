@@ -2,9 +2,6 @@
 
 from __future__ import annotations
 
-import os
-import subprocess
-import sys
 from collections.abc import Callable, Iterator
 from dataclasses import replace
 from random import Random
@@ -14,8 +11,9 @@ import pytest
 
 from raftkafka.broker.membership.registration import Registration
 from raftkafka.broker.transactions.marking import MarkerSender
+from tests.simulation.run import Run
 from tests.simulation.transactions import checks
-from tests.simulation.transactions.client import Client, Kind
+from tests.simulation.transactions.client import PARTITIONS, TOPIC, Client, Kind
 from tests.simulation.transactions.history import (
     Ended,
     Given,
@@ -28,8 +26,9 @@ from tests.simulation.transactions.history import (
     StableOffset,
     TxnHistory,
 )
-from tests.simulation.transactions.mutations import detect
-from tests.simulation.transactions.scenario import Scenario, make_world, simulate
+from tests.simulation.transactions.mutations import HUNTS
+from tests.simulation.transactions.scenario import SCENARIO
+from tests.simulation.workload import create_topic
 
 ONE, TWO = b"shop/1/0", b"shop/1/1"
 DONE = Ended(
@@ -119,33 +118,16 @@ def test_a_sound_history_has_no_violation() -> None:
     "seed", [1, pytest.param(2, marks=pytest.mark.release), pytest.param(3, marks=pytest.mark.release)]
 )
 def test_a_seed_breaks_nothing(seed: int) -> None:
-    outcome = simulate(seed, faults_s=4.0)
+    outcome = SCENARIO.simulate(seed, faults_s=4.0)
     assert not outcome.violations, (
         f"make sim SCENARIO=transactions SECONDS_OF_FAULTS=4 SEED={seed}: {outcome.violations}"
     )
     assert outcome.acknowledged
 
 
-@pytest.mark.release
-def test_one_seed_is_one_history() -> None:
-    """This also holds with another hash seed: the coordinator must not depend on set iteration order."""
-    code = "from tests.simulation.transactions.scenario import simulate; print(simulate(4, faults_s=2.0).hash)"
-    hashes = [
-        subprocess.run(
-            [sys.executable, "-c", code],
-            env={**os.environ, "PYTHONHASHSEED": hash_seed, "PYTHONPATH": os.pathsep.join([os.getcwd(), *sys.path])},
-            capture_output=True,
-            text=True,
-            check=True,
-        ).stdout
-        for hash_seed in ("1", "2")
-    ]
-    assert hashes[0] == hashes[1]
-
-
 def test_a_transaction_completes_when_the_lease_of_its_coordinator_returns(monkeypatch: pytest.MonkeyPatch) -> None:
     """The lease lapses once the markers are written. The leader epoch stays, so no successor finishes the work."""
-    world, history = make_world(1), TxnHistory()
+    world, history = Run(SCENARIO, 1).world, TxnHistory()
     end, has_lease, lapses = MarkerSender.end, Registration.has_lease, []
 
     async def end_and_lapse(self: MarkerSender, *given: Any, **named: Any) -> None:
@@ -156,7 +138,7 @@ def test_a_transaction_completes_when_the_lease_of_its_coordinator_returns(monke
     monkeypatch.setattr(Registration, "has_lease", lambda self: has_lease(self) and world.loop.now > max([0, *lapses]))
 
     async def transact() -> None:
-        await Scenario(world, history)._create_topic()
+        await create_topic(world, Random(1), TOPIC, num_partitions=PARTITIONS)
         client = Client(world, history, Random(1), name="shop", label="shop", kind=Kind(False, 2))
         await client.init()
         for number in (1, 2):
@@ -173,5 +155,5 @@ def test_a_transaction_completes_when_the_lease_of_its_coordinator_returns(monke
 
 
 def test_a_deliberate_bug_is_found() -> None:
-    found = detect("lose_a_marker", 5)
+    found = HUNTS.detect("lose_a_marker", 5)
     assert found.seeds is not None

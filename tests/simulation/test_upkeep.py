@@ -15,8 +15,8 @@ from tests.simulation.upkeep.history import (
     UpkeepHistory,
     VotersChanged,
 )
-from tests.simulation.upkeep.mutations import MUTATIONS, detect
-from tests.simulation.upkeep.scenario import simulate
+from tests.simulation.upkeep.mutations import HUNTS
+from tests.simulation.upkeep.scenario import SCENARIO
 
 VOTERS = {1: b"a", 2: b"b", 3: b"c"}
 TWO = {1: b"a", 2: b"b"}
@@ -87,19 +87,13 @@ def test_a_checker_reports_its_violation(invariant: str, kind: str, events: list
 def test_the_controller_looks_after_the_cluster(first: int, fault: str, actions: set[str]) -> None:
     """Histories change with each commit, so the seeds after `first` are run until one has these actions."""
     for seed in range(first, first + 20):
-        outcome = simulate(seed, faults_s=4.0, faults=(fault,))
+        outcome = SCENARIO.simulate(seed, faults_s=4.0, faults=(fault,))
         assert not outcome.violations, f"make sim SCENARIO=upkeep SEED={seed} SECONDS_OF_FAULTS=4 FAULTS={fault}"
         if actions <= outcome.actions.keys():
             return
     pytest.fail(f"no seed has led to {actions}")
 
 
-@pytest.mark.release
-def test_a_seed_replays_exactly() -> None:
-    assert simulate(3).hash == simulate(3, readable=True).hash
-
-
-@pytest.mark.release
 def test_a_deliberate_bug_is_found() -> None:
-    assert len(MUTATIONS) >= 4
-    assert "U5" in detect("repair_at_once").invariants
+    assert len(HUNTS.by_name) >= 4
+    assert "U5" in HUNTS.detect("repair_at_once").invariants

@@ -8,7 +8,7 @@ from random import Random
 import pytest
 
 from raftkafka.client import Admin, Producer
-from tests.simulation.run import unsettled
+from tests.simulation.health import unsettled
 from tests.simulation.world import World
 
 PARTITIONS = 6

@@ -9,8 +9,9 @@ import pytest
 
 from tests.simulation.checkers import zookeeper as checkers
 from tests.simulation.checkers.zookeeper import ENDS_WITHIN_S, Kind, Look, Told, ZkHistory
-from tests.simulation.zookeeper import simulate
-from tests.simulation.zookeeper_mutations import detect
+from tests.simulation.run import Run
+from tests.simulation.zookeeper import SCENARIO, ZooKeeper
+from tests.simulation.zookeeper_mutations import HUNTS
 
 OWN = 7
 READ = Told(kind=Kind.READ, at=1.0, session=OWN, connection=1, path="/a", mzxid=10, version=1, value=b"x", watched=True)
@@ -95,9 +96,9 @@ def test_what_is_allowed_is_not_called_wrong(history: ZkHistory) -> None:
 @pytest.mark.release
 @pytest.mark.parametrize("seed", [2, 3])
 def test_clients_are_told_the_truth_under_faults(seed: int) -> None:
-    world, history, wrong = simulate(seed)
-    assert wrong == [], f"python -m tests.simulation.zookeeper --seed {seed}"
-    assert world.hash
+    run = Run(SCENARIO, seed)
+    assert run.outcome().violations == [], f"make sim SCENARIO=zookeeper SEED={seed}"
+    history = run.feature(ZooKeeper).history
     kinds = {each.kind for each in history.told}
     assert kinds == set(Kind)
     sessions = {each.session: each.connection for each in history.told}
@@ -108,11 +109,11 @@ def test_clients_are_told_the_truth_under_faults(seed: int) -> None:
 @pytest.mark.release
 @pytest.mark.parametrize("bug", ["tell_events_later", "leave_ephemerals"])
 def test_a_deliberate_bug_is_found(bug: str) -> None:
-    assert detect(bug, seeds_max=30, faults_s=5.0).seeds is not None
+    assert HUNTS.detect(bug, seeds_max=30, faults_s=5.0).seeds is not None
 
 
 @pytest.mark.release
 def test_a_seed_tells_the_same_story_again() -> None:
-    first, second = (simulate(4, faults_s=3.0) for _ in range(2))
-    assert first[0].hash == second[0].hash
-    assert first[1].told == second[1].told
+    first, second = (Run(SCENARIO, 4, faults_s=3.0) for _ in range(2))
+    assert first.outcome().hash == second.outcome().hash
+    assert first.feature(ZooKeeper).history.told == second.feature(ZooKeeper).history.told

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from random import Random
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from raftkafka.client import Admin, ApiError, BufferFullError, Consumer, Producer, TopicPartition
 from raftkafka.client.connection.pool import Connect
@@ -39,6 +39,19 @@ BURST_S = 1.0
 """Heavy load comes in bursts: it is slow to simulate, and finds bugs only while queues fill and drain."""
 
 
+async def create_topic(world: World, random: Random, name: str, **options: Any) -> None:
+    """Retry on any error until the topic exists."""
+    async with Admin(world.bootstrap, random=random, default_api_timeout_ms=5_000) as admin:
+        while True:
+            try:
+                await admin.create_topic(name, **options)
+            except ApiError as error:
+                if error.code is not ErrorCode.TOPIC_ALREADY_EXISTS:
+                    await asyncio.sleep(0.1)
+                    continue
+            return
+
+
 class Workload:
     """The producers together send `records_per_s`, and `burst_per_s` for one second in eight.
 
@@ -54,9 +67,12 @@ class Workload:
         consumers: int = 2,
         records_per_s: float = 20,
         burst_per_s: float = 20,
+        states: str = STATES,
     ) -> None:
         self.world = world
         self.random = random
+        self.states = states
+        """If this topic is compacted, its first partition gets values and tombstones for a few keys."""
         self.producers = producers
         self.consumers = consumers
         self.interval_s = producers / records_per_s
@@ -77,37 +93,15 @@ class Workload:
         return kafka_protocol.connect() if self._protocols.random() < KAFKA_SHARE else None
 
     async def create_topic(self) -> None:
-        """Retry on any error until the topic exists."""
-        admin = Admin(self.world.bootstrap, random=self._random(), default_api_timeout_ms=5_000)
-        await admin.start()
-        while True:
-            try:
-                await admin.create_topic(TOPIC, num_partitions=PARTITIONS)
-                break
-            except ApiError as error:
-                if error.code is ErrorCode.TOPIC_ALREADY_EXISTS:
-                    break
-                await asyncio.sleep(0.1)
-        await admin.stop()
+        await create_topic(self.world, self._random(), TOPIC, num_partitions=PARTITIONS)
 
     async def create_compacted_topic(self) -> None:
-        """Retry until the topic exists."""
         self.world.history.compacted.add(STATES)
-        admin = Admin(self.world.bootstrap, random=self._random(), default_api_timeout_ms=5_000)
-        await admin.start()
-        while True:
-            try:
-                await admin.create_topic(STATES, num_partitions=1, configs=STATES_CONFIGS)
-                break
-            except ApiError as error:
-                if error.code is ErrorCode.TOPIC_ALREADY_EXISTS:
-                    break
-                await asyncio.sleep(0.1)
-        await admin.stop()
+        await create_topic(self.world, self._random(), STATES, num_partitions=1, configs=STATES_CONFIGS)
 
     def start(self, *, churn: bool, replace_voters: bool = False) -> None:
         self.churning = churn
-        if STATES in self.world.history.compacted:
+        if self.states in self.world.history.compacted:
             self._tasks.append(self.world.as_client(self._keep_states(self._random())))
             self._reading.append(self.world.as_client(self._follow_states(self._random())))
         for number in range(self.producers):
@@ -217,7 +211,7 @@ class Workload:
             number += 1
             world.history.sent.add(value or b"")
             try:
-                future = producer.send(STATES, value, key=key, partition=0)
+                future = producer.send(self.states, value, key=key, partition=0)
             except BufferFullError:
                 await producer.ready()
                 continue
@@ -231,7 +225,7 @@ class Workload:
         def kept(future: asyncio.Future) -> None:  # type: ignore[type-arg]
             if future.exception() is None:
                 offset = future.result().offset
-                world.history.keyed.append(Keyed(world.loop.now, (STATES, 0), offset, key, value))
+                world.history.keyed.append(Keyed(world.loop.now, (self.states, 0), offset, key, value))
                 world.trace("kept", offset, key)
 
         return kept
@@ -241,7 +235,7 @@ class Workload:
     async def _follow_states(self, random: Random) -> None:
         """Reads the compacted topic from its beginning, again and again."""
         world, reader = self.world, 0
-        where = TopicPartition(STATES, 0)
+        where = TopicPartition(self.states, 0)
         while self.consuming:
             reader += 1
             consumer = Consumer(
@@ -269,7 +263,9 @@ class Workload:
                     continue
                 for record in polled.get(where, ()):
                     value = record.value or b""
-                    world.history.reads.append(Read(world.loop.now, f"s{reader}", (STATES, 0), record.offset, value))
+                    world.history.reads.append(
+                        Read(world.loop.now, f"s{reader}", (self.states, 0), record.offset, value)
+                    )
             await consumer.stop()
 
     async def _consume(self, random: Random) -> None:

@@ -1,22 +1,19 @@
-"""ZooKeeper's clients under faults: `python -m tests.simulation.zookeeper --seeds 100 --first 1`.
+"""ZooKeeper's clients under faults: `python -m tests.simulation --scenario zookeeper`.
 
-A separate scenario, so that the random draws of the ordinary seeds do not change. Clients die, sleep, are cut off and
-resume their sessions on other nodes, while nodes are killed, paused and cut off.
+Clients die, sleep, are cut off and resume their sessions on other nodes, while nodes are killed, paused and cut off.
 """
 
 from __future__ import annotations
 
-import argparse
 import asyncio
 import sys
-from collections import deque
-from dataclasses import replace
+from collections import Counter, deque
 from random import Random
 from typing import Any
 
 from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.model.errors import ProtocolError
-from raftkafka.model.settings.values import Listener, ZooKeeperSettings
+from raftkafka.model.settings.values import Listener
 from raftkafka.model.zookeeper.acl import OPEN_ACL
 from raftkafka.model.zookeeper.errors import ZkErrorCode
 from raftkafka.model.zookeeper.events import AddWatchMode, EventType, WatchedEvent
@@ -27,11 +24,12 @@ from raftkafka.model.zookeeper.sessions import NO_PASSWORD, NO_SESSION, ConnectR
 from raftkafka.wire.zookeeper.session import ClientSession, Outcome
 from tests.simulation.checkers.zookeeper import ENDS_WITHIN_S, Kind, Look, Told, ZkHistory, violations
 from tests.simulation.loop import Incarnation
+from tests.simulation.run import Feature, Run, Scenario, Tally, configure
+from tests.simulation.storm import form
 from tests.simulation.world import World
 
 PORT = 2181
 TIMEOUT_S = 4.0
-FAULTS_S = 20.0
 FAULTS = ("kill", "pause", "isolate", "client cut", "client pause", "client dies", "reset", "task failure")
 CLIENTS = 4
 PATHS = tuple(f"/plain{number}" for number in range(3))
@@ -271,39 +269,49 @@ class Client:
                 await asyncio.sleep(0.2)
 
 
-class Scenario:
-    def __init__(self, world: World, history: ZkHistory, faults_s: float) -> None:
-        self.world, self.history, self.faults_s = world, history, faults_s
-        self.random = Random(world.random.getrandbits(64))
+class ZooKeeper(Feature):
+    """The port and its clients. It has faults of its own, and takes the place of `Storm`."""
+
+    def __init__(self, run: Run) -> None:
+        super().__init__(run)
+        for node in self.world.nodes.values():
+            configure(
+                [node], "zookeeper", listener=Listener(name="ZOOKEEPER", host=node.host, port=PORT), writable=True
+            )
+        self.history = ZkHistory(timeout_s=TIMEOUT_S)
         self.clients: list[Client] = []
-        self.faults: dict[str, int] = {}
+        self._faults = [each for each in FAULTS if each in (run.faults or FAULTS) and each not in run.without]
         self._born = 0
 
     def _client(self) -> Client:
         self._born += 1
-        return Client(self.world, self.history, f"zk{self._born}", Random(self.random.getrandbits(64)))
+        return Client(self.world, self.history, f"zk{self._born}", self.new_random())
 
     def _start(self) -> None:
         client = self._client()
         self.clients.append(client)
         client.start()
 
-    async def run(self) -> None:
-        world, history = self.world, self.history
-        history.timeout_s = TIMEOUT_S
-        for node_id in world.nodes:
-            world.boot(node_id)
-        assert await world.until(world.ready, timeout_s=30)
+    async def boot(self) -> None:
+        await form(self.world)
+
+    async def start(self) -> None:
         first = self._client()
-        await world.loop.create_task(first.prepare(), context=first.process.context.copy())
-        looking = world.loop.create_task(self._look())
+        await self.world.loop.create_task(first.prepare(), context=first.process.context.copy())
+        self.run.background(self._look())
         for _ in range(CLIENTS):
             self._start()
-        over_at = world.loop.now + self.faults_s
-        while world.loop.now < over_at:
+
+    async def strike(self) -> None:
+        self._striking = self.run.background(self._strike(self.world.loop.now + self.run.faults_s))
+
+    async def _strike(self, until: float) -> None:
+        while self.world.loop.now < until:
             await asyncio.sleep(self.random.expovariate(0.8))
             await self._fault()
-        await self._heal()
+
+    async def finish(self) -> None:
+        world, history = self.world, self.history
         await asyncio.sleep(TIMEOUT_S + ENDS_WITHIN_S)
         for client in self.clients:
             history.living_since[client.session] = world.loop.now
@@ -314,9 +322,16 @@ class Scenario:
         reading = world.loop.create_task(last.look_at_the_end(), context=last.process.context.copy())
         if not await world.until(reading.done, timeout_s=20):
             world.history.unexpected.append("nobody could be asked at the end")
-        looking.cancel()
 
-    async def _heal(self) -> None:
+    def violations(self) -> list[str]:
+        return violations(self.history)
+
+    def tally(self) -> Tally:
+        kinds = Counter(each.kind for each in self.history.told)
+        return Tally(kinds[Kind.WRITE], 0, kinds[Kind.READ])
+
+    async def recover(self) -> None:
+        await self._striking
         world = self.world
         world.network.heal_all()
         world.task_failures.heal()
@@ -337,12 +352,12 @@ class Scenario:
 
     async def _fault(self) -> None:
         world, random = self.world, self.random
-        fault = random.choice(FAULTS)
+        fault = random.choice(self._faults)
         node = world.nodes[random.choice(list(world.nodes))]
         client = random.choice(self.clients)
         host = client.process.host
         for_s = random.choice((0.3, 1.5, 5.0, 8.0)) * random.uniform(0.5, 1.0)
-        self.faults[fault] = self.faults.get(fault, 0) + 1
+        world.note_fault(fault)
         match fault:
             case "kill":
                 if node.is_up:
@@ -391,37 +406,9 @@ class Scenario:
             await asyncio.sleep(0.1)
 
 
-def simulate(seed: int, *, readable: bool = False, faults_s: float = FAULTS_S) -> tuple[World, ZkHistory, list[str]]:
-    world, history = World(seed=seed, readable=readable), ZkHistory()
-    for node in world.nodes.values():
-        listener = Listener(name="ZOOKEEPER", host=node.host, port=PORT)
-        wanted = ZooKeeperSettings(listener=listener, writable=True)
-        node.settings = replace(node.settings, zookeeper=wanted)
-    found = world.run(Scenario(world, history, faults_s).run())
-    return world, history, [*found.unexpected, *violations(history)]
-
-
-def main() -> int:
-    parser = argparse.ArgumentParser(prog="python -m tests.simulation.zookeeper")
-    parser.add_argument("--seed", type=int, help="run this one and tell its story")
-    parser.add_argument("--seeds", type=int, default=20)
-    parser.add_argument("--first", type=int, default=1)
-    parser.add_argument("--seconds", type=float, default=FAULTS_S, help="of faults, in simulated time")
-    options = parser.parse_args()
-    one = options.seed is not None
-    seeds = [options.seed] if one else range(options.first, options.first + options.seeds)
-    failed = 0
-    for seed in seeds:
-        world, history, wrong = simulate(seed, readable=one, faults_s=options.seconds)
-        print("\n".join(world.story), end="\n" if one else "")
-        print(
-            f"seed {seed}: {len(history.told)} things told, hash {world.hash:08x}, {len(wrong)} violations", flush=True
-        )
-        for each in wrong[:5]:
-            print(f"  {each}", flush=True)
-        failed += bool(wrong)
-    return 1 if failed else 0
-
+SCENARIO = Scenario(shape=lambda seed, _: World(seed=seed), features=(ZooKeeper,), faults_s=20.0, invariants=("I17",))
 
 if __name__ == "__main__":
-    sys.exit(main())
+    from tests.simulation.__main__ import main
+
+    sys.exit(main(["--scenario", "zookeeper", *sys.argv[1:]]))

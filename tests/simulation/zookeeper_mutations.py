@@ -1,17 +1,12 @@
-"""Deliberate ZooKeeper port bugs that only tests enable: `python -m tests.simulation.zookeeper_mutations [names]`.
-
-Counts the seeds of `tests.simulation.zookeeper` until a checker finds the bug. As in `mutations`, each bug is injected
-where it would occur in this code.
-"""
+"""Deliberate ZooKeeper port bugs that only tests enable."""
 
 from __future__ import annotations
 
 import asyncio
 import contextlib
-import sys
 from collections.abc import Callable, Iterator
 from dataclasses import replace
-from typing import Any, Final
+from typing import Any
 
 from raftkafka.broker.zookeeper.changes import ChangeQueue
 from raftkafka.broker.zookeeper.reading import Reader
@@ -22,13 +17,9 @@ from raftkafka.metadata.znodes.draft import TreeDraft
 from raftkafka.metadata.znodes.expiry import SessionClocks
 from raftkafka.model.zookeeper.events import WatchedEvent
 from raftkafka.model.zookeeper.sessions import ConnectRequest
-from tests.simulation.detection import Detection, Mutation, print_table, search
+from tests.simulation.detection import Bug, Hunts
 from tests.simulation.mutations import _replaced
-from tests.simulation.zookeeper import simulate
-
-SEEDS_MAX = 100
-FAULTS_S = 20.0
-Bug = contextlib.AbstractContextManager[None]
+from tests.simulation.zookeeper import SCENARIO
 
 
 @contextlib.contextmanager
@@ -176,31 +167,19 @@ def say_it_is_done_before_it_is() -> Bug:
     return _replaced(ChangeQueue, "_carry_out", carry_out)
 
 
-MUTATIONS: Final[dict[str, Mutation]] = {
-    bug.__name__: bug
-    for bug in (
-        count_zxids_from_the_start_of_the_node,
-        tell_events_later,
-        tell_the_last_event_first,
-        leave_watches_that_have_fired,
-        forget_what_was_missed,
-        forget_the_watches_of_others,
-        leave_ephemerals,
-        never_expire,
-        hear_nobody,
-        drop_ephemerals_of_who_moves,
-        count_every_other_change,
-        say_it_is_done_before_it_is,
-    )
-}
-
-
-def detect(name: str, seeds_max: int = SEEDS_MAX, *, first: int = 1, faults_s: float = FAULTS_S) -> Detection:
-    """See `detection.search`."""
-    return search(
-        name, MUTATIONS[name], lambda seed: simulate(seed, faults_s=faults_s)[2], seeds_max=seeds_max, first=first
-    )
-
-
-if __name__ == "__main__":
-    sys.exit(print_table("python -m tests.simulation.zookeeper_mutations", MUTATIONS, detect, seeds_max=SEEDS_MAX))
+HUNTS = Hunts(
+    SCENARIO,
+    count_zxids_from_the_start_of_the_node,
+    tell_events_later,
+    tell_the_last_event_first,
+    leave_watches_that_have_fired,
+    forget_what_was_missed,
+    forget_the_watches_of_others,
+    leave_ephemerals,
+    never_expire,
+    hear_nobody,
+    drop_ephemerals_of_who_moves,
+    count_every_other_change,
+    say_it_is_done_before_it_is,
+    seeds_max=100,
+)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
+from itertools import islice
 
 from tests.simulation.checkers import (
     acknowledged_survives,
@@ -50,12 +51,6 @@ CHECKERS: dict[str, Callable[[History], Iterable[str]]] = {
 }
 
 
-def violations(history: History) -> list[str]:
+def violations(history: History, invariants: Iterable[str] = CHECKERS) -> list[str]:
     """Return at most three violations per invariant: the first ones are the most informative."""
-    found: list[str] = []
-    for check in CHECKERS.values():
-        for number, violation in enumerate(check(history)):
-            if number == 3:
-                break
-            found.append(violation)
-    return found
+    return [each for name in invariants for each in islice(CHECKERS[name](history), 3)]

@@ -1,14 +1,12 @@
-"""Deliberate bugs in consumer groups: `python -m tests.simulation.consumer_groups.mutations [names]`.
+"""Deliberate bugs in consumer groups.
 
-Counts the seeds until a check finds the bug. The first four matter when heartbeats are frequent and time out soon.
+The first four matter when heartbeats are frequent and time out soon.
 """
 
 from __future__ import annotations
 
-import contextlib
-import sys
 from dataclasses import replace
-from typing import Any, Final
+from typing import Any
 
 from raftkafka.broker.groups.assigning import Assigning
 from raftkafka.broker.groups.consumer_groups import ConsumerGroups
@@ -20,12 +18,9 @@ from raftkafka.group.consumer.roster import Roster
 from raftkafka.group.consumer.values import FIRST_EPOCH, Kind
 from raftkafka.group.loading import LoadedGroups
 from raftkafka.model.errors import ApiError, ErrorCode
-from tests.simulation.consumer_groups.scenario import simulate
-from tests.simulation.detection import Detection, Mutation, print_table, search
+from tests.simulation.consumer_groups.scenario import SCENARIO
+from tests.simulation.detection import Bug, Hunts
 from tests.simulation.mutations import _replaced
-
-SEEDS_MAX = 200
-Bug = contextlib.AbstractContextManager[None]
 
 
 def send_an_assignment_once() -> Bug:
@@ -188,35 +183,22 @@ def load_only_in_the_order_of_writing() -> Bug:
     return _replaced(LoadedGroups, "_feed_consumer", make)
 
 
-MUTATIONS: Final[dict[str, Mutation]] = {
-    each.__name__: each
-    for each in (
-        send_an_assignment_once,
-        fence_the_previous_epoch_without_a_list,
-        take_an_unapplied_assignment_for_a_release,
-        advance_a_member_that_missed_a_response,
-        grant_what_is_not_released,
-        respond_before_the_change_is_committed,
-        take_commits_of_any_older_epoch,
-        wait_for_ever_for_a_release,
-        overlook_changed_topics,
-        revoke_everything_for_a_new_target,
-        let_a_twin_replace_a_static_member,
-        rebalance_when_a_static_member_returns,
-        forget_assignments_in_an_upgrade,
-        forget_offsets_in_an_upgrade,
-        start_the_epochs_again_in_an_upgrade,
-        load_only_in_the_order_of_writing,
-    )
-}
-
-
-def detect(name: str, seeds_max: int = SEEDS_MAX, *, first: int = 1) -> Detection:
-    """See `detection.search`."""
-    return search(name, MUTATIONS[name], lambda seed: simulate(seed).violations, seeds_max=seeds_max, first=first)
-
-
-if __name__ == "__main__":
-    sys.exit(
-        print_table("python -m tests.simulation.consumer_groups.mutations", MUTATIONS, detect, seeds_max=SEEDS_MAX)
-    )
+HUNTS = Hunts(
+    SCENARIO,
+    send_an_assignment_once,
+    fence_the_previous_epoch_without_a_list,
+    take_an_unapplied_assignment_for_a_release,
+    advance_a_member_that_missed_a_response,
+    grant_what_is_not_released,
+    respond_before_the_change_is_committed,
+    take_commits_of_any_older_epoch,
+    wait_for_ever_for_a_release,
+    overlook_changed_topics,
+    revoke_everything_for_a_new_target,
+    let_a_twin_replace_a_static_member,
+    rebalance_when_a_static_member_returns,
+    forget_assignments_in_an_upgrade,
+    forget_offsets_in_an_upgrade,
+    start_the_epochs_again_in_an_upgrade,
+    load_only_in_the_order_of_writing,
+)

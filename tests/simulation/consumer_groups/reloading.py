@@ -8,6 +8,7 @@ from random import Random
 from typing import Any
 
 from raftkafka.broker.groups.shard import GroupShard
+from raftkafka.group.classic import ClassicMembership
 from raftkafka.group.consumer.membership import ConsumerMembership
 from raftkafka.group.effects import GroupState
 from raftkafka.group.loading import LoadedGroups
@@ -113,7 +114,7 @@ def _facts(groups: Iterable[Any], *, stable: set[str]) -> dict[tuple[str, ...], 
             for member in membership.members:
                 for part in ("profile", "target", "holding"):
                     facts[name, member.member_id, part] = getattr(member, part)
-        elif name in stable:
+        elif name in stable and isinstance(membership, ClassicMembership):
             facts[name, "generation"] = membership.generation
             facts |= {(name, each.member_id, "assignment"): each.assignment for each in membership.members}
     return facts

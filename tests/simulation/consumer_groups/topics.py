@@ -45,7 +45,9 @@ def some_subscription(random: Random, *, is_classic: bool) -> Subscription:
 class Topics:
     """Clients see the newest metadata of any node, which they would eventually learn from Metadata."""
 
-    def __init__(self, world: World, random: Random, actions: Counter[str]) -> None:
+    def __init__(self, world: World, random: Random, actions: Counter[str], *, are_own: bool = True) -> None:
+        self._are_own = are_own
+        """The topics of other features are only grown."""
         self.world = world
         self.random = random
         self.actions = actions
@@ -74,18 +76,19 @@ class Topics:
 
     async def create(self) -> None:
         async with self._admin() as admin:
-            for name in (*LASTING, RETURNING):
+            for name in (*LASTING, RETURNING) if self._are_own else ():
                 await self._create(admin, name)
 
     async def change(self) -> None:
         """Runs while `is_changing`."""
+        names = (*LASTING, PASSING, RETURNING, RETURNING) if self._are_own else LASTING
         mean_pause_s = self.random.choice([0.7, 2.0, 6.0])
         async with self._admin() as admin:
             while self.is_changing:
                 await asyncio.sleep(0.2)
                 if self.random.random() < 0.2 / mean_pause_s:
                     try:
-                        await self._change(admin, self.random.choice([*LASTING, PASSING, RETURNING, RETURNING]))
+                        await self._change(admin, self.random.choice(names))
                     except RaftKafkaError as error:
                         self.world.tell(f"the operator is told: {error}")
 

@@ -23,8 +23,8 @@ class TightCluster(Cluster):
 
     has_room_to_spread = False
 
-    def __init__(self, seed: int, *, readable: bool = False) -> None:
-        super().__init__(seed, readable=readable)
+    def __init__(self, seed: int, choices: Random) -> None:
+        super().__init__(seed, choices)
         random = Random(seed ^ 0xD15C)
         rate, fetch_bytes = random.choice([100_000, 300_000, 50 << 20]), random.choice([32 << 10, 1 << 20])
         segment_bytes = random.choice([100_000, 1 << 20])

@@ -1,11 +1,10 @@
-"""Deliberate bugs that let one fault take more with it: `python -m tests.simulation.containment.mutations`."""
+"""Deliberate bugs that let one fault take more with it."""
 
 from __future__ import annotations
 
-import sys
 from collections.abc import Iterator
-from contextlib import AbstractContextManager, contextmanager
-from typing import Any, Final, NamedTuple
+from contextlib import contextmanager
+from typing import Any
 
 from raftkafka.adapters.raft.history_guard import HistoryGuard
 from raftkafka.adapters.raft.messages import HistoryReport
@@ -16,13 +15,10 @@ from raftkafka.model.disk_room import DiskRoom
 from raftkafka.model.errors import InvariantViolationError
 from raftkafka.model.lineage import Lineage
 from raftkafka.node.lifecycle import Node
-from tests.simulation.containment.scenario import simulate
-from tests.simulation.detection import Detection, Mutation, print_table, search
+from tests.simulation.containment.scenario import SCENARIO
+from tests.simulation.detection import Bug, Hunt, Hunts
 from tests.simulation.mutations import _replaced
 from tests.simulation.upkeep.mutations import finish_a_move_before_the_copy
-
-SEEDS_MAX = 200
-Bug = AbstractContextManager[None]
 
 
 def _returning(owner: type, name: str, result: object) -> Bug:
@@ -77,39 +73,13 @@ def never_restart_a_task() -> Bug:
     return _replaced(background, "_supervise", lambda _: run_once)
 
 
-class Hunt(NamedTuple):
-    """A bug, the invariant that must catch it, and the faults that it needs."""
-
-    bug: Mutation
-    invariant: str
-    faults: tuple[str, ...]
-
-
-HUNTS: Final = {
-    each.bug.__name__: each
-    for each in (
-        Hunt(ignore_the_disks, "C1", ("gone",)),
-        Hunt(copy_into_the_margin, "C1", ("disk_fills",)),
-        Hunt(never_withdraw_a_move, "C1", ("disk_fills",)),
-        Hunt(trust_the_cluster_id, "C2", ("wiped_majority",)),
-        Hunt(finish_a_move_before_the_copy, "C2", ("kill",)),
-        Hunt(end_the_node_for_any_task, "I17", ("task_failure",)),
-        Hunt(never_restart_a_task, "I17", ("task_failure",)),
-    )
-}
-MUTATIONS: Final = {name: each.bug for name, each in HUNTS.items()}
-
-
-def detect(name: str, seeds_max: int = SEEDS_MAX) -> Detection:
-    """See `detection.search`. A seed counts only if the bug's own invariant is among those that it violates."""
-    hunt = HUNTS[name]
-
-    def violations(seed: int) -> list[str]:
-        found = simulate(seed, faults=hunt.faults).violations
-        return found if any(each.startswith(f"{hunt.invariant}:") for each in found) else []
-
-    return search(name, hunt.bug, violations, seeds_max=seeds_max, first=1)
-
-
-if __name__ == "__main__":
-    sys.exit(print_table("python -m tests.simulation.containment.mutations", MUTATIONS, detect, seeds_max=SEEDS_MAX))
+HUNTS = Hunts(
+    SCENARIO,
+    Hunt(ignore_the_disks, "C1", ("gone",)),
+    Hunt(copy_into_the_margin, "C1", ("disk_fills",)),
+    Hunt(never_withdraw_a_move, "C1", ("disk_fills",)),
+    Hunt(trust_the_cluster_id, "C2", ("wiped_majority",)),
+    Hunt(finish_a_move_before_the_copy, "C2", ("kill",)),
+    Hunt(end_the_node_for_any_task, "I17", ("task_failure",)),
+    Hunt(never_restart_a_task, "I17", ("task_failure",)),
+)

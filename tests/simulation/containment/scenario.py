@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from random import Random
+from dataclasses import replace
 
 from raftkafka.metadata.image import Image, PartitionState
 from tests.simulation.containment.clients import BulkApplications
@@ -12,12 +12,13 @@ from tests.simulation.containment.copies import Copies
 from tests.simulation.containment.faults import ContainmentFaults
 from tests.simulation.containment.space import Space
 from tests.simulation.containment.wipe import WIPED_MAJORITY, Wipe
+from tests.simulation.health import left_over
 from tests.simulation.history import ClientPartition
-from tests.simulation.run import Outcome, left_over
+from tests.simulation.run import Run
 from tests.simulation.upkeep import rest
-from tests.simulation.upkeep.scenario import REST_S, Scenario
+from tests.simulation.upkeep.scenario import REST_S, Upkeep
+from tests.simulation.upkeep.scenario import SCENARIO as UPKEEP
 
-FAULTS_S = 6.0
 WIPE_CHANCE = 0.25
 STILL_S = 3.0
 """A working controller withdraws a move within this time."""
@@ -25,16 +26,18 @@ SLACK_BYTES = 10_000
 """The last writes leave this much to batch headers, indexes and Raft."""
 
 
-class Containment(Scenario):
+class Containment(Upkeep):
     cluster: TightCluster
     applications: BulkApplications
     applications_type = BulkApplications
     faults_type = ContainmentFaults
+    own_faults = (WIPED_MAJORITY,)
 
-    def __init__(self, cluster: TightCluster, *, faults: tuple[str, ...] | None, without: tuple[str, ...]) -> None:
-        super().__init__(cluster, faults=faults, without=(*without, WIPED_MAJORITY))
+    def __init__(self, run: Run) -> None:
+        super().__init__(run)
+        cluster, faults = self.cluster, run.faults
         is_chosen = self.random.random() < WIPE_CHANCE if faults is None else WIPED_MAJORITY in faults
-        self._wipes = is_chosen and WIPED_MAJORITY not in without
+        self._wipes = is_chosen and WIPED_MAJORITY not in run.without
         self.operator.working = self.random.random() < 0.4
         self._spaces = {node_id: Space(cluster, node) for node_id, node in cluster.nodes.items()}
         self._copies = Copies(cluster)
@@ -51,10 +54,11 @@ class Containment(Scenario):
             for node_id in state.isr:
                 self._spaces[node_id].in_sync(partition)
 
-    async def run(self, faults_s: float) -> None:
-        await super().run(faults_s)
+    async def inspect(self) -> None:
+        await super().inspect()
+        self.observer.hosts.clear()  # U1 to U8 do not hold across two histories
         if self._wipes and self.history.healed:
-            self._found += await Wipe(self.cluster, Random(self.random.getrandbits(64))).run()
+            self._found += await Wipe(self.cluster, self.new_random()).run()
         self.cluster.upkeep.actions["segment with acknowledged records deleted"] += self._copies.deletions
 
     async def fill(self) -> bool:
@@ -124,13 +128,4 @@ class Containment(Scenario):
         return [*refusals, *unexplained[:3], *self._copies.violations[:3], *self._found[:3], *super().violations()]
 
 
-def simulate(
-    seed: int,
-    *,
-    readable: bool = False,
-    faults_s: float = FAULTS_S,
-    faults: tuple[str, ...] | None = None,
-    without: tuple[str, ...] = (),
-) -> Outcome:
-    """Run one seed and check everything."""
-    return Containment(TightCluster(seed, readable=readable), faults=faults, without=without).outcome(faults_s)
+SCENARIO = replace(UPKEEP, shape=TightCluster, features=(Containment,), faults_s=6.0)

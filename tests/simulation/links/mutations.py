@@ -1,15 +1,11 @@
-"""Deliberate bugs in links: `python -m tests.simulation.links.mutations [names]`.
-
-Counts the seeds until a check finds the bug.
-"""
+"""Deliberate bugs in links."""
 
 from __future__ import annotations
 
 import contextlib
-import sys
 from collections.abc import Iterator
 from dataclasses import replace
-from typing import Any, Final
+from typing import Any
 
 from raftkafka.broker.links import verification
 from raftkafka.broker.links.copy import Copy
@@ -20,12 +16,9 @@ from raftkafka.broker.partitions.partition import Partition
 from raftkafka.model.api.links import MirrorState
 from raftkafka.record.header import iter_headers
 from raftkafka.replica.producers import ProducerTable
-from tests.simulation.detection import Detection, Mutation, print_table, search
-from tests.simulation.links.run import simulate
+from tests.simulation.detection import Bug, Hunts
+from tests.simulation.links.scenario import SCENARIO
 from tests.simulation.mutations import _replaced
-
-SEEDS_MAX = 400
-Bug = contextlib.AbstractContextManager[None]
 
 
 async def _skip(*given: Any) -> None:
@@ -126,27 +119,17 @@ def _all(*bugs: Bug) -> Iterator[None]:
         yield
 
 
-MUTATIONS: Final[dict[str, Mutation]] = {
-    each.__name__: each
-    for each in (
-        copy_no_markers,
-        continue_without_comparing,
-        take_writes_while_sealed,
-        promote_with_a_lag,
-        skip_the_last_offsets,
-        copy_offsets_beyond_the_end,
-        leave_transactions_open,
-        remember_the_producers_of_the_source,
-        keep_the_log_start,
-        miss_compacted_markers,
-    )
-}
-
-
-def detect(name: str, seeds_max: int = SEEDS_MAX, *, first: int = 1) -> Detection:
-    """See `detection.search`."""
-    return search(name, MUTATIONS[name], lambda seed: simulate(seed).violations, seeds_max=seeds_max, first=first)
-
-
-if __name__ == "__main__":
-    sys.exit(print_table("python -m tests.simulation.links.mutations", MUTATIONS, detect, seeds_max=SEEDS_MAX))
+HUNTS = Hunts(
+    SCENARIO,
+    copy_no_markers,
+    continue_without_comparing,
+    take_writes_while_sealed,
+    promote_with_a_lag,
+    skip_the_last_offsets,
+    copy_offsets_beyond_the_end,
+    leave_transactions_open,
+    remember_the_producers_of_the_source,
+    keep_the_log_start,
+    miss_compacted_markers,
+    seeds_max=400,
+)

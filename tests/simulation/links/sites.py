@@ -73,7 +73,7 @@ def some_plot(random: Random) -> Plot:
     )
 
 
-def make_world(seed: int, plot: Plot, *, readable: bool = False, beside: World | None = None) -> World:
+def make_world(seed: int, plot: Plot, *, beside: World | None = None) -> World:
     """The source, or with `beside` the target."""
     random = Random(2 * seed + (beside is not None))
     world = World(
@@ -81,7 +81,6 @@ def make_world(seed: int, plot: Plot, *, readable: bool = False, beside: World |
         nodes=plot.source_nodes if beside is None else plot.target_nodes,
         prefix="source" if beside is None else "target",
         beside=beside,
-        readable=readable,
         log=LogSettings(
             min_insync_replicas=2,
             segment_bytes=random.choice([1, 4, 1_024]) << 10,

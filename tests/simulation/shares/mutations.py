@@ -1,15 +1,10 @@
-"""Deliberate bugs in share groups: `python -m tests.simulation.shares.mutations [names]`.
-
-Counts the seeds until a check finds the bug.
-"""
+"""Deliberate bugs in share groups."""
 
 from __future__ import annotations
 
 import asyncio
-import contextlib
-import sys
 from dataclasses import replace
-from typing import Any, Final
+from typing import Any
 
 from raftkafka.broker.shares.acknowledging import Acknowledging
 from raftkafka.broker.shares.batches import Batches
@@ -21,12 +16,9 @@ from raftkafka.model.errors import ApiError
 from raftkafka.share import snapshot
 from raftkafka.share.deliveries import Deliveries
 from raftkafka.share.spans import State
-from tests.simulation.detection import Detection, Mutation, print_table, search
+from tests.simulation.detection import Bug, Hunts
 from tests.simulation.mutations import _replaced
-from tests.simulation.shares.scenario import simulate
-
-SEEDS_MAX = 200
-Bug = contextlib.AbstractContextManager[None]
+from tests.simulation.shares.scenario import SCENARIO
 
 
 def store_records_in_flight_as_finished() -> Bug:
@@ -191,32 +183,21 @@ def count_finished_records_as_lag() -> Bug:
     return _replaced(snapshot, "lag", lambda _: lag)
 
 
-MUTATIONS: Final[dict[str, Mutation]] = {
-    each.__name__: each
-    for each in (
-        store_records_in_flight_as_finished,
-        start_added_partitions_at_their_end,
-        take_acknowledgements_of_any_member,
-        release_the_records_of_all_members,
-        ignore_renewals,
-        confirm_before_it_is_stored,
-        load_only_the_start_offset,
-        forget_delivery_counts,
-        deliver_undecided_records,
-        deliver_aborted_records,
-        take_any_claim,
-        keep_the_session_of_a_lost_connection,
-        deliver_beyond_the_lock_limit,
-        archive_when_a_letter_fails,
-        count_finished_records_as_lag,
-    )
-}
-
-
-def detect(name: str, seeds_max: int = SEEDS_MAX, *, first: int = 1) -> Detection:
-    """See `detection.search`."""
-    return search(name, MUTATIONS[name], lambda seed: simulate(seed).violations, seeds_max=seeds_max, first=first)
-
-
-if __name__ == "__main__":
-    sys.exit(print_table("python -m tests.simulation.shares.mutations", MUTATIONS, detect, seeds_max=SEEDS_MAX))
+HUNTS = Hunts(
+    SCENARIO,
+    store_records_in_flight_as_finished,
+    start_added_partitions_at_their_end,
+    take_acknowledgements_of_any_member,
+    release_the_records_of_all_members,
+    ignore_renewals,
+    confirm_before_it_is_stored,
+    load_only_the_start_offset,
+    forget_delivery_counts,
+    deliver_undecided_records,
+    deliver_aborted_records,
+    take_any_claim,
+    keep_the_session_of_a_lost_connection,
+    deliver_beyond_the_lock_limit,
+    archive_when_a_letter_fails,
+    count_finished_records_as_lag,
+)

@@ -6,12 +6,10 @@
 from __future__ import annotations
 
 import asyncio
-import time
 from collections import Counter
-from dataclasses import replace
 from itertools import count, pairwise
 from random import Random
-from typing import Final
+from typing import Any, Final
 
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.settings.values import (
@@ -20,20 +18,19 @@ from raftkafka.model.settings.values import (
     LogSettings,
     ReplicaSettings,
     ShareGroupSettings,
-    TransactionSettings,
 )
-from tests.simulation import run
-from tests.simulation.faults import Faults
+from tests.simulation.health import FORM_S, HEAL_S
+from tests.simulation.run import Feature, Run, Scenario, Tally, configure
 from tests.simulation.shares import checks, producers
 from tests.simulation.shares.history import Rules, ShareHistory, Stored
 from tests.simulation.shares.logs import Logs
 from tests.simulation.shares.operator import Operator
 from tests.simulation.shares.queue import GROUP, Queue
 from tests.simulation.shares.worker import Worker
+from tests.simulation.storm import Storm
 from tests.simulation.world import CLIENTS, World
 
-FAULTS_S: Final = 2.0
-DRAIN_S: Final = run.HEAL_S
+DRAIN_S: Final = HEAL_S
 """S1: time for the cluster to heal, for old members to expire, and for transactions, locks and back-offs to end."""
 
 
@@ -53,16 +50,9 @@ def some_rules(random: Random) -> Rules:
     )
 
 
-def make_world(seed: int, rules: Rules, *, readable: bool = False) -> World:
-    random = Random(seed ^ 0x932)
-    share = ShareGroupSettings(
-        session_timeout_ms=1_500,
-        record_lock_duration_ms=round(rules.lock_s * 1000),
-        partition_max_record_locks=rules.locks_max,
-    )
+def make_world(seed: int, random: Random) -> World:
     world = World(
         seed=seed,
-        readable=readable,
         log=LogSettings(min_insync_replicas=2, index_interval_bytes=200, cleaner_backoff_ms=1_000),
         replica=ReplicaSettings(lag_time_max_ms=1_500, fetch_wait_max_ms=1_000),
         controller=ControllerSettings(
@@ -76,62 +66,77 @@ def make_world(seed: int, rules: Rules, *, readable: bool = False) -> World:
             offsets_topic_num_partitions=1,
             offsets_topic_segment_bytes=random.choice([4, 1_024]) << 10,
             offsets_commit_timeout_ms=random.choice([500, 2_000]),
-            share=share,
         ),
     )
     world.look_interval_s = 5.0  # this scenario does not check the replicas
-    for node in world.nodes.values():
-        transactions = TransactionSettings(abort_interval_ms=1_000, topic_num_partitions=1)
-        node.settings = replace(node.settings, transactions=transactions)
+    configure(world.nodes.values(), "transactions", abort_interval_ms=1_000, topic_num_partitions=1)
     return world
 
 
-class Scenario:
-    def __init__(self, world: World, rules: Rules) -> None:
-        self.world = world
-        self.random = Random(world.random.getrandbits(64))
+class ShareGroup(Feature):
+    """The workers of one share group, its producers and its operator. `fixed` replaces rules that the seed chooses."""
+
+    def __init__(self, run: Run, *, moves_leaders: bool = True, **fixed: Any) -> None:
+        super().__init__(run)
+        rules = some_rules(Random(run.seed ^ 0x1191))._replace(**fixed)
+        share = ShareGroupSettings(
+            session_timeout_ms=1_500,
+            record_lock_duration_ms=round(rules.lock_s * 1000),
+            partition_max_record_locks=rules.locks_max,
+        )
+        configure(self.world.nodes.values(), "groups", share=share)
+        self.world.tell(str(rules))
         self.history = ShareHistory(rules=rules)
-        self.queue = Queue(world=world, history=self.history, mischief=self.random.choice([0.3, 1.0, 2.0]))
+        mischief = self.random.choice([0.3, 1.0, 2.0])
+        self.queue = Queue(world=self.world, history=self.history, mischief=mischief, actions=self.actions)
+        self._moves_leaders = moves_leaders
         self._workers = count(1)
+        run.observers.append(Logs(self.queue).copying())
 
-    def _random(self) -> Random:
-        return Random(self.random.getrandbits(64))
+    async def set_up(self) -> None:
+        self._operator = Operator(self.queue, self.new_random())
+        await self.run.client(self._operator.admin.start())
+        await self.run.client(self._operator.set_up())
+        await self.world.until(self._is_configured, timeout_s=FORM_S)
 
-    async def run(self, *, faults_s: float, faults: tuple[str, ...] | None, without: tuple[str, ...]) -> None:
-        world, random = self.world, self.random
-        storm = Faults(world, self._random(), names=faults, without=without)
-        storm.mean_pause_s = random.choice([0.5, 1.0, 1.5])
-        storm.mean_repair_s = random.choice([0.3, 0.3, 1.0, 2.0])
-        world.network.delay_s = random.choice([0.0001, 0.0005, 0.005])
-        for node_id in world.nodes:
-            world.boot(node_id)
-        if not await world.until(world.ready, timeout_s=run.FORM_S):
-            self.history.unexpected.append("the cluster did not form")
-            return
-        supervising = world.loop.create_task(storm.supervise())
-        operator = Operator(self.queue, self._random())
-        await world.as_client(operator.admin.start())
-        await world.as_client(operator.set_up())
-        await world.until(self._is_configured, timeout_s=run.FORM_S)
-        writing = [world.as_client(producers.produce(self.queue, self._random()))]
-        if not self.history.rules.is_compacted and random.random() < (
-            0.7 if self.history.rules.is_read_committed else 0.1
-        ):
-            writing.append(world.as_client(producers.transact(self.queue, self._random())))
-        working = [world.as_client(self._keep_worker(self._random())) for _ in range(random.choice([2, 3, 3]))]
-        await world.until(lambda: self.queue.has_had_member, timeout_s=run.FORM_S)
-        world.tell(f"faults from here on: {', '.join(storm.names)}, every {storm.mean_pause_s:g} s")
-        working += [world.as_client(operator.move_leaders()), world.as_client(operator.disturb())]
-        working.append(world.loop.create_task(storm.run()))
-        await asyncio.sleep(faults_s)
-        _end(working)
-        storm.heal()
+    async def start(self) -> None:
+        client, random, rules = self.run.client, self.random, self.history.rules
+        self._writing = [client(producers.produce(self.queue, self.new_random()))]
+        if not rules.is_compacted and random.random() < (0.7 if rules.is_read_committed else 0.1):
+            self._writing.append(client(producers.transact(self.queue, self.new_random())))
+        self._working = [client(self._keep_worker(self.new_random())) for _ in range(random.choice([2, 3, 3]))]
+        await self.world.until(lambda: self.queue.has_had_member, timeout_s=FORM_S)
+
+    async def strike(self) -> None:
+        if self._moves_leaders:
+            self._working.append(self.run.client(self._operator.move_leaders()))
+        self._working.append(self.run.client(self._operator.disturb()))
+
+    async def calm(self) -> None:
+        for task in self._working:
+            task.cancel()
         self.queue.is_calm = True
-        await world.as_client(self._come_to_rest(operator, writing))
-        _end([supervising, *writing])
+
+    async def finish(self) -> None:
+        await self.run.client(self._come_to_rest(self._operator, self._writing))
+
+    async def inspect(self) -> None:
+        if led := self.run.history.led:
+            topic_id = self.queue.topic.topic_id
+            self.history.leaders = {(e.partition[1], e.leader_epoch): e.node for e in led if e.partition[0] == topic_id}
+        self.actions += _counts(self.history)
+        self.actions["runs with a new leader"] = min(1, self.actions["new leaders"])
+        self.actions["runs with a new coordinator"] = min(1, self.actions["new coordinators"])
+
+    def violations(self) -> list[str]:
+        return checks.violations(self.history)
+
+    def tally(self) -> Tally:
+        confirmed = [each.code is ErrorCode.NONE for each in self.history.acknowledged for _ in each.types]
+        return Tally(confirmed.count(True), confirmed.count(False), len(self.history.delivered))
 
     def _is_configured(self) -> bool:
-        return all(each.node and GROUP in each.node.image.group_configs for each in self.world.nodes.values())
+        return all(GROUP in each.node.image.group_configs for each in self.world.nodes.values() if each.node)
 
     async def _keep_worker(self, random: Random) -> None:
         while True:
@@ -139,7 +144,7 @@ class Scenario:
             await asyncio.sleep(random.choice([0.01, 0.3]))
 
     def _worker(self) -> Worker:
-        return Worker(self.queue, self._random(), f"w{next(self._workers)}")
+        return Worker(self.queue, self.new_random(), f"w{next(self._workers)}")
 
     async def _come_to_rest(self, operator: Operator, writing: list[asyncio.Task[None]]) -> None:
         """Read the lag of what the faults have left. Then one worker accepts all of it."""
@@ -149,11 +154,11 @@ class Scenario:
                 await operator.create_letters_topic()
                 await asyncio.gather(*writing)
                 await operator.read_lag()
-                working = asyncio.create_task(self._worker().live(2 * DRAIN_S))
+                working = self.run.background(self._worker().live(2 * DRAIN_S))
                 try:
                     await world.until(lambda: not self._undone(), timeout_s=2 * DRAIN_S)
                 finally:
-                    _end([working])
+                    working.cancel()
                 await operator.read_lag()
         except TimeoutError:
             history.undone.append(f"after {DRAIN_S:g} s without faults: {self._undone() or 'a client is stuck'}")
@@ -176,13 +181,6 @@ class Scenario:
         return sum(len(each.parts.shares.sessions) for each in nodes)
 
 
-def _end(tasks: list[asyncio.Task[None]]) -> None:
-    """A task that has failed must not go unnoticed."""
-    for task in tasks:
-        if not task.cancel() and not task.cancelled():
-            task.result()
-
-
 def _counts(history: ShareHistory) -> Counter[str]:
     counts = Counter({"letters": len(history.letters), "lags read": len(history.lags)})
     for each in history.acknowledged:
@@ -198,42 +196,20 @@ def _counts(history: ShareHistory) -> Counter[str]:
     return counts
 
 
-def simulate(
-    seed: int,
-    *,
-    readable: bool = False,
-    faults_s: float = FAULTS_S,
-    faults: tuple[str, ...] | None = None,
-    without: tuple[str, ...] = (),
-) -> run.Outcome:
-    """Run one seed and check everything."""
-    began = time.perf_counter()
-    rules = some_rules(Random(seed ^ 0x1191))
-    world = make_world(seed, rules, readable=readable)
-    world.tell(str(rules))
-    scenario = Scenario(world, rules)
-    with Logs(scenario.queue).copying():
-        told = world.run(scenario.run(faults_s=faults_s, faults=faults, without=without))
-    history = scenario.history
-    history.unexpected += told.unexpected
-    if told.led:
-        topic_id = scenario.queue.topic.topic_id
-        history.leaders = {(e.partition[1], e.leader_epoch): e.node for e in told.led if e.partition[0] == topic_id}
-    actions = scenario.queue.actions + _counts(history)
-    actions["runs with a new leader"] = min(1, actions["new leaders"])
-    actions["runs with a new coordinator"] = min(1, actions["new coordinators"])
-    codes = [each.code for each in history.acknowledged for _ in each.types]
-    return run.Outcome(
-        seed=seed,
-        violations=checks.violations(history),
-        hash=world.hash,
-        story=world.story,
-        faults=world.faults_injected,
-        acknowledged=codes.count(ErrorCode.NONE),
-        unacknowledged=len(codes) - codes.count(ErrorCode.NONE),
-        read=len(history.delivered),
-        stranded=False,
-        virtual_s=world.loop.now - 1_000,
-        real_s=time.perf_counter() - began,
-        actions=dict(+actions),
-    )
+class ShortStorm(Storm):
+    warm_up_s = 0.0
+
+    def tune(self) -> None:
+        self.faults.mean_pause_s = self.random.choice([0.5, 1.0, 1.5])
+        self.faults.mean_repair_s = self.random.choice([0.3, 0.3, 1.0, 2.0])
+        super().tune()
+
+    async def boot(self) -> None:
+        await super().boot()
+        self.supervise()
+
+    async def recover(self) -> None:
+        """The last worker starts while the cluster recovers."""
+
+
+SCENARIO = Scenario(shape=make_world, features=(ShareGroup, ShortStorm), faults_s=2.0, salt=0x932, invariants=("I17",))

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Callable, Iterator
+from itertools import islice
 from typing import Final
 
 from tests.simulation.transactions.history import Ended, Outcome, TxnHistory
@@ -162,7 +163,7 @@ def replicas_know(history: TxnHistory) -> Iterator[str]:
 
 
 def heals(history: TxnHistory) -> Iterator[str]:
-    if history.not_healed and not history.stranded:
+    if history.not_healed:
         yield f"T3: not healed: {history.not_healed}"
     for event in history.unexpected:
         yield f"I17: {event}"
@@ -185,10 +186,4 @@ CHECKS: Final[tuple[Callable[[TxnHistory], Iterator[str]], ...]] = (
 
 def violations(history: TxnHistory) -> list[str]:
     """Return at most three violations per check: the first ones are the most informative."""
-    found: list[str] = []
-    for check in CHECKS:
-        for number, violation in enumerate(check(history)):
-            if number == 3:
-                break
-            found.append(violation)
-    return found
+    return [each for check in CHECKS for each in islice(check(history), 3)]

@@ -122,7 +122,7 @@ class Client:
         self.links = Links(world, kind, random)
         self.partitions = PARTITIONS
         self.keys = 0
-        """The number of different keys; with 0, records have none."""
+        """The number of different keys; with 0, records have none, or in a compacted topic each has its own."""
         self.producer = (-1, -1)
         self._sequences: dict[int, int] = {}
         self._added: set[int] = set()
@@ -244,7 +244,8 @@ class Client:
             await self._add(partition)
         sequence = self._sequences.get(partition, 0)
         now_ms = int(self.world.client_clock.now_ms())
-        key = b"%d" % self.random.randrange(self.keys) if self.keys else None
+        unique = value if TOPIC in self.world.history.compacted else None
+        key = b"%d" % self.random.randrange(self.keys) if self.keys else unique
         batch = encode_records(
             [(key, value, now_ms, ())],
             producer_id=self.producer[0],

@@ -115,5 +115,4 @@ class TxnHistory:
     """All committed values by partition, read after everything was repaired."""
     final_offsets: dict[str, int] = field(default_factory=dict)
     not_healed: str = ""
-    stranded: bool = False
     unexpected: list[str] = field(default_factory=list)

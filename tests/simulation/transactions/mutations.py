@@ -1,15 +1,14 @@
-"""Deliberate transaction bugs that only tests enable: `python -m tests.simulation.transactions.mutations [names]`.
+"""Deliberate transaction bugs that only tests enable.
 
-Counts the seeds until a check finds the bug. As in `tests.simulation.mutations`, each is injected where it would occur.
+As in `tests.simulation.mutations`, each is injected where it would occur.
 """
 
 from __future__ import annotations
 
 import contextlib
-import sys
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from dataclasses import replace
-from typing import Any, Final
+from typing import Any
 
 from raftkafka.broker.coordinators.log import CoordinatorLog
 from raftkafka.broker.transactions.deadlines import Deadlines
@@ -24,13 +23,9 @@ from raftkafka.replica.aborted import AbortedTransactions
 from raftkafka.replica.producers import ProducerTable
 from raftkafka.transaction import decide
 from raftkafka.transaction.transaction import TransactionState
-from tests.simulation.detection import Detection, Mutation, print_table, search
+from tests.simulation.detection import Bug, Hunts
 from tests.simulation.mutations import _replaced
-from tests.simulation.transactions.scenario import simulate
-
-SEEDS_MAX = 300
-FAULTS_S = 5.0
-Bug = contextlib.AbstractContextManager[None]
+from tests.simulation.transactions.scenario import SCENARIO
 
 
 def lose_a_marker() -> Bug:
@@ -190,31 +185,21 @@ def forget_offsets_of_open_transactions() -> Bug:
     return _replaced(LoadedGroups, "feed", make)
 
 
-MUTATIONS: Final[dict[str, Mutation]] = {
-    each.__name__: each
-    for each in (
-        lose_a_marker,
-        send_markers_once,
-        check_no_epoch,
-        keep_the_epoch_of_the_last_client,
-        read_past_open_transactions,
-        forget_aborted_transactions,
-        end_before_the_decision_is_replicated,
-        leave_decisions_unfinished,
-        decide_anew_after_a_fail_over,
-        let_transactions_stay_open,
-        open_transactions_unasked,
-        show_offsets_before_the_commit,
-        forget_offsets_of_open_transactions,
-    )
-}
-
-
-def detect(name: str, seeds_max: int = SEEDS_MAX, *, first: int = 1, faults_s: float = FAULTS_S) -> Detection:
-    """See `detection.search`."""
-    violations: Callable[[int], list[str]] = lambda seed: simulate(seed, faults_s=faults_s).violations  # noqa: E731
-    return search(name, MUTATIONS[name], violations, seeds_max=seeds_max, first=first)
-
-
-if __name__ == "__main__":
-    sys.exit(print_table("python -m tests.simulation.transactions.mutations", MUTATIONS, detect, seeds_max=SEEDS_MAX))
+HUNTS = Hunts(
+    SCENARIO,
+    lose_a_marker,
+    send_markers_once,
+    check_no_epoch,
+    keep_the_epoch_of_the_last_client,
+    read_past_open_transactions,
+    forget_aborted_transactions,
+    end_before_the_decision_is_replicated,
+    leave_decisions_unfinished,
+    decide_anew_after_a_fail_over,
+    let_transactions_stay_open,
+    open_transactions_unasked,
+    show_offsets_before_the_commit,
+    forget_offsets_of_open_transactions,
+    seeds_max=300,
+    faults_s=5.0,
+)

@@ -7,14 +7,12 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import time
 from collections import defaultdict
-from dataclasses import replace
 from random import Random
 from typing import Final
 
 from raftkafka.broker.partitions.partition import Partition
-from raftkafka.client import Admin, ApiError, Consumer, TopicPartition
+from raftkafka.client import ApiError, Consumer, TopicPartition
 from raftkafka.model.api.committed_offsets import OffsetFetch, OffsetFetchGroup
 from raftkafka.model.api.groups import KEY_TYPE_GROUP
 from raftkafka.model.errors import CorruptionError, ErrorCode, RaftKafkaError
@@ -27,10 +25,11 @@ from raftkafka.replica.aborted import AbortedTransactions
 from raftkafka.replica.producers import ProducerTable
 from raftkafka.storage.batches import shape_at
 from raftkafka.storage.producer_state import note_batch
-from tests.simulation import kafka_protocol, run
-from tests.simulation.faults import Faults
-from tests.simulation.moves import Moves
-from tests.simulation.run import HEAL_S, Outcome, unsettled
+from tests.simulation import kafka_protocol
+from tests.simulation.health import unsettled
+from tests.simulation.moves import Moves, Reassignments
+from tests.simulation.run import Feature, Run, Scenario, Tally, configure, until_none
+from tests.simulation.storm import Storm
 from tests.simulation.transactions import checks
 from tests.simulation.transactions.client import (
     PARTITIONS,
@@ -44,20 +43,18 @@ from tests.simulation.transactions.client import (
     Links,
 )
 from tests.simulation.transactions.history import MarkerSeen, OffsetSeen, Scanned, Seen, StableOffset, TxnHistory
+from tests.simulation.workload import create_topic
 from tests.simulation.world import World
 
-NAMES: Final = ("shop", "bank", "till")
 ABORT_INTERVAL_MS: Final = 500
 ENDED_WITHIN_S: Final = TIMEOUT_MS / 1000 + ABORT_INTERVAL_MS / 1000 + 10
 """T3: after the last fault every transaction has its markers within this time."""
 LOOK_S: Final = 0.1
 
 
-def make_world(seed: int, *, readable: bool = False) -> World:
-    random = Random(seed ^ 0x7A45)
-    world = World(
+def make_world(seed: int, random: Random) -> World:
+    return World(
         seed=seed,
-        readable=readable,
         log=LogSettings(
             min_insync_replicas=2,
             segment_bytes=random.choice([2 << 10, 16 << 10, 1 << 20]),
@@ -69,29 +66,29 @@ def make_world(seed: int, *, readable: bool = False) -> World:
         ),
         groups=GroupSettings(offsets_topic_num_partitions=1, offsets_topic_segment_bytes=random.choice([2, 64]) << 10),
     )
-    for node in world.nodes.values():
-        settings = TransactionSettings(
-            abort_interval_ms=ABORT_INTERVAL_MS,
-            topic_num_partitions=2,
-            topic_segment_bytes=random.choice([4, 64]) << 10,
-        )
-        node.settings = replace(node.settings, transactions=settings)
-    return world
 
 
-class Scenario:
-    def __init__(self, world: World, history: TxnHistory) -> None:
-        self.world = world
-        self.history = history
-        self.random = Random(world.random.getrandbits(64))
+class Transactions(Feature):
+    """Producers with the ids `names`, one with the id `ghost` that leaves transactions open, and their readers."""
+
+    names: tuple[str, ...] = ("shop", "bank", "till")
+    ghost = "ghost"
+
+    def __init__(self, run: Run) -> None:
+        super().__init__(run)
+        for node in self.world.nodes.values():
+            settings = TransactionSettings(
+                abort_interval_ms=ABORT_INTERVAL_MS,
+                topic_num_partitions=2,
+                topic_segment_bytes=run.choices.choice([4, 64]) << 10,
+            )
+            configure([node], transactions=settings)
+        self.history = TxnHistory()
         self.going_on = True
         self.numbers: dict[str, int] = defaultdict(int)
         self.clients = 0
         self.readers = 0
         self._tasks: list[asyncio.Task[None]] = []
-
-    def _random(self) -> Random:
-        return Random(self.random.getrandbits(64))
 
     # Clients
 
@@ -132,11 +129,13 @@ class Scenario:
         kind = Kind(random.random() < 0.5, 2)
         while self.going_on:
             self.clients += 1
-            client = Client(self.world, self.history, random, name="ghost", label=f"ghost#{self.clients}", kind=kind)
+            client = Client(
+                self.world, self.history, random, name=self.ghost, label=f"{self.ghost}#{self.clients}", kind=kind
+            )
             with contextlib.suppress(FencedError, GaveUpError, AbortableError):
                 await client.init()
-                self.numbers["ghost"] += 1
-                await client.leave_open(self.numbers["ghost"])
+                self.numbers[self.ghost] += 1
+                await client.leave_open(self.numbers[self.ghost])
             client.links.close()
             await asyncio.sleep(random.uniform(1, 6))
 
@@ -197,7 +196,7 @@ class Scenario:
             auto_offset_reset="none",
             isolation_level="read_committed",
             busy_poll_us=0,
-            random=self._random(),
+            random=self.new_random(),
         ) as consumer:
             partitions = [TopicPartition(TOPIC, number) for number in ends]
             consumer.assign(partitions)
@@ -219,7 +218,7 @@ class Scenario:
     async def _watch_offsets(self, random: Random) -> None:
         links = Links(self.world, Kind(random.random() < 0.5, 2), random)
         while self.going_on:
-            name, stable = random.choice(NAMES), random.random() < 0.5
+            name, stable = random.choice(self.names), random.random() < 0.5
             asked_at = self.world.loop.now
             with contextlib.suppress(RaftKafkaError):
                 offset = await self._offset_of(links, name, stable=stable)
@@ -299,66 +298,31 @@ class Scenario:
 
     # The run
 
-    async def run(self, *, faults_s: float, faults: tuple[str, ...] | None, without: tuple[str, ...]) -> None:
-        world, history = self.world, self.history
-        storm = Faults(world, self._random(), names=faults, without=without)
-        world.network.delay_s = self.random.choice([0.0001, 0.0005, 0.005])
-        for node_id in world.nodes:
-            world.boot(node_id)
-        if not await world.until(world.ready, timeout_s=20):
-            history.not_healed = "the cluster did not form"
-            return
-        await world.as_client(self._create_topic())
-        looking = world.loop.create_task(self._look())
-        for name in NAMES:
+    async def set_up(self) -> None:
+        await self.run.client(create_topic(self.world, self.new_random(), TOPIC, num_partitions=PARTITIONS))
+
+    async def start(self) -> None:
+        world = self.world
+        self.run.background(self._look())
+        for name in self.names:
             kind = Kind(*self.random.choice([(False, 2), (True, 2), (True, 1), (False, 1)]))
-            self._tasks.append(world.as_client(self._keep_client(name, kind, self._random())))
+            self._tasks.append(world.as_client(self._keep_client(name, kind, self.new_random())))
         for work in (self._consume, self._consume, self._watch_offsets):
-            self._tasks.append(world.as_client(work(self._random())))
+            self._tasks.append(world.as_client(work(self.new_random())))
         if self.random.random() < 0.4:
-            self._tasks.append(world.as_client(self._vanish(self._random())))
-        moved = self.random.choice([(TOPIC, PARTITIONS), (TRANSACTIONS_TOPIC, 2), (OFFSETS_TOPIC, 1)])
-        moves = Moves(world, self._random(), topic=moved[0], partitions=moved[1], growing=[])
-        if self.random.random() < 0.6:
-            moves.start()
-        await asyncio.sleep(1)
-        world.tell(f"faults from here on: {', '.join(storm.names)}, every {storm.mean_pause_s:g} s")
-        striking = world.loop.create_task(storm.run())
-        supervising = world.loop.create_task(storm.supervise())
-        await asyncio.sleep(faults_s)
-        striking.cancel()
-        storm.heal()
-        await moves.stop()
-        await self._heal()
-        supervising.cancel()
-        looking.cancel()
+            self._tasks.append(world.as_client(self._vanish(self.new_random())))
 
-    async def _create_topic(self) -> None:
-        async with Admin(self.world.bootstrap, random=self._random(), default_api_timeout_ms=5_000) as admin:
-            while True:
-                try:
-                    await admin.create_topic(TOPIC, num_partitions=PARTITIONS)
-                except ApiError as error:
-                    if error.code is not ErrorCode.TOPIC_ALREADY_EXISTS:
-                        await asyncio.sleep(0.1)
-                        continue
-                return
-
-    async def _heal(self) -> None:
-        world, history = self.world, self.history
-        if not await world.until(lambda: world.ready() and not run._incomplete(world), timeout_s=HEAL_S):
-            history.not_healed = f"an ISR is not full after {HEAL_S} s: {run._incomplete(world)}"
-            history.stranded = run._is_stranded(world)
-            return
+    async def stop(self) -> None:
         self.going_on = False
         while self._tasks:
             await self._tasks.pop()
+
+    async def finish(self) -> None:
+        world, history = self.world, self.history
         if not await world.until(lambda: not self._open(), timeout_s=ENDED_WITHIN_S):
             history.not_healed = f"transactions are open after {ENDED_WITHIN_S} s: {self._open()}"
             return
-        if not await world.until(lambda: not unsettled(world), timeout_s=10):
-            history.not_healed = f"replicas do not come to rest: {unsettled(world)}"
-            return
+        await until_none(world, lambda: unsettled(world), "replicas do not come to rest")
         for partition, host in self._partitions():
             if partition.topic in (TOPIC, OFFSETS_TOPIC):
                 try:
@@ -370,8 +334,8 @@ class Scenario:
         try:
             async with asyncio.timeout(20):
                 history.final = await world.as_client(self._read_all())
-                links = Links(world, Kind(False, 2), self._random())
-                for name in NAMES:
+                links = Links(world, Kind(False, 2), self.new_random())
+                for name in self.names:
                     offset = None
                     while offset is None:
                         # An orderly stop that began before the repair may still be finishing.
@@ -390,32 +354,27 @@ class Scenario:
             if partition.is_leader and partition.last_stable_offset < partition.high_watermark
         ]
 
+    def violations(self) -> list[str]:
+        return checks.violations(self.history)
 
-def simulate(
-    seed: int,
-    *,
-    readable: bool = False,
-    faults_s: float = run.FAULTS_S,
-    faults: tuple[str, ...] | None = None,
-    without: tuple[str, ...] = (),
-) -> Outcome:
-    """Run one seed and check everything."""
-    began = time.perf_counter()
-    world, history = make_world(seed, readable=readable), TxnHistory()
-    scenario = Scenario(world, history)
-    told = world.run(scenario.run(faults_s=faults_s, faults=faults, without=without))
-    history.unexpected += told.unexpected
-    committed = [each for each in history.ended if each.outcome.value == "committed"]
-    return Outcome(
-        seed=seed,
-        violations=checks.violations(history),
-        hash=world.hash,
-        story=world.story,
-        faults=world.faults_injected,
-        acknowledged=len(committed),
-        unacknowledged=len(history.ended) - len(committed),
-        read=len(history.seen),
-        stranded=history.stranded,
-        virtual_s=world.loop.now - 1_000,
-        real_s=time.perf_counter() - began,
-    )
+    async def inspect(self) -> None:
+        self.actions.update(f"{each.outcome.value} transactions" for each in self.history.ended)
+
+    def tally(self) -> Tally:
+        committed = self.actions["committed transactions"]
+        return Tally(committed, len(self.history.ended) - committed, len(self.history.seen))
+
+
+class MovingTransactions(Reassignments):
+    def choose(self) -> Moves:
+        topic, partitions = self.random.choice([(TOPIC, PARTITIONS), (TRANSACTIONS_TOPIC, 2), (OFFSETS_TOPIC, 1)])
+        return Moves(self.world, self.new_random(), topic=topic, partitions=partitions, growing=[])
+
+
+SCENARIO = Scenario(
+    shape=make_world,
+    features=(Transactions, Storm, MovingTransactions),
+    faults_s=30.0,
+    salt=0x7A45,
+    invariants=("I17",),
+)

@@ -23,16 +23,14 @@ class Cluster(World):
     has_room_to_spread = True
     """Without room, a balance may end with uneven shares, or with replicas that share a machine."""
 
-    def __init__(self, seed: int, *, readable: bool = False) -> None:
-        random = Random(seed ^ 0xBA1A)
-        voters = random.choices([3, 5], [5, 1])[0]
-        observers = random.choice([1, 1, 2] if voters == 3 else [0, 1])
+    def __init__(self, seed: int, random: Random, *, voters: int = 0, observers: int = 0) -> None:
+        voters = voters or random.choices([3, 5], [5, 1])[0]
+        observers = observers or random.choice([1, 1, 2] if voters == 3 else [0, 1])
         absence_ms = random.choice([2_500, 4_000])
         super().__init__(
             seed=seed,
             nodes=voters,
             observers=observers,
-            readable=readable,
             log=LogSettings(
                 min_insync_replicas=2, segment_bytes=random.choice([8 << 10, 1 << 20]), flush_policy=FlushPolicy.GROUP
             ),

@@ -1,12 +1,11 @@
-"""Deliberate bugs in balancing, repair, voter replacement and removal: `python -m tests.simulation.upkeep.mutations`."""
+"""Deliberate bugs in balancing, repair, voter replacement and removal."""
 
 from __future__ import annotations
 
-import sys
 from collections.abc import Iterator
-from contextlib import AbstractContextManager, contextmanager
+from contextlib import contextmanager
 from dataclasses import replace
-from typing import Any, Final
+from typing import Any
 
 from raftkafka.adapters.raft.voters import Quorum
 from raftkafka.broker.controller import returning_voters
@@ -15,12 +14,9 @@ from raftkafka.broker.controller.returning_voters import Step
 from raftkafka.metadata import departures, moves, reassignment
 from raftkafka.metadata.balancing.layout import Layout
 from raftkafka.metadata.decide import upkeep
-from tests.simulation.detection import Detection, Mutation, print_table, search
+from tests.simulation.detection import Bug, Hunts
 from tests.simulation.mutations import _replaced
-from tests.simulation.upkeep.scenario import simulate
-
-SEEDS_MAX = 200
-Bug = AbstractContextManager[None]
+from tests.simulation.upkeep.scenario import SCENARIO
 
 
 def repair_at_once() -> Bug:
@@ -129,25 +125,14 @@ def count_the_vote_of_a_new_disk() -> Bug:
     return _replaced(Quorum, "counts", lambda _: lambda self, node_id: node_id in self.others)
 
 
-MUTATIONS: Final[dict[str, Mutation]] = {
-    each.__name__: each
-    for each in (
-        repair_at_once,
-        repair_by_dropping_the_replica,
-        finish_a_move_before_the_copy,
-        ignore_machines,
-        give_new_nodes_nothing,
-        unregister_a_broker_with_replicas,
-        forget_returning_voters_at_a_failover,
-        count_the_vote_of_a_new_disk,
-    )
-}
-
-
-def detect(name: str, seeds_max: int = SEEDS_MAX) -> Detection:
-    """See `detection.search`."""
-    return search(name, MUTATIONS[name], lambda seed: simulate(seed).violations, seeds_max=seeds_max, first=1)
-
-
-if __name__ == "__main__":
-    sys.exit(print_table("python -m tests.simulation.upkeep.mutations", MUTATIONS, detect, seeds_max=SEEDS_MAX))
+HUNTS = Hunts(
+    SCENARIO,
+    repair_at_once,
+    repair_by_dropping_the_replica,
+    finish_a_move_before_the_copy,
+    ignore_machines,
+    give_new_nodes_nothing,
+    unregister_a_broker_with_replicas,
+    forget_returning_voters_at_a_failover,
+    count_the_vote_of_a_new_disk,
+)

@@ -15,7 +15,7 @@ from raftkafka.metadata.command_codec import decode
 from raftkafka.metadata.commands import ForgetBroker, ReassignPartition, SetUpkeep
 from raftkafka.metadata.image import Image, PartitionState
 from tests.simulation.history import ClientPartition
-from tests.simulation.mutations import _replaced
+from tests.simulation.observers import replaced_on
 from tests.simulation.upkeep import disks
 from tests.simulation.upkeep.cluster import Cluster
 from tests.simulation.upkeep.history import (
@@ -38,6 +38,8 @@ class Observer:
         self.history = cluster.upkeep
         self.on_action: Callable[[str], None] = lambda name: None
         self.on_commit: Callable[[Image, Image], None] = lambda before, after: None
+        self.hosts = {node.host for node in cluster.nodes.values()}
+        """Only the processes on these hosts are observed."""
         self._index = 0
         self._fenced_at: dict[int, float] = {}
         self._had_majority_at: dict[int, float] = {}
@@ -86,10 +88,10 @@ class Observer:
             return apply
 
         with (
-            _replaced(SyncObj, "_SyncObj__setState", electing),
-            _replaced(RaftConsensus, "propose", proposing),
-            _replaced(RaftCore, "append_own", appending),
-            _replaced(RaftCore, "_SyncObj__doApplyCommand", applying),
+            replaced_on(self.hosts, SyncObj, "_SyncObj__setState", electing),
+            replaced_on(self.hosts, RaftConsensus, "propose", proposing),
+            replaced_on(self.hosts, RaftCore, "append_own", appending),
+            replaced_on(self.hosts, RaftCore, "_SyncObj__doApplyCommand", applying),
         ):
             yield
 
@@ -159,8 +161,8 @@ class Observer:
         self._compare_goals(before, after)
         asked = [each for each in decode(entry) if isinstance(each, ReassignPartition)]
         for topic_id, topic in after.topics.items():
-            known = before.topics[topic_id].partitions if topic_id in before.topics else topic.partitions
-            for old, new in zip(known, topic.partitions, strict=True):
+            known = before.topics[topic_id].partitions if topic_id in before.topics else ()
+            for old, new in zip((*known, *topic.partitions[len(known) :]), topic.partitions, strict=True):
                 partition = topic.name, int(new.index)
                 for node_id in set(new.replicas) - after.brokers.keys():
                     self.history.orphaned.append(Orphaned(self.cluster.loop.now, partition, node_id))

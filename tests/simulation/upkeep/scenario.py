@@ -3,13 +3,12 @@
 from __future__ import annotations
 
 import asyncio
-import time
 from collections.abc import Callable, Iterable
-from contextlib import ExitStack
-from random import Random
 
-from tests.simulation import observers, run
-from tests.simulation.checkers.catalogue import violations
+from tests.simulation import health, observers
+from tests.simulation.health import FORM_S
+from tests.simulation.run import Feature, Run, Scenario, StuckError
+from tests.simulation.storm import DELAYS_S
 from tests.simulation.upkeep import checks, rest
 from tests.simulation.upkeep.clients import Applications
 from tests.simulation.upkeep.cluster import SESSION_S, Cluster
@@ -17,92 +16,88 @@ from tests.simulation.upkeep.faults import UpkeepFaults
 from tests.simulation.upkeep.observers import Observer
 from tests.simulation.upkeep.operator import Operator
 
-FAULTS_S = 12.0
 REST_S = 60.0
 """U8: the controller finishes its work within this time after the faults."""
 
 
-class Scenario:
-    """The containment scenario replaces the two types, and extends the public methods."""
+class Upkeep(Feature):
+    """Starts a `Cluster`, and brings its faults, an operator and a steady producer. It takes the place of `Storm`."""
 
     applications_type = Applications
     faults_type = UpkeepFaults
+    own_faults: tuple[str, ...] = ()
+    """Those that a subclass injects itself."""
 
-    def __init__(self, cluster: Cluster, *, faults: tuple[str, ...] | None, without: tuple[str, ...]) -> None:
-        self.cluster = cluster
-        self.history = cluster.history
-        self.random = random = Random(cluster.random.getrandbits(64))
+    def __init__(self, run: Run) -> None:
+        super().__init__(run)
+        self.cluster = cluster = self.world
+        self.history, self.actions = run.history, cluster.upkeep.actions
         self.observer = Observer(cluster)
-        self.applications = self.applications_type(cluster, Random(random.getrandbits(64)))
-        self.operator = Operator(cluster, Random(random.getrandbits(64)))
-        self.storm = self.faults_type(cluster, Random(random.getrandbits(64)), names=faults, without=without)
-        self._observing = ExitStack()
-
-    def outcome(self, faults_s: float) -> run.Outcome:
-        """Run the scenario and check everything."""
-        began, cluster, history = time.perf_counter(), self.cluster, self.history
-        with self._observing:
-            self._observing.enter_context(self.observer.observing())
-            cluster.run(self.run(faults_s))
-        return run.Outcome(
-            seed=cluster.seed,
-            violations=self.violations(),
-            hash=cluster.hash,
-            story=cluster.story,
-            faults=cluster.faults_injected,
-            acknowledged=len(history.acknowledged),
-            unacknowledged=len(history.unacknowledged),
-            read=len(history.reads),
-            stranded=False,
-            virtual_s=cluster.loop.now - 1_000,
-            real_s=time.perf_counter() - began,
-            actions=dict(cluster.upkeep.actions),
+        self.applications = self.applications_type(cluster, self.new_random())
+        self.operator = Operator(cluster, self.new_random())
+        self.storm = self.faults_type(
+            cluster, self.new_random(), names=run.faults, without=run.without + self.own_faults
         )
+        run.observers.append(self.observer.observing())
 
-    def violations(self) -> list[str]:
-        return checks.violations(self.cluster.upkeep) + violations(self.history)
-
-    async def run(self, faults_s: float) -> None:
-        cluster, applications, operator, storm = self.cluster, self.applications, self.operator, self.storm
-        cluster.network.delay_s = self.random.choice([0.0001, 0.0005, 0.005])
+    async def boot(self) -> None:
+        cluster = self.cluster
+        cluster.network.delay_s = self.random.choice(DELAYS_S)
         for node in cluster.present():
             cluster.boot(node.node_id)
         cluster.as_client(self.observer.watch_majorities())
-        if not await cluster.until(lambda: _has_formed(cluster), timeout_s=run.FORM_S):
-            cluster.history.not_healed = "the cluster did not form"
-            return
-        await cluster.as_client(applications.create_topics())
+        if not await cluster.until(lambda: _has_formed(cluster), timeout_s=FORM_S):
+            raise StuckError("the cluster did not form")
+
+    async def set_up(self) -> None:
+        await self.run.client(self.applications.create_topics())
         if not await self.fill():
-            cluster.history.not_healed = "the first records are not acknowledged"
-            return
-        clients = [cluster.as_client(applications.produce()), cluster.as_client(operator.work())]
-        cluster.tell(
-            f"faults from here on: {', '.join([*storm.lasting, *storm.names])}, every {storm.mean_pause_s:g} s"
-        )
-        self.observer.on_action = storm.notice
-        striking = cluster.loop.create_task(storm.strike(faults_s))
-        supervising = cluster.loop.create_task(storm.supervise())
-        await asyncio.sleep(faults_s)
-        striking.cancel()
-        storm.heal()
-        applications.producing = operator.working = False
-        await asyncio.gather(*clients)
-        await asyncio.sleep(max(0.0, operator.unsure_until - cluster.loop.now))
-        await self.after_faults()
-        if await _comes_to_rest(cluster, storm, operator):
-            await _read_everything(cluster, applications)
-        else:
-            cluster.history.not_healed = "the controller has work left"
-        supervising.cancel()
-        await run.read_replicas(cluster)
-        self._observing.close()
+            raise StuckError("the first records are not acknowledged")
 
     async def fill(self) -> bool:
         """Write the first records; return whether all were acknowledged."""
-        return await self.cluster.as_client(self.applications.fill(self.random.choice([1, 10, 25])))
+        return await self.run.client(self.applications.fill(self.random.choice([1, 10, 25])))
+
+    async def strike(self) -> None:
+        run, storm = self.run, self.storm
+        self._clients = [run.client(self.applications.produce()), run.client(self.operator.work())]
+        names = ", ".join([*storm.lasting, *storm.names])
+        self.cluster.tell(f"faults from here on: {names}, every {storm.mean_pause_s:g} s")
+        self.observer.on_action = storm.notice
+        self._striking = run.background(storm.strike(run.faults_s))
+        run.background(storm.supervise())
+
+    async def calm(self) -> None:
+        self._striking.cancel()
+        self.storm.heal()
+        self.applications.producing = self.operator.working = False
+
+    async def recover(self) -> None:
+        await asyncio.gather(*self._clients)
+        await asyncio.sleep(max(0.0, self.operator.unsure_until - self.cluster.loop.now))
+        await self.after_faults()
+        if not await _comes_to_rest(self.cluster, self.storm, self.operator):
+            raise StuckError("the controller has work left")
 
     async def after_faults(self) -> None:
         """Runs before the cluster has to come to rest."""
+
+    async def finish(self) -> None:
+        cluster, applications = self.cluster, self.applications
+        if not await self.run.client(applications.fill(1)):
+            raise StuckError("records are not acknowledged")
+        acknowledged = {each.partition: each.offset + 1 for each in self.history.acknowledged}
+        await health.come_to_rest(cluster, cluster.present())
+        ends = {each: acknowledged[each] for each in health.high_watermarks(cluster) if each in acknowledged}
+        if not await self.run.client(applications.read_everything(ends, timeout_s=15)):
+            raise StuckError("the last reader did not get to the end")
+        observers.look_at_loads(cluster)
+
+    async def inspect(self) -> None:
+        await health.read_replicas(self.cluster)
+
+    def violations(self) -> list[str]:
+        return checks.violations(self.cluster.upkeep)
 
 
 def _has_formed(cluster: Cluster) -> bool:
@@ -156,28 +151,4 @@ async def _done(cluster: Cluster, left: Callable[[], Iterable[str]], when: str) 
     return False
 
 
-async def _read_everything(cluster: Cluster, applications: Applications) -> None:
-    history = cluster.history
-    if not await cluster.as_client(applications.fill(1)):
-        history.not_healed = "records are not acknowledged"
-    elif not await cluster.until(lambda: not run.unsettled(cluster), timeout_s=10):
-        history.not_healed = f"replicas do not come to rest: {run.unsettled(cluster)}"
-    elif not await cluster.until(lambda: not run.left_over(cluster.present()), timeout_s=10):
-        history.not_healed = f"logs are left where no replica is any more: {run.left_over(cluster.present())}"
-    elif not await cluster.as_client(applications.read_everything(run.high_watermarks(cluster), timeout_s=15)):
-        history.not_healed = "the last reader did not get to the end"
-    else:
-        observers.look_at_loads(cluster)
-        history.healed = True
-
-
-def simulate(
-    seed: int,
-    *,
-    readable: bool = False,
-    faults_s: float = FAULTS_S,
-    faults: tuple[str, ...] | None = None,
-    without: tuple[str, ...] = (),
-) -> run.Outcome:
-    """Run one seed and check everything."""
-    return Scenario(Cluster(seed, readable=readable), faults=faults, without=without).outcome(faults_s)
+SCENARIO = Scenario(shape=Cluster, features=(Upkeep,), faults_s=12.0, salt=0xBA1A)

@@ -1,0 +1,27 @@
+"""All scenarios with their deliberate bugs. The commands and the tests run whatever is listed here."""
+
+from __future__ import annotations
+
+from tests.simulation import mutations as cluster
+from tests.simulation import zookeeper_mutations as zookeeper
+from tests.simulation.consumer_groups import mutations as groups
+from tests.simulation.containment import mutations as containment
+from tests.simulation.links import mutations as links
+from tests.simulation.shares import mutations as shares
+from tests.simulation.transactions import mutations as transactions
+from tests.simulation.upkeep import mutations as upkeep
+
+DEFAULT = "cluster"
+HUNTS = {
+    DEFAULT: cluster.HUNTS,
+    "transactions": transactions.HUNTS,
+    "groups": groups.HUNTS,
+    "shares": shares.HUNTS,
+    "links": links.HUNTS,
+    "upkeep": upkeep.HUNTS,
+    "containment": containment.HUNTS,
+    "zookeeper": zookeeper.HUNTS,
+}
+SCENARIOS = {name: each.scenario for name, each in HUNTS.items()}
+SELECTIONS = {name: [name] for name in HUNTS} | {"all": list(HUNTS), "others": list(HUNTS)[1:]}
+"""The values of the option `--scenario`."""
