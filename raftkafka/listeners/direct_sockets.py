@@ -118,12 +118,13 @@ class DirectSockets:
         """Call it when the ring has no complete frame, and then pause the transport. None if the transport must go on."""
         if self._open is None:
             self._until = self._loop.time() + PERIOD_S
-        if not IS_COMPILED or len(self._sockets) >= SOCKETS_MAX:
+        original = transport.get_extra_info("socket")
+        if not IS_COMPILED or original is None or len(self._sockets) >= SOCKETS_MAX:
             return None
         if (found := exchange.plain_until(self._until)) is None or (view := ring.rewound()) is None:
             return None
         try:
-            socket = self._watch(transport.get_extra_info("socket").fileno())
+            socket = self._watch(original.fileno())
         except OSError:
             self._close_if_empty()
             return None  # out of descriptors; the transport needs none

@@ -9,12 +9,15 @@ from __future__ import annotations
 
 import asyncio
 import posixpath
+import zlib
 from collections.abc import Callable, Sequence
 from random import Random
+from typing import Any
 
 from raftkafka.model.errors import DiskFullError, StartupError, StorageError, SyncFailedError
 from raftkafka.ports.disk import Bytes, File, RunRead, Stretch
-from raftkafka.storage.runs import sound_run_in_python
+from raftkafka.record.compiled import COMPILED
+from raftkafka.storage.runs import sound_run, sound_run_in_python
 from tests.simulation.loop import Incarnation
 from tests.sync_then import SyncsThen
 
@@ -156,6 +159,8 @@ class SimDisk:
         self.now_ms: Callable[[], int] = lambda: 0
         self.on_write: Callable[[str, int], None] = lambda path, count: None
         """Called before a write, also if it does not fit."""
+        self.trace: Callable[[str, int, int], None] = lambda path, count, checksum: None
+        """Called for each write that fits."""
         self.on_delete: Callable[[str, bytes], None] = lambda path, deleted: None
         """Called after a process has removed, shortened or replaced a file."""
         self.syncs = 0
@@ -231,11 +236,13 @@ class SimDisk:
             if self.steps_left == 0:
                 self.on_last_step()
 
-    def reserve(self, count: int, path: str) -> None:
+    def reserve(self, written: Bytes, path: str) -> None:
+        count = len(written)
         self.on_write(path, count)
         if self.used_bytes + count > self.capacity_bytes:
             raise DiskFullError(f"cannot write to {path}: no space left on device")
         self.used_bytes += count
+        self.trace(path, count, zlib.crc32(written))
 
     def release(self, deleted: bytearray, path: str) -> None:
         self.used_bytes -= len(deleted)
@@ -278,7 +285,7 @@ class SimFile:
     def append(self, buffers: Sequence[Bytes]) -> None:
         self.check("append")
         written = b"".join(buffers)
-        self.disk.host.reserve(len(written), self._path)
+        self.disk.host.reserve(written, self._path)
         self.inode.modified_ms = self.disk.host.now_ms()
         self.inode.content += written
         self.inode.pending.append(written)
@@ -440,7 +447,7 @@ class ProcessDisk(SyncsThen):
     def write_atomic(self, path: str, data: Bytes) -> None:
         self.check("write_atomic", path)
         self._fail_perhaps(path)
-        self.host.reserve(len(data), path)
+        self.host.reserve(data, path)
         parent, name = self.host.directory(posixpath.dirname(path)), posixpath.basename(path)
         old = parent.entries.get(name)
         inode = Inode()
@@ -520,7 +527,7 @@ class ProcessDisk(SyncsThen):
                     chunk = bytes(file.inode.content[position : position + size])
                 else:
                     chunk = await self.read_cold(file, position, size)
-                reads.append((sound_run_in_python(chunk, rules), chunk))
+                reads.append((_sound_run(chunk, rules), chunk))
             except StorageError as error:
                 reads.append(error)
         return reads
@@ -530,7 +537,7 @@ class ProcessDisk(SyncsThen):
         for file, position, size, rules, _ in stretches:
             try:
                 chunk = file.read_cached(position, size)
-                reads.append(None if chunk is None else (sound_run_in_python(chunk, rules), bytes(chunk)))
+                reads.append(None if chunk is None else (_sound_run(chunk, rules), bytes(chunk)))
             except StorageError as error:
                 reads.append(error)
         return reads
@@ -552,6 +559,10 @@ class ProcessDisk(SyncsThen):
                 directory = posixpath.dirname(directory)
                 wanted[directory] = None
         return list(wanted)
+
+
+def _sound_run(chunk: Bytes, rules: Any) -> Any:
+    return (sound_run if COMPILED.get() else sound_run_in_python)(chunk, rules)
 
 
 def _parts(path: str) -> list[str]:

@@ -17,13 +17,13 @@ from collections.abc import Callable, Coroutine
 from random import Random
 from typing import TYPE_CHECKING, Any
 
-from raftkafka.broker.logs import cleaner
 from raftkafka.broker.turns import FIRST_SLICE_S, OF_PROCESS, Turns
-from raftkafka.record import compiled
 
 if TYPE_CHECKING:
     from tests.simulation.network import SimNetwork
 
+LOOK_S = FIRST_SLICE_S / 3
+"""What each look at a scheduler's clock costs, so that small work pauses here as large work does in a real node."""
 CANCELLED_MAX = 2_000
 """Cancelled timers are purged from the heap when there are this many and they are the majority."""
 
@@ -45,10 +45,7 @@ class Incarnation:
         self.open_files = 0
         self.context = contextvars.copy_context()
         self.context.run(OWNER.set, self)
-        self.context.run(cleaner.COMPILED.set, False)
-        self.context.run(compiled.COMPILED.set, False)
-        # Each look at this clock costs a third of a slice, so small work pauses here as large work does in a real node.
-        self.context.run(OF_PROCESS.set, Turns(now=itertools.count(step=FIRST_SLICE_S / 3).__next__))
+        self.context.run(OF_PROCESS.set, Turns(now=itertools.count(step=LOOK_S).__next__))
 
     def keep(self, task: asyncio.Task[Any]) -> None:
         """Keep a reference to the task, so that a killed process does not run its finally blocks."""

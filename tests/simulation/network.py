@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import contextvars
+import zlib
 from collections import deque
 from random import Random
 from typing import Any
@@ -16,6 +17,7 @@ from tests.simulation.loop import OWNER, Incarnation, SimLoop, Soon
 
 WINDOW_BYTES = 256 << 10
 """The maximum bytes in flight or unread at the receiver, per direction of a connection."""
+CLIENTS = "clients"
 HIGH_WATER_BYTES = 64 << 10
 SYN_TIMEOUT_S = 60.0
 
@@ -272,6 +274,8 @@ class SimNetwork:
                 self._reset_later(end)
             return
         self.count(end.number, -1 if data is None else len(data))
+        if data and end.other == CLIENTS:  # between nodes, the nonces of a login differ from run to run
+            self.count(end.number, zlib.crc32(data))
         far.inbox.append(data)
         if far.reading and far.protocol is not None:
             owner = far.owner

@@ -12,6 +12,7 @@ import logging
 import zlib
 from collections.abc import Callable, Coroutine, Iterable
 from dataclasses import dataclass, field
+from functools import partial
 from pathlib import Path
 from random import Random
 from typing import Any
@@ -39,12 +40,11 @@ from tests.simulation import observers
 from tests.simulation.disk import ProcessDisk, SimDisk
 from tests.simulation.history import History, NodePartition
 from tests.simulation.loop import OWNER, Incarnation, SimLoop
-from tests.simulation.network import SimNetwork
+from tests.simulation.network import CLIENTS, SimNetwork
 from tests.simulation.task_failures import TaskFailures, injecting
 
 EPOCH_MS = 1_700_000_000_000
 LOOKS_PER_LOAD = 7
-CLIENTS = "clients"
 SECRET = b"a secret of the simulated cluster"
 
 
@@ -171,7 +171,7 @@ class World:
                 network=NetworkSettings(receive_ring_bytes=128 << 10, busy_poll_us=0),
             )
             disk, clock = SimDisk(Random(self.random.getrandbits(64))), SimClock(self.loop)
-            disk.now_ms = clock.now_ms
+            disk.now_ms, disk.trace = clock.now_ms, partial(self.trace, "write", voter.host)
             self.nodes[voter.node_id] = SimNode(voter.node_id, voter.host, disk, clock, settings)
         self.clients = Incarnation(CLIENTS) if beside is None else beside.clients
         self.client_clock = SimClock(self.loop)

@@ -1,0 +1,86 @@
+"""Runs a seed with the compiled write path and with its Python twins, and compares the two runs event by event."""
+
+from __future__ import annotations
+
+import sys
+from collections import Counter
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass, field, replace
+from itertools import zip_longest
+from typing import Any, TypeVar
+from unittest.mock import patch
+
+from raftkafka.record.compiled import COMPILED
+from tests.simulation import loop
+from tests.simulation.disk import SimFile
+from tests.simulation.world import World
+
+_Outcome = TypeVar("_Outcome", bound=Any)
+
+
+@contextmanager
+def in_python() -> Iterator[None]:
+    """Worlds that are made and run in this block use the Python twins of the compiled write path."""
+    token = COMPILED.set(False)
+    try:
+        yield
+    finally:
+        COMPILED.reset(token)
+
+
+def both_ways(simulate: Callable[[], _Outcome]) -> _Outcome:
+    """Call `simulate` twice. Return the outcome of the compiled run, with a violation for each difference.
+
+    Work pauses in neither run: the Python code has more places to pause, so it would interleave differently.
+    """
+    with patch.object(loop, "LOOK_S", 0.0):
+        with _recording() as compiled:
+            outcome = simulate()
+        with _recording() as python, in_python():
+            twin = simulate()
+    found = [f"only in Python: {each}" for each in twin.violations if each not in outcome.violations]
+    if not compiled.writes:
+        found.append("compiled code has written nothing; are the C modules built?")
+    if python.writes:
+        found.append(f"the run in Python has {dict(python.writes)}")
+    if outcome.hash != twin.hash:
+        pairs = zip_longest(compiled.events, python.events)
+        one, other = next((pair for pair in pairs if pair[0] != pair[1]), (outcome.hash, twin.hash))
+        found.append(f"the hashes differ, first with {one} in C and {other} in Python")
+    return replace(
+        outcome,
+        violations=[*outcome.violations, *[f"appends: {each}" for each in found]],
+        actions={**outcome.actions, **compiled.writes},
+    )
+
+
+@dataclass
+class _Recording:
+    """What a run has added to its hash, and how often each Python function has let compiled code write."""
+
+    events: list[tuple[object, ...]] = field(default_factory=list)
+    writes: Counter[str] = field(default_factory=Counter)
+
+
+@contextmanager
+def _recording() -> Iterator[_Recording]:
+    recording, append_rest = _Recording(), SimFile.append_rest
+
+    def recorded(add: Callable[..., None]) -> Callable[..., None]:
+        def adding(world: World, *event: object) -> None:
+            recording.events.append((world.loop.now - 1_000, *event))
+            add(world, *event)
+
+        return adding
+
+    def counted(*arguments: Any) -> None:
+        """A simulated file has no descriptor, so compiled code hands each write to this method. Python code never does."""
+        recording.writes[f"compiled writes from {sys._getframe(1).f_code.co_qualname}"] += 1
+        append_rest(*arguments)
+
+    with (
+        patch.multiple(World, trace=recorded(World.trace), count=recorded(World.count)),
+        patch.object(SimFile, "append_rest", counted),
+    ):
+        yield recording
