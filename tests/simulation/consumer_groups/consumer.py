@@ -62,7 +62,7 @@ class Consumer(Member):
         """Whether the partitions still count as held after a static member has left."""
         self._interval_s = 1.5
         self._acknowledged: dict[str, Any] = {}
-        self._target = self._applying = self._reported = self._forsaken = NOTHING
+        self._target = self._applying = self._reported = self._confirmed = self._forsaken = NOTHING
         self._settled_at = group.now
         self._is_settled = False
         self._has_resubscribed = False
@@ -128,6 +128,8 @@ class Consumer(Member):
             self._reported = places_of(request.topic_partitions)
         if response.assignment is not None:
             self._target = places_of(response.assignment)
+        # The coordinator waits for the release of a partition that was reported while it was assigned.
+        self._confirmed = self._reported & (self._confirmed | self._target)
         # The rebalance timeout may be running unless the member has reported all that it was told.
         is_unchanged = (response.member_epoch, self._target) == (request.member_epoch, before)
         self._is_settled = is_unchanged and self._reported == self._target and self._applying <= self._target
@@ -181,14 +183,23 @@ class Consumer(Member):
     async def _apply(self) -> None:
         """Apply one assignment. The client does not interrupt this when the next one arrives."""
         if self.owned - self._applying and self.group.misbehaves(self.random, 0.05):
-            self.tell("never releases")
-            self.group.actions["releases withheld"] += 1
-            await asyncio.Event().wait()
+            await self._withhold()
         await asyncio.sleep(self._callback_s())
         self.owned, self._applying, self._has_applied = self._applying, NOTHING, True
         self.tell(f"owns {self.group.topics.text(self.owned)}")
         self._count_holdings(self.group.now)
         self._woken.set()
+
+    async def _withhold(self) -> None:
+        """Hang until the rebalance timeout removes the member, or until the faults end if none is certain to run.
+
+        As in Kafka, the coordinator ignores the report of a partition that it has taken back already.
+        """
+        is_awaited = bool((self.owned - self._applying) & self._confirmed)
+        self.tell("never releases" if is_awaited else "releases nothing until the faults end")
+        self.group.actions["releases withheld"] += 1
+        while is_awaited or not self.group.is_calm:
+            await asyncio.sleep(0.5)
 
     def _resubscribe(self) -> None:
         if self.random.random() < 0.3:
@@ -210,7 +221,7 @@ class Consumer(Member):
     def _drop_everything(self) -> None:
         self._stop_application()
         self._end_stint()
-        self._target = self._applying = self._reported = self._forsaken = NOTHING
+        self._target = self._applying = self._reported = self._confirmed = self._forsaken = NOTHING
         self._settled_at, self._has_applied = self.group.now, False
 
     def _stop_application(self) -> None:
