@@ -34,10 +34,10 @@ typedef struct {
 
     uint8_t *received;
     size_t received_bytes;
-    size_t skip_bytes;    /* bytes of the response that need no check and have not arrived yet */
-    size_t frame_left;    /* bytes of the response that have not been checked or skipped */
-    size_t records_left;  /* the same for the current partition's records */
-    size_t answers_left;  /* partitions of the response that have not begun */
+    size_t skip_bytes;   /* bytes of the response that need no check and have not arrived yet */
+    size_t frame_left;   /* bytes of the response that have not been checked or skipped */
+    size_t records_left; /* the same for the current partition's records */
+    size_t answers_left; /* partitions of the response that have not begun */
     Partition *current;
     int64_t high_watermark;
 } Connection;
@@ -72,7 +72,10 @@ size_t link_send(Link *link, const uint8_t *bytes, size_t size);
 size_t link_receive(Link *link, uint8_t *bytes, size_t room);
 bool link_flush(Link *link);
 
-static inline int16_t get16(const uint8_t *at) { return (int16_t)(at[0] << 8 | at[1]); }
+static inline int16_t get16(const uint8_t *at)
+{
+    return (int16_t)(at[0] << 8 | at[1]);
+}
 
 static inline int32_t get32(const uint8_t *at)
 {

@@ -1,4 +1,5 @@
-/* Turns a descriptor from Python, which may be a `tls_transport.EncryptedSocket`, into a job's. Include Python.h first. */
+/* Turns a descriptor from Python, which may be a `tls_transport.EncryptedSocket`, into a job's. Include Python.h first.
+ */
 
 #ifndef RAFTKAFKA_JOB_SOCKET_H
 #define RAFTKAFKA_JOB_SOCKET_H

@@ -1,7 +1,8 @@
 /*
  * Verifies a run of batches in the page cache itself, without copying it (ADR 5). Plain C, Linux only.
  *
- * Invariant: the result is that of `run_in_file`, or there is none. Failed reads and short files are left to that function.
+ * Invariant: the result is that of `run_in_file`, or there is none. Failed reads and short files are left to that
+ * function.
  */
 
 #ifndef RAFTKAFKA_MAPPED_RUNS_H
@@ -46,7 +47,8 @@ static inline int mapped_feed(Run *run, int descriptor, const struct stat *file,
     return 1;
 }
 
-/* Verifies the run that begins at `position`, without waiting for the device. If it returns false, `run` is unchanged. */
+/* Verifies the run that begins at `position`, without waiting for the device. If it returns false, `run` is unchanged.
+ */
 static inline int run_in_mapping(Run *run, int descriptor, int64_t position)
 {
     Run attempt = *run;

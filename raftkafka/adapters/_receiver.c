@@ -37,10 +37,12 @@ static PyObject *prepare(PyObject *Py_UNUSED(module), PyObject *arguments)
         owned->process = getpid();
         Receiving *receiving = &owned->receiving;
         ssize_t size = owned->view.len;
-        *receiving = (Receiving){receiving->job, owned->view.buf, size, begins_frame ? LENGTH_BYTES : size, 0, begins_frame, NULL};
+        *receiving = (Receiving){
+            receiving->job, owned->view.buf, size, begins_frame ? LENGTH_BYTES : size, 0, begins_frame, NULL};
         if (size < (begins_frame ? LENGTH_BYTES : 1))
             PyErr_SetString(PyExc_ValueError, "the buffer is too small");
-        else if ((receiving->job.descriptor = job_socket(socket, own_sockets_end(), &receiving->cipher, &owned->cipher)) >= 0)
+        else if ((receiving->job.descriptor =
+                      job_socket(socket, own_sockets_end(), &receiving->cipher, &owned->cipher)) >= 0)
             return capsule;
     }
     Py_DECREF(capsule);

@@ -1,8 +1,8 @@
 /*
  * Turns frames into jobs for the workers (_sending.h and _send_group.h). sender.py uses it.
  *
- * Layer 4, optional, Linux only. Invariant: a job owns all that its thread uses. It has its own descriptor of the socket,
- * and it refers to its buffers and regions.
+ * Layer 4, optional, Linux only. Invariant: a job owns all that its thread uses. It has its own descriptor of the
+ * socket, and it refers to its buffers and regions.
  */
 
 #define PY_SSIZE_T_CLEAN
@@ -58,13 +58,15 @@ static int read_region(Owned *owned, PyObject *region, Part *part)
     }
     long long position, size;
     Py_buffer *flag = NULL, *rules_view = NULL;
-    int is_read = fields != NULL &&
-                  PyArg_ParseTuple(fields, "iLLdOO", &part->file, &position, &size, &part->verified_at, &truncated, &rules) &&
-                  (flag = view_of(owned, truncated)) != NULL && (rules_view = view_of(owned, rules)) != NULL;
+    int is_read =
+        fields != NULL &&
+        PyArg_ParseTuple(fields, "iLLdOO", &part->file, &position, &size, &part->verified_at, &truncated, &rules) &&
+        (flag = view_of(owned, truncated)) != NULL && (rules_view = view_of(owned, rules)) != NULL;
     Py_XDECREF(fields);
     if (!is_read)
         return -1;
-    if (part->file < 0 || position < 0 || size < 0 || size > INT32_MAX || position > INT64_MAX - size || flag->len != 1) {
+    if (part->file < 0 || position < 0 || size < 0 || size > INT32_MAX || position > INT64_MAX - size ||
+        flag->len != 1) {
         PyErr_SetString(PyExc_ValueError, "the region is invalid");
         return -1;
     }
@@ -119,7 +121,8 @@ static PyObject *prepare(PyObject *Py_UNUSED(module), PyObject *arguments)
     owned->sending.trusted_s = trusted_s;
     owned->sending.report_at = send_now() + SEND_REPORT_S;
     owned->sending.job.descriptor = job_socket(socket, own_sockets_end(), &owned->sending.cipher, &owned->cipher);
-    if (owned->sending.job.descriptor >= 0 && (owned->owners = PySequence_Tuple(parts)) != NULL && read_parts(owned) == 0)
+    if (owned->sending.job.descriptor >= 0 && (owned->owners = PySequence_Tuple(parts)) != NULL &&
+        read_parts(owned) == 0)
         return capsule;
     Py_DECREF(capsule);
     return NULL;
@@ -130,7 +133,8 @@ static PyObject *outcome(PyObject *Py_UNUSED(module), PyObject *capsule)
     Owned *owned = job_of(capsule, send_run);
     if (owned == NULL)
         return NULL;
-    return Py_BuildValue("Lin", (long long)owned->sending.unsent, owned->sending.job.error, (Py_ssize_t)owned->sending.at);
+    return Py_BuildValue("Lin", (long long)owned->sending.unsent, owned->sending.job.error,
+                         (Py_ssize_t)owned->sending.at);
 }
 
 static PyObject *interrupt(PyObject *Py_UNUSED(module), PyObject *capsule)
@@ -195,7 +199,8 @@ static PyObject *add(PyObject *Py_UNUSED(module), PyObject *arguments)
     if (own < 0)
         return NULL;
     owned->owners[owned->group.count] = Py_NewRef(content);
-    owned->group.messages[owned->group.count++] = (Message){own, PyBytes_AsString(content), PyBytes_Size(content), cipher};
+    owned->group.messages[owned->group.count++] =
+        (Message){own, PyBytes_AsString(content), PyBytes_Size(content), cipher};
     Py_RETURN_NONE;
 }
 
@@ -217,7 +222,8 @@ static PyMethodDef methods[] = {
     {"add", add, METH_VARARGS, "add(group, socket, content)"},
     {"rests", rests, METH_O, "Return the unsent bytes of each message of a group that is not running."},
     {"prepare", prepare, METH_VARARGS, "prepare(socket, parts, trusted_s): a job that sends the buffers and regions."},
-    {"outcome", outcome, METH_O, "Return (unsent bytes, error, index among the parts that are not empty) of a job that has ended."},
+    {"outcome", outcome, METH_O,
+     "Return (unsent bytes, error, index among the parts that are not empty) of a job that has ended."},
     {"interrupt", interrupt, METH_O, "Shut the socket down, which makes the job fail."},
     {NULL, NULL, 0, NULL},
 };

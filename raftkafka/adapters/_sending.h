@@ -20,10 +20,10 @@
 #include "_cipher.h"
 #include "_workers.h"
 
-#define SEND_STEP_BYTES (2 << 20) /* after this much, other jobs get the thread */
-#define SEND_BUFFERS_MAX 256      /* in one system call */
+#define SEND_STEP_BYTES (2 << 20)   /* after this much, other jobs get the thread */
+#define SEND_BUFFERS_MAX 256        /* in one system call */
 #define SEND_PIECE_BYTES (64 << 10) /* of a region, read at once to be encrypted */
-#define SEND_REPORT_S 0.25        /* a job that has sent a part ends after this time, to report its progress */
+#define SEND_REPORT_S 0.25          /* a job that has sent a part ends after this time, to report its progress */
 
 enum { SEND_TRUNCATED = -1, SEND_DAMAGED = -2 }; /* in `job.error`, besides an errno of the socket */
 
@@ -58,7 +58,10 @@ static inline double send_now(void)
     return (double)now.tv_sec + (double)now.tv_nsec / 1e9;
 }
 
-static inline int send_is_truncated(const Part *region) { return __atomic_load_n(region->truncated, __ATOMIC_ACQUIRE); }
+static inline int send_is_truncated(const Part *region)
+{
+    return __atomic_load_n(region->truncated, __ATOMIC_ACQUIRE);
+}
 
 /* sendfile has no MSG_MORE, so without the cork each region would end with a short packet. */
 static inline void send_set_cork(Sending *sending, int is_corked)
@@ -86,7 +89,8 @@ static inline ssize_t send_buffers(Sending *sending, int64_t *wanted)
             break;
     }
     if (sending->cipher != NULL)
-        return sending->cipher->send(sending->cipher, sending->job.descriptor, vectors, count, *wanted < sending->unsent);
+        return sending->cipher->send(sending->cipher, sending->job.descriptor, vectors, count,
+                                     *wanted < sending->unsent);
     struct msghdr message = {.msg_iov = vectors, .msg_iovlen = count};
     return sendmsg(sending->job.descriptor, &message, MSG_NOSIGNAL | (*wanted < sending->unsent ? MSG_MORE : 0));
 }
@@ -94,7 +98,8 @@ static inline ssize_t send_buffers(Sending *sending, int64_t *wanted)
 static inline ssize_t send_encrypted(Sending *sending, int64_t *wanted, uint8_t *scratch)
 {
     const Part *region = &sending->parts[sending->at];
-    int64_t size = region->size - sending->at_byte < SEND_PIECE_BYTES ? region->size - sending->at_byte : SEND_PIECE_BYTES;
+    int64_t size =
+        region->size - sending->at_byte < SEND_PIECE_BYTES ? region->size - sending->at_byte : SEND_PIECE_BYTES;
 
     if ((*wanted = pread(region->file, scratch, (size_t)size, (off_t)(region->position + sending->at_byte))) < 0)
         return -1;
@@ -112,7 +117,8 @@ static inline ssize_t send_region(Sending *sending, int64_t *wanted, uint8_t *sc
     int is_sound = 1;
 
     if (send_now() - region->verified_at >= sending->trusted_s) {
-        is_sound = run_is_sound(region->file, region->position, region->size, region->rules, region->rules_size, scratch);
+        is_sound =
+            run_is_sound(region->file, region->position, region->size, region->rules, region->rules_size, scratch);
         region->verified_at = send_now();
     }
     if (!is_sound || send_is_truncated(region)) {

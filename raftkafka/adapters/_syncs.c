@@ -106,7 +106,8 @@ static PyObject *outcome(PyObject *Py_UNUSED(module), PyObject *capsule)
 }
 
 static PyMethodDef methods[] = {
-    {"prepare", prepare, METH_O, "prepare(descriptors): a job that syncs each, in this order, up to the first that fails."},
+    {"prepare", prepare, METH_O,
+     "prepare(descriptors): a job that syncs each, in this order, up to the first that fails."},
     {"outcome", outcome, METH_O, "Return (errno or 0, failed index, removed indexes) of a job that has ended."},
     {NULL, NULL, 0, NULL},
 };

@@ -112,7 +112,8 @@ static PyObject *send_plain(Stream *self, PyObject *plain)
     if (PyObject_GetBuffer(plain, &view, PyBUF_SIMPLE) < 0)
         return NULL;
     PyThreadState *unlocked = PyEval_SaveThread();
-    ssize_t count = channel_send(&self->channel.cipher, self->socket, &(struct iovec){view.buf, (size_t)view.len}, 1, 0);
+    ssize_t count =
+        channel_send(&self->channel.cipher, self->socket, &(struct iovec){view.buf, (size_t)view.len}, 1, 0);
     int error = errno;
     PyEval_RestoreThread(unlocked);
     PyBuffer_Release(&view);
@@ -142,7 +143,10 @@ static PyObject *detach(Stream *self, PyObject *Py_UNUSED(none))
     Py_RETURN_NONE;
 }
 
-static void release_cipher(PyObject *capsule) { Py_XDECREF((PyObject *)PyCapsule_GetContext(capsule)); }
+static void release_cipher(PyObject *capsule)
+{
+    Py_XDECREF((PyObject *)PyCapsule_GetContext(capsule));
+}
 
 static PyObject *get_cipher(Stream *self, void *Py_UNUSED(closure))
 {
@@ -153,9 +157,15 @@ static PyObject *get_cipher(Stream *self, void *Py_UNUSED(closure))
     return capsule;
 }
 
-static PyObject *get_tls(Stream *self, void *Py_UNUSED(closure)) { return Py_NewRef(self->tls); }
+static PyObject *get_tls(Stream *self, void *Py_UNUSED(closure))
+{
+    return Py_NewRef(self->tls);
+}
 
-static PyObject *get_has_ended(Stream *self, void *Py_UNUSED(closure)) { return PyBool_FromLong(self->has_ended); }
+static PyObject *get_has_ended(Stream *self, void *Py_UNUSED(closure))
+{
+    return PyBool_FromLong(self->has_ended);
+}
 
 static PyObject *get_has_more(Stream *self, void *Py_UNUSED(closure))
 {
@@ -189,8 +199,10 @@ static PyType_Slot stream_slots[] = {
     {0, NULL},
 };
 
-static PyType_Spec stream_spec = {
-    .name = "raftkafka.adapters._tls.Stream", .basicsize = sizeof(Stream), .flags = Py_TPFLAGS_DEFAULT, .slots = stream_slots};
+static PyType_Spec stream_spec = {.name = "raftkafka.adapters._tls.Stream",
+                                  .basicsize = sizeof(Stream),
+                                  .flags = Py_TPFLAGS_DEFAULT,
+                                  .slots = stream_slots};
 
 static struct PyModuleDef definition = {
     PyModuleDef_HEAD_INIT,

@@ -1,8 +1,8 @@
 /*
  * The Cipher of one TLS connection: OpenSSL decrypts and encrypts between a socket and the caller's buffers. Plain C.
  *
- * Invariant: only the thread that has entered the channel uses OpenSSL's connection and the fields. A thread leaves after
- * each record, so the event loop never waits for a whole job.
+ * Invariant: only the thread that has entered the channel uses OpenSSL's connection and the fields. A thread leaves
+ * after each record, so the event loop never waits for a whole job.
  */
 
 #ifndef RAFTKAFKA_TLS_CHANNEL_H
@@ -44,7 +44,10 @@ static void channel_enter(Channel *channel, int socket)
     channel->wire.credit = channel->wire.send_flags = 0;
 }
 
-static void channel_leave(Channel *channel) { pthread_mutex_unlock(&channel->mutex); }
+static void channel_leave(Channel *channel)
+{
+    pthread_mutex_unlock(&channel->mutex);
+}
 
 /* OpenSSL forbids further calls after a failure. */
 static void channel_fail(Channel *channel)
@@ -111,7 +114,8 @@ static ssize_t channel_write(Channel *channel, int socket, const uint8_t *bytes,
 
     channel_enter(channel, socket);
     wire->send_flags = has_more ? MSG_MORE : 0;
-    if (wire_flush(wire) && !channel->uncounted && !openssl.SSL_write_ex(channel->ssl, bytes, size, &channel->uncounted))
+    if (wire_flush(wire) && !channel->uncounted &&
+        !openssl.SSL_write_ex(channel->ssl, bytes, size, &channel->uncounted))
         channel_fail(channel);
     if (!wire->kept_size && !wire->send_error) {
         count = size < channel->uncounted ? size : channel->uncounted;

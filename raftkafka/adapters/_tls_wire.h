@@ -1,8 +1,10 @@
 /*
- * Connects OpenSSL to a socket that does not block. Plain C, Linux only. It moves encrypted bytes and does not parse them.
+ * Connects OpenSSL to a socket that does not block. Plain C, Linux only. It moves encrypted bytes and does not parse
+ * them.
  *
- * Invariants: OpenSSL sees no failure of the socket. A read that yields nothing asks it to try again, and a write always
- * succeeds, because the wire keeps what the socket does not take. Encrypted bytes leave in the order of their writes.
+ * Invariants: OpenSSL sees no failure of the socket. A read that yields nothing asks it to try again, and a write
+ * always succeeds, because the wire keeps what the socket does not take. Encrypted bytes leave in the order of their
+ * writes.
  */
 
 #ifndef RAFTKAFKA_TLS_WIRE_H
@@ -15,7 +17,8 @@
 
 #include "_openssl.h"
 
-/* A record is written only if nothing is kept, so more than this are alerts that the peer provokes and does not read. */
+/* A record is written only if nothing is kept, so more than this are alerts that the peer provokes and does not read.
+ */
 #define KEPT_MAX_BYTES (256 << 10)
 
 typedef struct {

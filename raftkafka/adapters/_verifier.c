@@ -39,7 +39,10 @@ static JobState verify(Job *job, uint8_t *scratch)
     return JOB_DONE;
 }
 
-static void release(Job *job) { release_readings(&((Verifying *)job)->readings); }
+static void release(Job *job)
+{
+    release_readings(&((Verifying *)job)->readings);
+}
 
 static PyObject *prepare(PyObject *Py_UNUSED(module), PyObject *reads)
 {

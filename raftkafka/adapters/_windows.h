@@ -1,10 +1,12 @@
 /*
- * Keeps windows of files mapped while they are being read (ADR 5). Plain C, Linux only. All nodes of a process share them.
+ * Keeps windows of files mapped while they are being read (ADR 5). Plain C, Linux only. All nodes of a process share
+ * them.
  *
  * A window shows the page cache itself, so it remembers no content. Invariants:
  *
  * - At most WINDOWS_MAX windows exist. Only the sweeper, a thread that runs while there are any, unmaps them.
- * - A window has a user only while SIGBUS goes to `windows_on_fault`. Other faults reach the handler that it has replaced.
+ * - A window has a user only while SIGBUS goes to `windows_on_fault`. Other faults reach the handler that it has
+ * replaced.
  * - A mapping keeps its inode allocated, so a device and an inode number identify the file of a window.
  */
 
@@ -177,7 +179,8 @@ static Window *windows_find_or_map(int descriptor, const struct stat *file, int6
     return vacant;
 }
 
-/* The window that contains `position`, or NULL if none is available. The thread must not block SIGBUS while it reads. */
+/* The window that contains `position`, or NULL if none is available. The thread must not block SIGBUS while it reads.
+ */
 static Window *window_take(int descriptor, const struct stat *file, int64_t position)
 {
     Window *window = NULL;

@@ -1,8 +1,8 @@
 /*
  * The threads of _workers.c and their queues. Plain C, Linux only.
  *
- * All threads wait in one epoll instance. It holds the descriptors of the jobs that wait, and an eventfd that stands for
- * the queue of ready jobs. A job that waits therefore takes no thread, and epoll serves both kinds in turn.
+ * All threads wait in one epoll instance. It holds the descriptors of the jobs that wait, and an eventfd that stands
+ * for the queue of ready jobs. A job that waits therefore takes no thread, and epoll serves both kinds in turn.
  *
  * Invariant: a job is in one place only: in a queue, in the epoll instance, or in a thread.
  */
@@ -138,7 +138,8 @@ static void *pool_work(void *argument)
 /* Returns 0 or an errno. Call `pool_close` in both cases. */
 static int pool_open(Pool *pool)
 {
-    *pool = (Pool){.ready.last = &pool->ready.first, .done.last = &pool->done.first, .ready_event = -1, .done_event = -1};
+    *pool =
+        (Pool){.ready.last = &pool->ready.first, .done.last = &pool->done.first, .ready_event = -1, .done_event = -1};
     pthread_mutex_init(&pool->mutex, NULL);
     struct epoll_event edges = {EPOLLIN | EPOLLET, {.ptr = NULL}};
     if ((pool->poller = epoll_create1(EPOLL_CLOEXEC)) < 0 ||

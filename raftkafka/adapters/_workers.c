@@ -112,8 +112,10 @@ static PyMethodDef threads_methods[] = {
 static PyType_Slot threads_slots[] = {
     {Py_tp_new, threads_new}, {Py_tp_dealloc, threads_dealloc}, {Py_tp_methods, threads_methods}, {0, NULL}};
 
-static PyType_Spec threads_spec = {
-    .name = "raftkafka.adapters._workers.Threads", .basicsize = sizeof(Threads), .flags = Py_TPFLAGS_DEFAULT, .slots = threads_slots};
+static PyType_Spec threads_spec = {.name = "raftkafka.adapters._workers.Threads",
+                                   .basicsize = sizeof(Threads),
+                                   .flags = Py_TPFLAGS_DEFAULT,
+                                   .slots = threads_slots};
 
 static struct PyModuleDef definition = {
     PyModuleDef_HEAD_INIT,

@@ -1,8 +1,8 @@
 /*
  * A job for the threads of _workers.c. Plain C.
  *
- * A module puts a Job at the start of its own structure, which a capsule owns (_job_capsule.h). The pool keeps the capsule
- * until the job has ended or the threads have stopped, and only one thread runs a job at a time.
+ * A module puts a Job at the start of its own structure, which a capsule owns (_job_capsule.h). The pool keeps the
+ * capsule until the job has ended or the threads have stopped, and only one thread runs a job at a time.
  */
 
 #ifndef RAFTKAFKA_WORKERS_H
@@ -21,7 +21,8 @@ typedef enum {
 } JobState;
 
 typedef struct Job {
-    /* It must not touch Python. In a shared pool, it should return within milliseconds. `scratch` belongs to the thread. */
+    /* It must not touch Python. In a shared pool, it should return within milliseconds. `scratch` belongs to the
+     * thread. */
     JobState (*run)(struct Job *job, uint8_t *scratch);
     void (*release)(struct Job *job); /* frees what the structure owns, with the GIL */
     int descriptor;

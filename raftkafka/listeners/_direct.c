@@ -3,8 +3,8 @@
  *
  * Layer 4, optional, Linux only. While the writer thread writes a large frame, this thread visits other sockets.
  * Invariants: no other frame is checked against a partition of that frame before it is accounted for, and the call does
- * not return before that. Python therefore never sees half an append. A socket with a report is not visited again in the
- * same call, because its responses have no place in the queue until Python has read the report.
+ * not return before that. Python therefore never sees half an append. A socket with a report is not visited again in
+ * the same call, because its responses have no place in the queue until Python has read the report.
  */
 
 #define PY_SSIZE_T_CLEAN
@@ -32,7 +32,7 @@ typedef struct {
     double until;
     int epoll, uses_writer, has_failed_write, has_lost_report;
     int64_t answered;
-    Visit *writing; /* or NULL */
+    Visit *writing;                          /* or NULL */
     int reported[READY_MAX], reported_count; /* the first sockets that have a report */
 } Round;
 
@@ -88,7 +88,10 @@ static void leave(Round *round, Visit *visit)
         round->reported[round->reported_count++] = (int)visit->socket;
 }
 
-static void write_in_thread(void *frame) { write_rows(frame); }
+static void write_in_thread(void *frame)
+{
+    write_rows(frame);
+}
 
 static void end_writing(Round *round)
 {
@@ -144,7 +147,8 @@ static int take_frames(Round *round, Visit *visit)
     while (begin_frame(call, frame)) {
         int is_admitted = find_rows(call, frame);
 
-        if (is_admitted && round->writing != NULL && (writer_is_done() || share_partition(frame, &round->writing->frame)))
+        if (is_admitted && round->writing != NULL &&
+            (writer_is_done() || share_partition(frame, &round->writing->frame)))
             end_writing(round);
         /* A log learns of its failed write only in Python. */
         if ((is_admitted = is_admitted && !round->has_failed_write && admits_rows(call, frame))) {
@@ -184,8 +188,9 @@ static void visit_all(Round *round, PyObject *const *arguments, int64_t in_fligh
     end_writing(round);
 }
 
-PyDoc_STRVAR(serve_doc, "serve(storage_error, partitions, sockets, epoll, ready, in_flight_max, uses_writer, slice_us, now_ms)"
-                        " -> (answered, reports, has_more)");
+PyDoc_STRVAR(serve_doc,
+             "serve(storage_error, partitions, sockets, epoll, ready, in_flight_max, uses_writer, slice_us, now_ms)"
+             " -> (answered, reports, has_more)");
 
 static PyObject *serve(PyObject *module, PyObject *const *arguments, Py_ssize_t given)
 {
@@ -195,22 +200,28 @@ static PyObject *serve(PyObject *module, PyObject *const *arguments, Py_ssize_t 
     if (!has_arguments(given, 9) || !as_number(arguments[3], &epoll) || !as_number(arguments[5], &in_flight_max) ||
         !as_number(arguments[7], &slice_us) || !as_number(arguments[8], &now_ms))
         return NULL;
-    Round round = {.epoll = (int)epoll, .uses_writer = arguments[6] == Py_True, .until = seconds() + (double)slice_us / 1e6};
+    Round round = {
+        .epoll = (int)epoll, .uses_writer = arguments[6] == Py_True, .until = seconds() + (double)slice_us / 1e6};
     if (!PyDict_Check(arguments[1]) || !PyDict_Check(arguments[2]))
         return PyErr_Format(PyExc_TypeError, "expected two dicts");
-    if ((round.ready = PyCapsule_GetPointer(arguments[4], READY_CAPSULE)) == NULL || (round.reports = PyList_New(0)) == NULL)
+    if ((round.ready = PyCapsule_GetPointer(arguments[4], READY_CAPSULE)) == NULL ||
+        (round.reports = PyList_New(0)) == NULL)
         return NULL;
     if (round.ready->next == round.ready->count)
         poll_sockets(&round, -1);
     visit_all(&round, arguments, in_flight_max, now_ms);
     if (!round.has_lost_report)
         return new_tuple((PyObject *[]){PyLong_FromLongLong(round.answered), round.reports,
-                                        PyBool_FromLong(round.ready->next < round.ready->count)}, 3);
+                                        PyBool_FromLong(round.ready->next < round.ready->count)},
+                         3);
     Py_DECREF(round.reports);
     return PyErr_Format(PyExc_RuntimeError, "a socket was not served, or its report was lost");
 }
 
-static void free_ready(PyObject *capsule) { PyMem_Free(PyCapsule_GetPointer(capsule, READY_CAPSULE)); }
+static void free_ready(PyObject *capsule)
+{
+    PyMem_Free(PyCapsule_GetPointer(capsule, READY_CAPSULE));
+}
 
 static PyObject *new_ready(PyObject *module, PyObject *none)
 {
@@ -230,7 +241,8 @@ static PyObject *own(PyObject *module, PyObject *socket)
     (void)module;
     if (!PyArg_Parse(socket, "i", &number))
         return NULL;
-    return (number = own_socket(number, own_sockets_end())) < 0 ? PyErr_SetFromErrno(PyExc_OSError) : PyLong_FromLong(number);
+    return (number = own_socket(number, own_sockets_end())) < 0 ? PyErr_SetFromErrno(PyExc_OSError)
+                                                                : PyLong_FromLong(number);
 }
 
 static PyMethodDef functions[] = {

@@ -23,9 +23,12 @@ static PyObject *take_frames(Call *call)
     }
     if (PyErr_Occurred())
         return NULL;
-    return new_tuple((PyObject *[]){PyLong_FromSsize_t(call->at - (const uint8_t *)call->received.buf), PyLong_FromLongLong(call->frames),
-                                    PyBytes_FromStringAndSize((const char *)call->responses, call->to - call->responses),
-                                    Py_NewRef(call->unsettled == NULL ? Py_None : call->unsettled)}, 4);
+    return new_tuple(
+        (PyObject *[]){PyLong_FromSsize_t(call->at - (const uint8_t *)call->received.buf),
+                       PyLong_FromLongLong(call->frames),
+                       PyBytes_FromStringAndSize((const char *)call->responses, call->to - call->responses),
+                       Py_NewRef(call->unsettled == NULL ? Py_None : call->unsettled)},
+        4);
 }
 
 PyDoc_STRVAR(append_frames_doc, "append_frames(storage_error, partitions, writable, view, size_max, frames_max, now_ms)"
@@ -82,4 +85,7 @@ static struct PyModuleDef definition = {
     .m_methods = functions,
 };
 
-PyMODINIT_FUNC PyInit__frames(void) { return prepare_rows() ? PyModule_Create(&definition) : NULL; }
+PyMODINIT_FUNC PyInit__frames(void)
+{
+    return prepare_rows() ? PyModule_Create(&definition) : NULL;
+}

@@ -22,7 +22,7 @@ typedef struct {
 
     const uint8_t *at, *end; /* the frames that are left */
     int64_t frames, rows, version;
-    Span topic; /* the last one that `writable` was asked for, */
+    Span topic;         /* the last one that `writable` was asked for, */
     PyObject *topic_id; /* and its answer */
     PyObject *unsettled;
     int has_failed;
@@ -46,7 +46,8 @@ static int find_topic(Call *call, int64_t version, Span name)
 {
     PyObject *asked;
 
-    if (call->topic_id != NULL && call->topic.size == name.size && memcmp(call->topic.start, name.start, (size_t)name.size) == 0)
+    if (call->topic_id != NULL && call->topic.size == name.size &&
+        memcmp(call->topic.start, name.start, (size_t)name.size) == 0)
         return call->topic_id != Py_None;
     Py_CLEAR(call->topic_id);
     asked = version >= BY_ID ? PyBytes_FromStringAndSize((const char *)name.start, name.size)
@@ -65,7 +66,8 @@ static int add_row(const Call *call, Frame *frame, int64_t index, Span records)
     PyObject **parts = row->parts;
 
     *row = (Row){.parts[WANTED] = Py_NewRef(Py_None), .parts[INDEX] = PyLong_FromLongLong(index)};
-    row->append.bytes = (Py_buffer){.buf = (void *)records.start, .len = records.size, .readonly = call->received.readonly};
+    row->append.bytes =
+        (Py_buffer){.buf = (void *)records.start, .len = records.size, .readonly = call->received.readonly};
     parts[PARTITION] = Py_XNewRef(find_partition(call->partitions, call->topic_id, parts[INDEX]));
     return parts[PARTITION] != NULL;
 }
@@ -175,8 +177,10 @@ static int end_frame_row(Call *call, Frame *frame, Row *row)
         Py_XDECREF(outcome);
         return 0;
     }
-    return add_lazily(&frame->unsettled, new_tuple((PyObject *[]){Py_NewRef(row->parts[PARTITION]),
-                                                                  PyLong_FromSsize_t(call->to - frame->response), outcome}, 3));
+    return add_lazily(&frame->unsettled,
+                      new_tuple((PyObject *[]){Py_NewRef(row->parts[PARTITION]),
+                                               PyLong_FromSsize_t(call->to - frame->response), outcome},
+                                3));
 }
 
 /* Accounts for the rows, and encodes a response in which all have succeeded. */
@@ -204,11 +208,13 @@ static int answer_frame(Call *call, Frame *frame)
     }
     call->to = head->acks == 0 ? frame->response : put_end(frame->response, call->to, version, 0);
     return frame->unsettled == NULL ||
-           add_lazily(&call->unsettled, new_tuple((PyObject *[]){PyLong_FromSsize_t(frame->response - call->responses),
-                                                                 PyLong_FromSsize_t(call->to - call->responses),
-                                                                 PyLong_FromLongLong(version), PyLong_FromLongLong(head->acks),
-                                                                 PyLong_FromLongLong(Py_MAX(0, head->timeout_ms)),
-                                                                 Py_NewRef(frame->unsettled)}, 6));
+           add_lazily(
+               &call->unsettled,
+               new_tuple((PyObject *[]){PyLong_FromSsize_t(frame->response - call->responses),
+                                        PyLong_FromSsize_t(call->to - call->responses), PyLong_FromLongLong(version),
+                                        PyLong_FromLongLong(head->acks),
+                                        PyLong_FromLongLong(Py_MAX(0, head->timeout_ms)), Py_NewRef(frame->unsettled)},
+                         6));
 }
 
 /* Needs no GIL. It tries one system call for each row. */
@@ -254,7 +260,8 @@ static int begin_frame(Call *call, Frame *frame)
     frame->found = 0;
     frame->unsettled = NULL;
     if (call->frames >= call->frames_max || call->rows >= STEP_ROWS || call->has_failed ||
-        call->at - (const uint8_t *)call->received.buf >= STEP_BYTES || !read_plain(&frame->cursor, call->size_max, &frame->plain) ||
+        call->at - (const uint8_t *)call->received.buf >= STEP_BYTES ||
+        !read_plain(&frame->cursor, call->size_max, &frame->plain) ||
         frame->plain.response_bytes > call->responses + RESPONSES_BYTES - call->to)
         return 0;
     if (frame->cursor.version != call->version)

@@ -13,11 +13,24 @@
 
 enum { STAYS, LEAVES, HAS_FAILED_WRITE };
 
-enum { ITS_SOCKET, ITS_VIEW, ITS_RING, ITS_WRITABLE, ITS_SIZE_MAX, ITS_RESPONSES, ITS_OUTLET, BUFFERED_BYTES,
-       UNREAD_BYTES, SLOTS, QUEUED_BYTES, BACKLOG_BYTES, VISIT_NAMES };
-static const char *const visit_texts[VISIT_NAMES] = {
-    "socket", "view", "ring", "writable", "size_max", "responses", "outlet", "buffered_bytes",
-    "unread_bytes", "slots", "bytes", "backlog_bytes"};
+enum {
+    ITS_SOCKET,
+    ITS_VIEW,
+    ITS_RING,
+    ITS_WRITABLE,
+    ITS_SIZE_MAX,
+    ITS_RESPONSES,
+    ITS_OUTLET,
+    BUFFERED_BYTES,
+    UNREAD_BYTES,
+    SLOTS,
+    QUEUED_BYTES,
+    BACKLOG_BYTES,
+    VISIT_NAMES
+};
+static const char *const visit_texts[VISIT_NAMES] = {"socket",       "view",      "ring",   "writable",
+                                                     "size_max",     "responses", "outlet", "buffered_bytes",
+                                                     "unread_bytes", "slots",     "bytes",  "backlog_bytes"};
 static Name visit_names[VISIT_NAMES];
 
 /* It owns the parts that are not NULL. */
@@ -127,9 +140,11 @@ static PyObject *conclude(Visit *visit)
     }
     if (PyErr_Occurred() || (unsent == call->to && call->unsettled == NULL && !leaves))
         return NULL;
-    return new_tuple((PyObject *[]){PyLong_FromLong(call->has_failed ? HAS_FAILED_WRITE : leaves), Py_NewRef(visit->owner),
+    return new_tuple((PyObject *[]){PyLong_FromLong(call->has_failed ? HAS_FAILED_WRITE : leaves),
+                                    Py_NewRef(visit->owner),
                                     PyBytes_FromStringAndSize((const char *)unsent, call->to - unsent),
-                                    call->unsettled == NULL ? PyTuple_New(0) : Py_NewRef(call->unsettled)}, 4);
+                                    call->unsettled == NULL ? PyTuple_New(0) : Py_NewRef(call->unsettled)},
+                     4);
 }
 
 /* An exception becomes the report, so that it ends only its own connection. False if even the report has failed. */

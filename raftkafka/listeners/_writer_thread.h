@@ -1,8 +1,8 @@
 /*
  * A thread that does one write while the event loop's thread does other work within the same call. Plain C.
  *
- * The workers cannot do this, because they report to the loop between its turns. All nodes of a process share the thread.
- * Invariant: `writer_begin` and `writer_end` pair up within one call, so a fork finds no task.
+ * The workers cannot do this, because they report to the loop between its turns. All nodes of a process share the
+ * thread. Invariant: `writer_begin` and `writer_end` pair up within one call, so a fork finds no task.
  */
 
 #ifndef RAFTKAFKA_WRITER_THREAD_H

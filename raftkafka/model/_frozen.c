@@ -83,7 +83,8 @@ static Py_ssize_t find_field(const Layout *layout, PyObject *name, Py_ssize_t fr
 }
 
 /* Puts a borrowed value for each field into `values`. Returns 0 for an unusual call. */
-static int gather(PyObject **values, const Layout *layout, PyObject *const *arguments, Py_ssize_t given, PyObject *names)
+static int gather(PyObject **values, const Layout *layout, PyObject *const *arguments, Py_ssize_t given,
+                  PyObject *names)
 {
     Py_ssize_t named = names == NULL ? 0 : PyTuple_GET_SIZE(names), next = given;
     for (Py_ssize_t at = 0; at < layout->count; at++)
@@ -116,7 +117,8 @@ static PyObject *make_tuple(PyTypeObject *type, PyObject **values, Py_ssize_t co
 }
 
 /* Returns NULL without an exception to fall back to the generic path. */
-static PyObject *make_plainly(PyTypeObject *type, const Layout *layout, PyObject *const *arguments, Py_ssize_t given, PyObject *names)
+static PyObject *make_plainly(PyTypeObject *type, const Layout *layout, PyObject *const *arguments, Py_ssize_t given,
+                              PyObject *names)
 {
     PyObject *values[FIELDS_MAX];
     if (layout->count > FIELDS_MAX || given > layout->positional || !gather(values, layout, arguments, given, names))
@@ -182,7 +184,8 @@ static PyObject *quicken(PyObject *Py_UNUSED(module), PyObject *arguments)
         return NULL;
     }
     for (Py_ssize_t at = 0; at < count; at++)
-        if (!PyUnicode_CheckExact(PyTuple_GET_ITEM(names, at)) || !PyUnicode_CHECK_INTERNED(PyTuple_GET_ITEM(names, at))) {
+        if (!PyUnicode_CheckExact(PyTuple_GET_ITEM(names, at)) ||
+            !PyUnicode_CHECK_INTERNED(PyTuple_GET_ITEM(names, at))) {
             PyErr_SetString(PyExc_TypeError, "names are interned strings");
             return NULL;
         }

@@ -68,7 +68,8 @@ static inline int set_attribute(PyObject *owner, Name *name, PyObject *value)
 {
     PyMemberDef *member = slot_of(owner, name);
 
-    return (member != NULL ? PyMember_SetOne((char *)owner, member, value) : PyObject_SetAttr(owner, name->text, value)) == 0;
+    return (member != NULL ? PyMember_SetOne((char *)owner, member, value)
+                           : PyObject_SetAttr(owner, name->text, value)) == 0;
 }
 
 static inline int has_arguments(Py_ssize_t given, Py_ssize_t expected)

@@ -1,5 +1,6 @@
 /*
- * Encodes, decodes and checks the records of a batch: the compiled loops of layout.py, walk.py, scanning.py and copying.py.
+ * Encodes, decodes and checks the records of a batch: the compiled loops of layout.py, walk.py, scanning.py and
+ * copying.py.
  *
  * Layer 1, optional. Each function returns the same result as the Python code, or None for unusual input: malformed
  * bytes, numbers beyond 64 bits, unexpected types. The caller then falls back to the Python code, which does the work
@@ -60,7 +61,10 @@ static PyObject *new_section(int64_t bytes)
     return out;
 }
 
-static inline int is_plain_sequence(PyObject *given) { return PyList_CheckExact(given) || PyTuple_CheckExact(given); }
+static inline int is_plain_sequence(PyObject *given)
+{
+    return PyList_CheckExact(given) || PyTuple_CheckExact(given);
+}
 
 PyDoc_STRVAR(lay_out_values_doc, "lay_out_values(values) -> bytearray | None\n\n"
                                  "Room for the header, then null-keyed records of the values, all with one timestamp.");
@@ -180,9 +184,10 @@ static int measure(PyObject *record, Py_ssize_t offset_delta, int64_t base, int6
     return *body <= SECTION_BYTES_MAX;
 }
 
-PyDoc_STRVAR(lay_out_records_doc,
-             "lay_out_records(records) -> tuple[bytearray, int, int] | None\n\n"
-             "Room for the header, then the records (key, value, timestamp_ms, headers); the first and the largest time.");
+PyDoc_STRVAR(
+    lay_out_records_doc,
+    "lay_out_records(records) -> tuple[bytearray, int, int] | None\n\n"
+    "Room for the header, then the records (key, value, timestamp_ms, headers); the first and the largest time.");
 
 static PyObject *lay_out_records(PyObject *module, PyObject *records)
 {
@@ -324,7 +329,8 @@ static inline int next_record(Reader *reader, const uint8_t **stop, int64_t *tim
 }
 
 /* Positions the reader at the first record. Returns false if the section is too small for `count` records. */
-static int begin(Reader *reader, const Py_buffer *section, Py_ssize_t at, Py_ssize_t end, Py_ssize_t count, long long last_delta)
+static int begin(Reader *reader, const Py_buffer *section, Py_ssize_t at, Py_ssize_t end, Py_ssize_t count,
+                 long long last_delta)
 {
     if (at < 0 || end < at || end > section->len || count < 0 || count > (end - at) / RECORD_BYTES_MIN)
         return 0;
@@ -473,7 +479,8 @@ static PyObject *scan_result(const Scan *found)
     }
     if (named == NULL)
         return NULL;
-    return Py_BuildValue("(LLLN)", (long long)found->flaw, (long long)found->largest_ms, (long long)found->count, named);
+    return Py_BuildValue("(LLLN)", (long long)found->flaw, (long long)found->largest_ms, (long long)found->count,
+                         named);
 }
 
 static inline PyThreadState *unlock_for(const Py_buffer *section)
@@ -542,7 +549,8 @@ static PyObject *ordinary_header(PyObject *module, PyObject *const *arguments, P
     if (!parse_bytes_and_numbers(arguments, given, &batch, limits, 5))
         return NULL;
     unlocked = unlock_for(&batch);
-    ordinary = is_ordinary(batch.buf, batch.len, &(Limits){limits[0], limits[1], limits[2], limits[3], limits[4]}, fields);
+    ordinary =
+        is_ordinary(batch.buf, batch.len, &(Limits){limits[0], limits[1], limits[2], limits[3], limits[4]}, fields);
     relock(unlocked);
     PyBuffer_Release(&batch);
     if (!ordinary)
@@ -673,4 +681,7 @@ static struct PyModuleDef definition = {
     .m_methods = functions,
 };
 
-PyMODINIT_FUNC PyInit__codec(void) { return PyModule_Create(&definition); }
+PyMODINIT_FUNC PyInit__codec(void)
+{
+    return PyModule_Create(&definition);
+}

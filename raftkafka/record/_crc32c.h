@@ -58,8 +58,8 @@ static int crc32c_has_instructions;
 static uint32_t crc32c_shifts[2 * CRC32C_STREAM_WORDS_MAX + 1];
 
 /* The instruction takes three cycles and can start in every cycle, so three independent streams keep it busy. */
-__attribute__((target("sse4.2,pclmul"))) CRC32C_INLINE uint32_t
-crc32c_in_streams(uint32_t state, const uint8_t *at, size_t size, int prefetches)
+__attribute__((target("sse4.2,pclmul"))) CRC32C_INLINE uint32_t crc32c_in_streams(uint32_t state, const uint8_t *at,
+                                                                                  size_t size, int prefetches)
 {
     uint64_t first = state;
 
@@ -116,14 +116,14 @@ crc32c_in_streams(uint32_t state, const uint8_t *at, size_t size, int prefetches
     return state;
 }
 
-__attribute__((target("sse4.2,pclmul"))) static inline uint32_t
-crc32c_by_instructions(uint32_t state, const uint8_t *at, size_t size)
+__attribute__((target("sse4.2,pclmul"))) static inline uint32_t crc32c_by_instructions(uint32_t state,
+                                                                                       const uint8_t *at, size_t size)
 {
     return crc32c_in_streams(state, at, size, 0);
 }
 
-__attribute__((target("sse4.2,pclmul"))) static inline uint32_t
-crc32c_with_prefetches(uint32_t state, const uint8_t *at, size_t size)
+__attribute__((target("sse4.2,pclmul"))) static inline uint32_t crc32c_with_prefetches(uint32_t state,
+                                                                                       const uint8_t *at, size_t size)
 {
     CRC32C_PREFETCH(at);
     return crc32c_in_streams(state, at, size, 1);

@@ -56,7 +56,8 @@ static PyObject *unfold(PyObject *module, PyObject *arguments)
     if (!PyArg_ParseTuple(arguments, "iy*w*", &codec, &packed, &room))
         return NULL;
     unlocked = packed.len >= UNLOCKED_FROM_BYTES ? PyEval_SaveThread() : NULL;
-    size = unfold_section(codec, packed.buf, (const uint8_t *)packed.buf + packed.len, room.buf, (uint8_t *)room.buf + room.len);
+    size = unfold_section(codec, packed.buf, (const uint8_t *)packed.buf + packed.len, room.buf,
+                          (uint8_t *)room.buf + room.len);
     if (unlocked != NULL)
         PyEval_RestoreThread(unlocked);
     PyBuffer_Release(&room);

@@ -26,7 +26,8 @@ static inline ptrdiff_t ordinary_packed(const uint8_t *batch, ptrdiff_t size, ui
         fields[CRC] != crc32c_extend(0, batch + CRC_START, (size_t)size - CRC_START))
         return UNFOLD_DECLINED;
     if (unfolded < 0)
-        unfolded = unfold_section((int)fields[ATTRIBUTES] & CODEC_MASK, batch + HEADER_BYTES, batch + size, room, room + room_size);
+        unfolded = unfold_section((int)fields[ATTRIBUTES] & CODEC_MASK, batch + HEADER_BYTES, batch + size, room,
+                                  room + room_size);
     if (unfolded < 0)
         return unfolded;
     return has_sound_records(room, room + unfolded, fields, limits) ? unfolded : UNFOLD_DECLINED;

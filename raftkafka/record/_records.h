@@ -11,7 +11,10 @@
 
 #define RECORD_BYTES_MIN 7
 
-static inline uint64_t zigzag(int64_t value) { return ((uint64_t)value << 1) ^ (uint64_t)(value >> 63); }
+static inline uint64_t zigzag(int64_t value)
+{
+    return ((uint64_t)value << 1) ^ (uint64_t)(value >> 63);
+}
 
 static inline int varint_bytes(uint64_t rest)
 {
@@ -33,10 +36,14 @@ static inline uint8_t *put_varint(uint8_t *to, uint64_t rest)
     return to;
 }
 
-static inline int64_t unzigzag(uint64_t rest) { return (int64_t)(rest >> 1) ^ -(int64_t)(rest & 1); }
+static inline int64_t unzigzag(uint64_t rest)
+{
+    return (int64_t)(rest >> 1) ^ -(int64_t)(rest & 1);
+}
 
 /* Reads a varint. Returns false if it exceeds `bytes_max`, 64 bits or the end of the record. */
-static inline __attribute__((always_inline)) int get_varint(const uint8_t **from, const uint8_t *stop, int bytes_max, int64_t *value)
+static inline __attribute__((always_inline)) int get_varint(const uint8_t **from, const uint8_t *stop, int bytes_max,
+                                                            int64_t *value)
 {
     const uint8_t *at = *from;
     uint64_t rest = 0;

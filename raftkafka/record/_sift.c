@@ -24,8 +24,8 @@
 #define SLOTS_MIN 64
 #define AHEAD_RECORDS 12
 #define AHEAD_BYTES 2048
-#define ENTRY_HEAD_BYTES 12 /* the offset and the length of the key */
-#define RETIMED_BYTES_MAX 15 /* the new length and the new time delta of a record */
+#define ENTRY_HEAD_BYTES 12       /* the offset and the length of the key */
+#define RETIMED_BYTES_MAX 15      /* the new length and the new time delta of a record */
 #define LIMIT_BYTES_MAX INT32_MAX /* a slot has 32 bits for the place of its entry */
 
 enum { BASE_OFFSET = 0, ATTRIBUTES = 5, LAST_DELTA = 6, BASE_TIME = 7, COUNT = 12, HEADER_FIELDS };
@@ -116,9 +116,15 @@ static Batch *parse_batches(PyObject *given, Py_ssize_t *count)
 
 /* ---- Records ---- */
 
-static inline const uint8_t *start_of(const Batch *batch) { return batch->section.buf; }
+static inline const uint8_t *start_of(const Batch *batch)
+{
+    return batch->section.buf;
+}
 
-static inline const uint8_t *end_of(const Batch *batch) { return start_of(batch) + batch->section.len; }
+static inline const uint8_t *end_of(const Batch *batch)
+{
+    return start_of(batch) + batch->section.len;
+}
 
 static inline int64_t offset_of(const Batch *batch, const Outline *record)
 {
@@ -128,7 +134,8 @@ static inline int64_t offset_of(const Batch *batch, const Outline *record)
 /* Returns false if the time is out of range. */
 static inline int time_of(const Batch *batch, const Outline *record, int64_t *time_ms)
 {
-    return !__builtin_add_overflow(batch->base_ms, record->time_delta, time_ms) && *time_ms >= -TIME_MAX_MS && *time_ms <= TIME_MAX_MS;
+    return !__builtin_add_overflow(batch->base_ms, record->time_delta, time_ms) && *time_ms >= -TIME_MAX_MS &&
+           *time_ms <= TIME_MAX_MS;
 }
 
 /* The key of a record, and what else the cleaner must know about that record. */
@@ -205,7 +212,10 @@ static inline int mark(KeyMap *map, int64_t offset)
     return 1;
 }
 
-static inline void give_up_marks(KeyMap *map) { map->marks_max = map->marks.size = 0; }
+static inline void give_up_marks(KeyMap *map)
+{
+    map->marks_max = map->marks.size = 0;
+}
 
 /* The slot of the key, or the free slot where it belongs. */
 static inline Slot *slot_of(const KeyMap *map, const Key *key)
@@ -273,7 +283,8 @@ static int read_keys(KeyMap *map, const Batch *batch)
 }
 
 /* Fetches the slot of one later key and the entry of another, because a large map exceeds the cache. */
-static inline __attribute__((always_inline)) void fetch_ahead(const KeyMap *map, const Key *keys, ptrdiff_t at, ptrdiff_t count)
+static inline __attribute__((always_inline)) void fetch_ahead(const KeyMap *map, const Key *keys, ptrdiff_t at,
+                                                              ptrdiff_t count)
 {
     size_t mask = map->slot_count - 1, entry_end;
 
@@ -421,7 +432,10 @@ static int copy_chosen(const Key *keys, Batch *batch, Sifting *sifting)
     return 1;
 }
 
-static inline int is_changed(const Batch *batch) { return batch->is_retimed || batch->kept != batch->count; }
+static inline int is_changed(const Batch *batch)
+{
+    return batch->is_retimed || batch->kept != batch->count;
+}
 
 /* Returns false without memory. */
 static int sift_batch(KeyMap *map, Batch *batch, Sifting *sifting)
@@ -590,13 +604,15 @@ static PyObject *find_time(PyObject *module, PyObject *arguments)
     int is_whole;
 
     (void)module;
-    if (!PyArg_ParseTuple(arguments, "OOLL", &header, &section, &from_delta, &since_ms) || !parse_batch(header, section, &batch))
+    if (!PyArg_ParseTuple(arguments, "OOLL", &header, &section, &from_delta, &since_ms) ||
+        !parse_batch(header, section, &batch))
         return NULL;
     if (batch.section.obj == NULL)
         Py_RETURN_NONE;
     /* A large section is searched in a thread. For a small one, the wait to get the GIL back would cost more. */
     released = batch.section.len > (2 << 20) ? PyEval_SaveThread() : NULL;
-    for (index = 0, at = start_of(&batch); index < batch.count && outline(at, end_of(&batch), &record); index++, at = record.stop) {
+    for (index = 0, at = start_of(&batch); index < batch.count && outline(at, end_of(&batch), &record);
+         index++, at = record.stop) {
         if (batch.count > batch.last_delta)
             record.offset_delta = index;
         else if (record.offset_delta <= previous || record.offset_delta > batch.last_delta)
@@ -619,7 +635,8 @@ static PyObject *find_time(PyObject *module, PyObject *arguments)
 }
 
 static PyMethodDef functions[] = {
-    {"find_time", find_time, METH_VARARGS, "find_time(header, section, from_delta, since_ms) -> tuple[int, int] | None"},
+    {"find_time", find_time, METH_VARARGS,
+     "find_time(header, section, from_delta, since_ms) -> tuple[int, int] | None"},
     {NULL, NULL, 0, NULL},
 };
 

@@ -52,7 +52,10 @@ static inline void unfold_match(uint8_t *to, const uint8_t *limit, size_t distan
 #define XXH_4 668265263u
 #define XXH_5 374761393u
 
-static inline uint32_t rotated(uint32_t value, int bits) { return value << bits | value >> (32 - bits); }
+static inline uint32_t rotated(uint32_t value, int bits)
+{
+    return value << bits | value >> (32 - bits);
+}
 
 /* xxHash32 with seed 0, the checksum of lz4 frames. */
 static inline uint32_t xxh32(const uint8_t *at, size_t size)
@@ -157,15 +160,16 @@ static inline ptrdiff_t unfold_lz4(const uint8_t *at, const uint8_t *end, uint8_
             if (size > limit - to)
                 return UNFOLD_FULL;
             memcpy(to, at, (size_t)size);
-        } else if ((unfolded = unfold_lz4_block(at, at + size, to, limit - to > block_max ? to + block_max : limit)) < 0) {
+        } else if ((unfolded = unfold_lz4_block(at, at + size, to, limit - to > block_max ? to + block_max : limit)) <
+                   0) {
             return limit - to >= block_max ? UNFOLD_DECLINED : unfolded;
         }
         to += unfolded, at += size + trailer;
     }
     if (end - at != (flags & LZ4_CONTENT_CHECKSUM ? 8 : 4) ||
         (flags & LZ4_CONTENT_CHECKSUM && little_endian(at + 4, 4) != xxh32(start, (size_t)(to - start))) ||
-        (flags & LZ4_CONTENT_SIZE &&
-         (little_endian(descriptor + 2, 4) | (uint64_t)little_endian(descriptor + 6, 4) << 32) != (uint64_t)(to - start)))
+        (flags & LZ4_CONTENT_SIZE && (little_endian(descriptor + 2, 4) | (uint64_t)little_endian(descriptor + 6, 4)
+                                                                             << 32) != (uint64_t)(to - start)))
         return UNFOLD_DECLINED;
     return to - start;
 }
@@ -252,7 +256,8 @@ static inline ptrdiff_t unfold_snappy(const uint8_t *at, const uint8_t *end, uin
 enum { CODEC_SNAPPY = 2, CODEC_LZ4 = 3, CODEC_MASK = 7 };
 
 /* The record section in [at, end), with the codec of its batch, into [start, limit). */
-static inline ptrdiff_t unfold_section(int codec, const uint8_t *at, const uint8_t *end, uint8_t *start, const uint8_t *limit)
+static inline ptrdiff_t unfold_section(int codec, const uint8_t *at, const uint8_t *end, uint8_t *start,
+                                       const uint8_t *limit)
 {
     if (codec == CODEC_LZ4)
         return unfold_lz4(at, end, start, limit);

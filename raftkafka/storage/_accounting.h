@@ -5,17 +5,62 @@
 #include "../model/_objects.h"
 #include "_appending.h"
 
-enum { FIRST_OFFSET, LAST_OFFSET, APPEND_TIME, MAX_TIMESTAMP, RECORDS, BYTES, APPENDED_FIELDS,
-       SIZE = APPENDED_FIELDS, NEXT_OFFSET, MAX_TIMESTAMP_OFFSET, UNTIL_INDEX_BYTES, SEGMENT_FILE, LAST_APPEND,
-       SEGMENT_BASE, INDEX_INTERVAL, OFFSET_INDEX, TIME_INDEX, ENTRIES_ADDED, ENTRIES_COUNT, LAST_ENTRY,
-       DESCRIPTOR, APPEND_REST,
-       PACKED, UNDO, UNTIL_CHECKPOINT, END, APPEND, NAMES };
-static const char *const texts[NAMES] = {
-    "first_offset", "last_offset", "log_append_time_ms", "max_timestamp", "records", "bytes",
-    "size", "next_offset", "max_timestamp_offset", "until_index_bytes", "file", "last_append_ms",
-    "base_offset", "_index_interval_bytes", "index", "time_index", "_added", "_count", "last",
-    "descriptor", "append_rest",
-    "packed", "undo", "until_checkpoint", "end", "append"};
+enum {
+    FIRST_OFFSET,
+    LAST_OFFSET,
+    APPEND_TIME,
+    MAX_TIMESTAMP,
+    RECORDS,
+    BYTES,
+    APPENDED_FIELDS,
+    SIZE = APPENDED_FIELDS,
+    NEXT_OFFSET,
+    MAX_TIMESTAMP_OFFSET,
+    UNTIL_INDEX_BYTES,
+    SEGMENT_FILE,
+    LAST_APPEND,
+    SEGMENT_BASE,
+    INDEX_INTERVAL,
+    OFFSET_INDEX,
+    TIME_INDEX,
+    ENTRIES_ADDED,
+    ENTRIES_COUNT,
+    LAST_ENTRY,
+    DESCRIPTOR,
+    APPEND_REST,
+    PACKED,
+    UNDO,
+    UNTIL_CHECKPOINT,
+    END,
+    APPEND,
+    NAMES
+};
+static const char *const texts[NAMES] = {"first_offset",
+                                         "last_offset",
+                                         "log_append_time_ms",
+                                         "max_timestamp",
+                                         "records",
+                                         "bytes",
+                                         "size",
+                                         "next_offset",
+                                         "max_timestamp_offset",
+                                         "until_index_bytes",
+                                         "file",
+                                         "last_append_ms",
+                                         "base_offset",
+                                         "_index_interval_bytes",
+                                         "index",
+                                         "time_index",
+                                         "_added",
+                                         "_count",
+                                         "last",
+                                         "descriptor",
+                                         "append_rest",
+                                         "packed",
+                                         "undo",
+                                         "until_checkpoint",
+                                         "end",
+                                         "append"};
 static Name names[NAMES];
 
 /* ---- The segment. False means an exception. ---- */
@@ -31,7 +76,8 @@ static int add_entry(PyObject *entries, int64_t first, int first_bytes, int64_t 
         PyErr_SetString(PyExc_OverflowError, "the entry does not fit into an index");
         return 0;
     }
-    if (!get_number(entries, &names[ENTRIES_COUNT], &count) || (added = get_attribute(entries, &names[ENTRIES_ADDED])) == NULL)
+    if (!get_number(entries, &names[ENTRIES_COUNT], &count) ||
+        (added = get_attribute(entries, &names[ENTRIES_ADDED])) == NULL)
         return 0;
     if (!PyByteArray_Check(added)) {
         PyErr_SetString(PyExc_TypeError, "expected the entries of an index");
@@ -42,7 +88,8 @@ static int add_entry(PyObject *entries, int64_t first, int first_bytes, int64_t 
             *--end = (uint8_t)((uint64_t)second >> 8 * at);
         for (int at = 0; at < first_bytes; at++)
             *--end = (uint8_t)((uint64_t)first >> 8 * at);
-        is_added = set_number(entries, &names[ENTRIES_COUNT], count + 1) && set_attribute(entries, &names[LAST_ENTRY], last);
+        is_added =
+            set_number(entries, &names[ENTRIES_COUNT], count + 1) && set_attribute(entries, &names[LAST_ENTRY], last);
     }
     Py_DECREF(added);
     Py_XDECREF(last);
@@ -54,16 +101,19 @@ static int add_time_entry(PyObject *segment, PyObject *entries, int64_t base_off
 {
     PyObject *last = get_attribute(entries, &names[LAST_ENTRY]);
     int64_t last_ms = INT64_MIN, offset;
-    int is_read = last == Py_None || (last != NULL && is_tuple_of(last, 2) && as_number(PyTuple_GET_ITEM(last, 0), &last_ms));
+    int is_read =
+        last == Py_None || (last != NULL && is_tuple_of(last, 2) && as_number(PyTuple_GET_ITEM(last, 0), &last_ms));
 
     Py_XDECREF(last);
     if (!is_read || largest_ms <= last_ms)
         return is_read;
-    return get_number(segment, &names[MAX_TIMESTAMP_OFFSET], &offset) && add_entry(entries, largest_ms, 8, offset - base_offset);
+    return get_number(segment, &names[MAX_TIMESTAMP_OFFSET], &offset) &&
+           add_entry(entries, largest_ms, 8, offset - base_offset);
 }
 
 /* As Segment.add_index_entry. */
-static int add_index_entry(PyObject *segment, int64_t last_offset, int64_t position, int64_t largest_ms, int64_t *interval_bytes)
+static int add_index_entry(PyObject *segment, int64_t last_offset, int64_t position, int64_t largest_ms,
+                           int64_t *interval_bytes)
 {
     PyObject *offsets = NULL, *times = NULL;
     int64_t base_offset;
@@ -139,7 +189,8 @@ static int note_batch(PyObject *packed, PyObject *undo, const Batch *batch)
     int count, is_noted;
 
     if ((before = find_producer(packed, id, &producer, &count)) != NULL && (size = remember(&producer, count, batch))) {
-        step = new_tuple((PyObject *[]){PyLong_FromLongLong(batch->fields[BASE_OFFSET]), Py_NewRef(id), Py_NewRef(before)}, 3);
+        step = new_tuple(
+            (PyObject *[]){PyLong_FromLongLong(batch->fields[BASE_OFFSET]), Py_NewRef(id), Py_NewRef(before)}, 3);
         after = PyBytes_FromStringAndSize((const char *)&producer, (Py_ssize_t)size);
     }
     /* Deleting the entry first keeps the most recent producers last. */
@@ -185,7 +236,8 @@ static int64_t note_batches(Table *table, int64_t end, const uint8_t *at, int64_
         if (batch.fields[BASE_OFFSET] < end)
             continue; /* already applied */
         if (batch.fields[PRODUCER_ID] >= 0) {
-            if (batch.fields[SEQUENCE] < 0 || table->until_checkpoint <= 0 || !note_batch(table->packed, table->undo, &batch))
+            if (batch.fields[SEQUENCE] < 0 || table->until_checkpoint <= 0 ||
+                !note_batch(table->packed, table->undo, &batch))
                 break;
             table->until_checkpoint--;
         }

@@ -13,8 +13,12 @@
 
 static PyObject *new_appended(PyObject *type, PyObject *first_offset, const Fetched *run, int64_t size)
 {
-    PyObject *values[] = {Py_NewRef(first_offset), PyLong_FromLongLong(run->next_offset - 1), PyLong_FromLong(-1),
-                          PyLong_FromLongLong(run->largest_ms), PyLong_FromLongLong(run->records), PyLong_FromLongLong(size)};
+    PyObject *values[] = {Py_NewRef(first_offset),
+                          PyLong_FromLongLong(run->next_offset - 1),
+                          PyLong_FromLong(-1),
+                          PyLong_FromLongLong(run->largest_ms),
+                          PyLong_FromLongLong(run->records),
+                          PyLong_FromLongLong(size)};
     return new_value(type, names, values, APPENDED_FIELDS);
 }
 
@@ -124,8 +128,9 @@ static PyObject *append_produced(PyObject *module, PyObject *const *arguments, P
     return end_with(&append, store(&append, arguments, &run));
 }
 
-PyDoc_STRVAR(append_fetched_doc,
-             "append_fetched(Appended, segment, room, table, records, now_ms, offset, leader_epoch) -> Appended | None");
+PyDoc_STRVAR(
+    append_fetched_doc,
+    "append_fetched(Appended, segment, room, table, records, now_ms, offset, leader_epoch) -> Appended | None");
 
 static PyObject *append_fetched(PyObject *module, PyObject *const *arguments, Py_ssize_t given)
 {
@@ -163,7 +168,8 @@ static PyObject *plain_rows(PyObject *module, PyObject *const *arguments, Py_ssi
         Py_XDECREF(records);
         if (!is_plain)
             return NULL;
-        is_plain = batch.len < heavy_bytes && is_one_produced(batch.buf, batch.len, ~unusual, fields) && !fields[BASE_OFFSET];
+        is_plain =
+            batch.len < heavy_bytes && is_one_produced(batch.buf, batch.len, ~unusual, fields) && !fields[BASE_OFFSET];
         PyBuffer_Release(&batch);
         if (!is_plain)
             break;

@@ -48,7 +48,8 @@ static inline int is_storable(const uint8_t *batch, int64_t size, const Limits *
 {
     /* The checksum comes first: its sequential pass brings the records into the cache. */
     return size <= limits->message_max_bytes && is_one_produced(batch, size, TRANSACTIONAL, fields) &&
-           has_valid_checksum(batch, size, fields) && has_sound_records(batch + HEADER_BYTES, batch + size, fields, limits);
+           has_valid_checksum(batch, size, fields) &&
+           has_sound_records(batch + HEADER_BYTES, batch + size, fields, limits);
 }
 
 static inline void stamp(uint8_t *batch, int64_t offset, int64_t leader_epoch)
@@ -124,9 +125,9 @@ static inline size_t remember(Producer *producer, int count, const Batch *batch)
     if (count == BATCHES_REMEMBERED)
         memmove(producer->batches, producer->batches + 1, (size_t)--count * sizeof(Written));
     producer->marked_ms = -1;
-    producer->batches[count++] = (Written){
-        (int32_t)fields[SEQUENCE], (int32_t)((fields[SEQUENCE] + fields[LAST_DELTA]) & INT32_MAX), fields[BASE_OFFSET],
-        batch->last_offset, fields[LARGEST_TIME]};
+    producer->batches[count++] =
+        (Written){(int32_t)fields[SEQUENCE], (int32_t)((fields[SEQUENCE] + fields[LAST_DELTA]) & INT32_MAX),
+                  fields[BASE_OFFSET], batch->last_offset, fields[LARGEST_TIME]};
     return offsetof(Producer, batches) + (size_t)count * sizeof(Written);
 }
 

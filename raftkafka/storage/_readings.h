@@ -9,7 +9,7 @@ typedef struct {
     Run run;
     int descriptor, failure;
     long long position;
-    PyObject *kept; /* bytes that receive the run, or NULL */
+    PyObject *kept;  /* bytes that receive the run, or NULL */
     uint8_t *buffer; /* their content */
 } Reading;
 

@@ -15,15 +15,24 @@
 
 #include "../record/_crc32c.h"
 
-#ifndef RUN_PIECE_BYTES /* fuzzing uses small pieces */
+#ifndef RUN_PIECE_BYTES             /* fuzzing uses small pieces */
 #define RUN_PIECE_BYTES (128 << 10) /* a piece is still in the processor's cache when its checksum is computed */
 #endif
 #define RUN_LINE_BYTES 64 /* the kernel copies faster if both sides have the same place in a cache line */
 #define RUN_SCRATCH_BYTES (RUN_PIECE_BYTES + RUN_LINE_BYTES)
 #define RUN_DAMAGED (-1)
 
-enum { RUN_LENGTH_AT = 8, RUN_EPOCH_AT = 12, RUN_MAGIC_AT = 16, RUN_CRC_AT = 17, RUN_CRC_START = 21,
-       RUN_LAST_DELTA_AT = 23, RUN_LENGTH_OVERHEAD = 12, RUN_HEADER_BYTES = 61, RUN_MAGIC = 2 };
+enum {
+    RUN_LENGTH_AT = 8,
+    RUN_EPOCH_AT = 12,
+    RUN_MAGIC_AT = 16,
+    RUN_CRC_AT = 17,
+    RUN_CRC_START = 21,
+    RUN_LAST_DELTA_AT = 23,
+    RUN_LENGTH_OVERHEAD = 12,
+    RUN_HEADER_BYTES = 61,
+    RUN_MAGIC = 2
+};
 
 /* The rules are 64-bit numbers in the machine's byte order. Pairs of a start offset and an epoch follow these. */
 enum { RULE_BASE_OFFSET, RULE_END, RULE_GAPS_BELOW, RULE_EPOCH, RULES_MIN };
@@ -47,7 +56,10 @@ static inline uint32_t run_uint32(const uint8_t *at)
     return (uint32_t)at[0] << 24 | (uint32_t)at[1] << 16 | (uint32_t)at[2] << 8 | at[3];
 }
 
-static inline int64_t run_rule(const uint8_t *rules, int index) { return (int64_t)crc32c_word(rules + 8 * index); }
+static inline int64_t run_rule(const uint8_t *rules, int index)
+{
+    return (int64_t)crc32c_word(rules + 8 * index);
+}
 
 /* Prepares a run of at most `limit` bytes. `rules` must outlive it. Returns false if they are malformed. */
 static inline int run_begin(Run *run, const uint8_t *rules, size_t rules_size, int64_t limit)
@@ -136,7 +148,10 @@ CRC32C_INLINE size_t run_feed_with(Run *shared, const uint8_t *bytes, size_t siz
     return (size_t)(at - bytes);
 }
 
-static inline size_t run_feed(Run *run, const uint8_t *bytes, size_t size) { return run_feed_with(run, bytes, size, 0); }
+static inline size_t run_feed(Run *run, const uint8_t *bytes, size_t size)
+{
+    return run_feed_with(run, bytes, size, 0);
+}
 
 /* The same for bytes that are not in the processor's cache. */
 static inline size_t run_feed_from_memory(Run *run, const uint8_t *bytes, size_t size)
@@ -150,7 +165,10 @@ static inline int run_wants_more(const Run *run, int64_t used)
 }
 
 /* `bytes` has `run->limit` bytes. */
-static inline void run_in_memory(Run *run, const uint8_t *bytes) { run_feed(run, bytes, (size_t)run->limit); }
+static inline void run_in_memory(Run *run, const uint8_t *bytes)
+{
+    run_feed(run, bytes, (size_t)run->limit);
+}
 
 static inline ssize_t run_pread(Run *run, int descriptor, uint8_t *to, size_t size, int64_t position)
 {
@@ -168,7 +186,8 @@ static inline ssize_t run_pread(Run *run, int descriptor, uint8_t *to, size_t si
 
 /*
  * Reads from `position` on, and may wait for the device. With `keeps`, `buffer` has `run->limit` bytes and receives the
- * run. Without, it has RUN_SCRATCH_BYTES and is scratch space. Returns 0 or an errno. A file that ends early is damaged.
+ * run. Without, it has RUN_SCRATCH_BYTES and is scratch space. Returns 0 or an errno. A file that ends early is
+ * damaged.
  */
 static inline int run_in_file(Run *run, int descriptor, int64_t position, uint8_t *buffer, int keeps)
 {
@@ -176,7 +195,8 @@ static inline int run_in_file(Run *run, int descriptor, int64_t position, uint8_
 
     while (run_wants_more(run, used)) {
         size_t wanted = run->limit - used < RUN_PIECE_BYTES ? (size_t)(run->limit - used) : RUN_PIECE_BYTES, got = 0;
-        uint8_t *piece = buffer + (keeps ? (size_t)used : ((size_t)(position + used) - (uintptr_t)buffer) % RUN_LINE_BYTES);
+        uint8_t *piece =
+            buffer + (keeps ? (size_t)used : ((size_t)(position + used) - (uintptr_t)buffer) % RUN_LINE_BYTES);
 
         while (got < wanted) {
             ssize_t count = run_pread(run, descriptor, piece + got, wanted - got, position + used + (int64_t)got);

@@ -22,7 +22,16 @@ static inline void relock(PyThreadState *unlocked)
         PyEval_RestoreThread(unlocked);
 }
 
-enum { SEGMENT_MAX_BYTES, TIMESTAMP_MAX, OFFSET_MAX, BATCH_MAX_BYTES, BEFORE_MAX_MS, AFTER_MAX_MS, NEEDS_KEYS, ROOM_FIELDS };
+enum {
+    SEGMENT_MAX_BYTES,
+    TIMESTAMP_MAX,
+    OFFSET_MAX,
+    BATCH_MAX_BYTES,
+    BEFORE_MAX_MS,
+    AFTER_MAX_MS,
+    NEEDS_KEYS,
+    ROOM_FIELDS
+};
 
 /* The caller sets the first two lines, keeps those objects alive, and zeroes the rest. It may set `bytes` instead of
  * `records`, which only an incomplete write needs. */
@@ -87,7 +96,10 @@ static int admits_produced(const Append *append, int is_checked, Fetched *run)
     return 1;
 }
 
-static inline int is_written(const Append *append) { return append->written == append->bytes.len; }
+static inline int is_written(const Append *append)
+{
+    return append->written == append->bytes.len;
+}
 
 /* One system call, which needs no GIL. `note_write` and `end_write` must follow. */
 static inline void try_write(Append *append)

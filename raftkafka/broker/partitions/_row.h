@@ -9,10 +9,20 @@
 #include "_parts.h"
 
 enum { RESPONSE_FIELDS = 9, VERDICT = RESPONSE_FIELDS, ADD, LEADER_END, COUNTED, HIGH_WATERMARK, ROW_NAMES };
-static const char *const row_texts[ROW_NAMES] = {
-    "topic_id", "partition", "error_code", "base_offset", "log_append_time_ms", "log_start_offset", "current_leader",
-    "current_leader_epoch", "error_message",
-    "verdict", "add", "log_end_offset", "_counted", "high_watermark"};
+static const char *const row_texts[ROW_NAMES] = {"topic_id",
+                                                 "partition",
+                                                 "error_code",
+                                                 "base_offset",
+                                                 "log_append_time_ms",
+                                                 "log_start_offset",
+                                                 "current_leader",
+                                                 "current_leader_epoch",
+                                                 "error_message",
+                                                 "verdict",
+                                                 "add",
+                                                 "log_end_offset",
+                                                 "_counted",
+                                                 "high_watermark"};
 static Name row_names[ROW_NAMES];
 
 #define ANY_EPOCH (-1)
@@ -29,7 +39,8 @@ static int prepare_rows(void)
 static int is_led(PyObject *const *parts, int64_t asked, int64_t *epoch)
 {
     return parts[LEADER] != Py_None && parts[OFFLINE] == Py_None && parts[IS_READ_ONLY] == Py_False &&
-           parts[CAN_COMMIT] == Py_True && as_number(parts[LED_EPOCH], epoch) && (asked == ANY_EPOCH || asked == *epoch);
+           parts[CAN_COMMIT] == Py_True && as_number(parts[LED_EPOCH], epoch) &&
+           (asked == ANY_EPOCH || asked == *epoch);
 }
 
 /* Whether the log takes appends and has begun the leader's epoch. */
@@ -37,7 +48,8 @@ static int is_writable(PyObject *const *parts, int64_t epoch)
 {
     int64_t latest;
 
-    return parts[FAILURE] == Py_None && parts[CORRUPTION] == Py_None && as_number(parts[LATEST], &latest) && latest == epoch;
+    return parts[FAILURE] == Py_None && parts[CORRUPTION] == Py_None && as_number(parts[LATEST], &latest) &&
+           latest == epoch;
 }
 
 /* Whether the row is plain. The caller has set its records and the time. It changes nothing. */
@@ -52,7 +64,10 @@ static int admits_row(Row *row, int64_t asked_epoch, int is_checked)
            admits_produced(append, is_checked, &row->run);
 }
 
-static inline void stamp_row(const Row *row) { stamp(row->append.bytes.buf, row->append.offset, row->append.epoch); }
+static inline void stamp_row(const Row *row)
+{
+    stamp(row->append.bytes.buf, row->append.offset, row->append.epoch);
+}
 
 /* ---- After the write. False means an exception. ---- */
 
@@ -76,8 +91,8 @@ static int add_to_tail(const Row *row, PyObject *end)
 static int commits_at_once(PyObject *const *parts)
 {
     return parts[COUNTS_FLUSHED] == Py_False && parts[WANTS_SYNC] == Py_False && parts[TAIL] == Py_None &&
-           PyObject_Size(parts[IN_SYNC]) == 0 && PyDict_Size(parts[FOLLOWERS]) == 0 && PyDict_Size(parts[CONSUMERS]) == 0 &&
-           PyObject_Size(parts[WAITS]) == 0;
+           PyObject_Size(parts[IN_SYNC]) == 0 && PyDict_Size(parts[FOLLOWERS]) == 0 &&
+           PyDict_Size(parts[CONSUMERS]) == 0 && PyObject_Size(parts[WAITS]) == 0;
 }
 
 /* Takes over `item`, which may be NULL. */
@@ -94,9 +109,10 @@ static PyObject *account_row(Row *row)
 {
     PyObject *end = account(&row->append) ? PyLong_FromLongLong(row->run.next_offset) : NULL;
 
-    if (end != NULL && !(set_attribute(row->parts[LOG], &part_names[LOG_END], end) &&
-                         (row->parts[TAIL] == Py_None || add_to_tail(row, end)) &&
-                         count_more(row, BYTES_IN, row->append.bytes.len) && count_more(row, RECORDS_IN, row->run.records)))
+    if (end != NULL &&
+        !(set_attribute(row->parts[LOG], &part_names[LOG_END], end) &&
+          (row->parts[TAIL] == Py_None || add_to_tail(row, end)) && count_more(row, BYTES_IN, row->append.bytes.len) &&
+          count_more(row, RECORDS_IN, row->run.records)))
         Py_CLEAR(end);
     return end;
 }

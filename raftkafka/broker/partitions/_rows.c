@@ -62,14 +62,16 @@ static int settle(const Request *request, const Row *row, PyObject *end)
     if (PyErr_Occurred())
         return 0;
     position = PyLong_FromSsize_t(PyList_GET_SIZE(request->responses));
-    return add_item(request->unsettled, new_tuple((PyObject *[]){Py_NewRef(row->parts[PARTITION]), position, Py_NewRef(end)}, 3));
+    return add_item(request->unsettled,
+                    new_tuple((PyObject *[]){Py_NewRef(row->parts[PARTITION]), position, Py_NewRef(end)}, 3));
 }
 
 static PyObject *new_response(const Request *request, PyObject *const *parts)
 {
     PyObject *absent = request->models[ABSENT];
-    PyObject *values[RESPONSE_FIELDS] = {parts[TOPIC_ID], parts[INDEX], request->models[NO_ERROR], parts[LOG_END], absent,
-                                         parts[LOG_START], absent, absent, Py_None};
+    PyObject *values[RESPONSE_FIELDS] = {parts[TOPIC_ID], parts[INDEX], request->models[NO_ERROR],
+                                         parts[LOG_END],  absent,       parts[LOG_START],
+                                         absent,          absent,       Py_None};
 
     for (int at = 0; at < RESPONSE_FIELDS; at++)
         Py_INCREF(values[at]);
@@ -80,7 +82,8 @@ static PyObject *new_response(const Request *request, PyObject *const *parts)
 static int end_row(const Request *request, Row *row)
 {
     PyObject *end = end_write(&row->append) ? account_row(row) : NULL;
-    int is_done = end != NULL && settle(request, row, end) && add_item(request->responses, new_response(request, row->parts));
+    int is_done =
+        end != NULL && settle(request, row, end) && add_item(request->responses, new_response(request, row->parts));
 
     Py_XDECREF(end);
     return is_done;
@@ -111,7 +114,8 @@ static void find_run(const Request *request, Py_ssize_t most, Run *run)
     for (run->found = 0; run->found < most; run->found++) {
         Row *row = &run->rows[run->found];
 
-        if (!find_row(request->partitions, PyTuple_GET_ITEM(request->rows, next + run->found), row) || has_partition(run, row)) {
+        if (!find_row(request->partitions, PyTuple_GET_ITEM(request->rows, next + run->found), row) ||
+            has_partition(run, row)) {
             release_row(row);
             return;
         }
@@ -138,7 +142,8 @@ static int check_run(const Request *request, Run *run)
     return 1;
 }
 
-/* False means an exception. An incomplete write is completed last, because reopening a file may close other idle ones. */
+/* False means an exception. An incomplete write is completed last, because reopening a file may close other idle ones.
+ */
 static int append_run(const Request *request, Run *run)
 {
     int begun = 0;
@@ -195,8 +200,12 @@ static PyObject *append_plain(PyObject *module, PyObject *const *arguments, Py_s
         return NULL;
     if (!PyList_Check(arguments[3]) || !PyList_Check(arguments[4]))
         return PyErr_Format(PyExc_TypeError, "expected two lists");
-    request = (Request){.models = PySequence_Fast_ITEMS(arguments[0]), .partitions = arguments[1], .rows = arguments[2],
-                        .responses = arguments[3], .unsettled = arguments[4], .now = arguments[5]};
+    request = (Request){.models = PySequence_Fast_ITEMS(arguments[0]),
+                        .partitions = arguments[1],
+                        .rows = arguments[2],
+                        .responses = arguments[3],
+                        .unsettled = arguments[4],
+                        .now = arguments[5]};
     if (as_number(request.now, &request.now_ms) && as_number(request.models[LARGE_BYTES], &request.large_bytes))
         append_step(&request);
     return PyErr_Occurred() ? NULL : Py_NewRef(Py_None);

@@ -58,7 +58,8 @@ static PyMemberDef filling_members[] = {
 };
 
 static PyTypeObject filling_type = {
-    PyVarObject_HEAD_INIT(NULL, 0).tp_name = "raftkafka.client.producer._fast.Filling",
+    PyVarObject_HEAD_INIT(NULL, 0)
+    .tp_name = "raftkafka.client.producer._fast.Filling",
     .tp_basicsize = sizeof(Filling),
     .tp_flags = Py_TPFLAGS_DEFAULT | Py_TPFLAGS_BASETYPE | Py_TPFLAGS_HAVE_GC,
     .tp_new = PyType_GenericNew,
@@ -101,7 +102,8 @@ static PyMemberDef room_members[] = {
 };
 
 static PyTypeObject room_type = {
-    PyVarObject_HEAD_INIT(NULL, 0).tp_name = "raftkafka.client.producer._fast.Room",
+    PyVarObject_HEAD_INIT(NULL, 0)
+    .tp_name = "raftkafka.client.producer._fast.Room",
     .tp_basicsize = sizeof(Room),
     .tp_flags = Py_TPFLAGS_DEFAULT | Py_TPFLAGS_BASETYPE | Py_TPFLAGS_HAVE_GC,
     .tp_new = PyType_GenericNew,
@@ -124,7 +126,8 @@ static PyMemberDef sticky_members[] = {
 };
 
 static PyTypeObject sticky_type = {
-    PyVarObject_HEAD_INIT(NULL, 0).tp_name = "raftkafka.client.producer._fast.Sticky",
+    PyVarObject_HEAD_INIT(NULL, 0)
+    .tp_name = "raftkafka.client.producer._fast.Sticky",
     .tp_basicsize = sizeof(Sticky),
     .tp_flags = Py_TPFLAGS_DEFAULT | Py_TPFLAGS_BASETYPE,
     .tp_new = PyType_GenericNew,
@@ -357,7 +360,8 @@ PyDoc_STRVAR(appender_doc, "Appender(waiting, room, sticky, partition, batch_byt
                            "See appending.py.");
 
 static PyTypeObject appender_type = {
-    PyVarObject_HEAD_INIT(NULL, 0).tp_name = "raftkafka.client.producer._fast.Appender",
+    PyVarObject_HEAD_INIT(NULL, 0)
+    .tp_name = "raftkafka.client.producer._fast.Appender",
     .tp_basicsize = sizeof(Appender),
     .tp_flags = Py_TPFLAGS_DEFAULT | Py_TPFLAGS_HAVE_GC,
     .tp_doc = appender_doc,

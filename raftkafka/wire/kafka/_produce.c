@@ -15,18 +15,37 @@
 
 #define ELEMENTS_MAX 5000 /* this code cannot pause, so it leaves larger requests to the Python code */
 
-enum { TOPIC_ID, PARTITION, LEADER_EPOCH, RECORDS, ACKS, TIMEOUT_MS, PARTITIONS, TRANSACTIONAL_ID, ADDS_PARTITIONS,
-       TOPIC_NAME, ERROR_CODE, BASE_OFFSET, APPEND_TIME, LOG_START_OFFSET, THROTTLE_TIME, NAMES };
+enum {
+    TOPIC_ID,
+    PARTITION,
+    LEADER_EPOCH,
+    RECORDS,
+    ACKS,
+    TIMEOUT_MS,
+    PARTITIONS,
+    TRANSACTIONAL_ID,
+    ADDS_PARTITIONS,
+    TOPIC_NAME,
+    ERROR_CODE,
+    BASE_OFFSET,
+    APPEND_TIME,
+    LOG_START_OFFSET,
+    THROTTLE_TIME,
+    NAMES
+};
 static const char *const texts[NAMES] = {
-    "topic_id", "partition", "leader_epoch", "records", "acks", "timeout_ms", "partitions", "transactional_id",
-    "adds_partitions", "topic_name", "error_code", "base_offset", "log_append_time_ms", "log_start_offset",
-    "throttle_time_ms"};
+    "topic_id",   "partition",   "leader_epoch",       "records",          "acks",
+    "timeout_ms", "partitions",  "transactional_id",   "adds_partitions",  "topic_name",
+    "error_code", "base_offset", "log_append_time_ms", "log_start_offset", "throttle_time_ms"};
 static Name names[NAMES];
 
 enum { PRODUCE_TYPE, ROW_TYPE, ASKED_TYPE, NOTHING_REFUSED, NO_ERROR, MODELS };
 enum { ASKED_KEY, ASKED_TOPIC_ID, ASKED_PARTITIONS, ASKED_REFUSED, ASKED_MISSING, ASKED_FIELDS };
 
-static PyObject *or_none(PyObject *result) { return result != NULL || PyErr_Occurred() ? result : Py_NewRef(Py_None); }
+static PyObject *or_none(PyObject *result)
+{
+    return result != NULL || PyErr_Occurred() ? result : Py_NewRef(Py_None);
+}
 
 /* ---- The request ---- */
 
@@ -36,7 +55,10 @@ typedef struct {
     PyObject *models, *frame, *topic_names, *rows;
 } Reading;
 
-static PyObject *new_bytes(Span span) { return PyBytes_FromStringAndSize((const char *)span.start, span.size); }
+static PyObject *new_bytes(Span span)
+{
+    return PyBytes_FromStringAndSize((const char *)span.start, span.size);
+}
 
 static PyObject *new_text(Span span)
 {
@@ -75,7 +97,8 @@ static int add_row(Reading *reading, PyObject *topic_id, PyObject *indexes)
     at = records.start - reading->start;
     row = new_value(PyTuple_GET_ITEM(reading->models, ROW_TYPE), names + TOPIC_ID,
                     (PyObject *[]){Py_NewRef(topic_id), Py_NewRef(index), PyLong_FromLong(-1),
-                                   PySequence_GetSlice(reading->frame, at, at + records.size)}, 4);
+                                   PySequence_GetSlice(reading->frame, at, at + records.size)},
+                    4);
     is_added = row != NULL && PyList_Append(reading->rows, row) == 0 && PyList_Append(indexes, index) == 0;
     Py_XDECREF(row);
     Py_DECREF(index);
@@ -139,12 +162,14 @@ static PyObject *read_request(Reading *reading, int64_t size_max, PyObject *topi
     request = new_value(PyTuple_GET_ITEM(reading->models, PRODUCE_TYPE), names + ACKS,
                         (PyObject *[]){PyLong_FromLongLong(head.acks), PyLong_FromLongLong(Py_MAX(0, head.timeout_ms)),
                                        PyList_AsTuple(reading->rows), transactional_id,
-                                       PyBool_FromLong(is_named && reading->cursor.version >= ADDS_PARTITIONS_FROM)}, 5);
+                                       PyBool_FromLong(is_named && reading->cursor.version >= ADDS_PARTITIONS_FROM)},
+                        5);
     if (request == NULL)
         return NULL;
-    return new_tuple((PyObject *[]){PyLong_FromLongLong(head.correlation_id), PyLong_FromLongLong(reading->cursor.version),
-                                    new_text(head.client_id), request, Py_NewRef(topics),
-                                    PyLong_FromSsize_t(reading->cursor.end - reading->start)}, 6);
+    return new_tuple((PyObject *[]){PyLong_FromLongLong(head.correlation_id),
+                                    PyLong_FromLongLong(reading->cursor.version), new_text(head.client_id), request,
+                                    Py_NewRef(topics), PyLong_FromSsize_t(reading->cursor.end - reading->start)},
+                     6);
 }
 
 PyDoc_STRVAR(read_frame_doc, "read_frame(models, view, names, elements_max, size_max)"
@@ -165,7 +190,8 @@ static PyObject *read_frame(PyObject *module, PyObject *const *arguments, Py_ssi
     if (topics != NULL && rows != NULL) {
         const uint8_t *start = frame.buf;
         Cursor cursor = {start, start + frame.len, Py_MIN(elements_max, ELEMENTS_MAX), 0};
-        result = read_request(&(Reading){cursor, start, arguments[0], arguments[1], arguments[2], rows}, size_max, topics);
+        result =
+            read_request(&(Reading){cursor, start, arguments[0], arguments[1], arguments[2], rows}, size_max, topics);
     }
     Py_XDECREF(topics);
     Py_XDECREF(rows);
@@ -198,7 +224,8 @@ static uint8_t *put_row(uint8_t *to, int64_t version, PyObject *row, PyObject *t
 }
 
 /* Writes one topic with its rows from `*next` on, if they fit below `end`. */
-static uint8_t *put_topic(uint8_t *to, const uint8_t *end, int64_t version, PyObject *topic, PyObject *rows, Py_ssize_t *next)
+static uint8_t *put_topic(uint8_t *to, const uint8_t *end, int64_t version, PyObject *topic, PyObject *rows,
+                          Py_ssize_t *next)
 {
     PyObject *key, *indexes;
     Py_ssize_t count;
@@ -221,9 +248,11 @@ static uint8_t *put_topic(uint8_t *to, const uint8_t *end, int64_t version, PyOb
 }
 
 /* `topics` and `rows` are tuples. */
-static PyObject *write_response(int64_t correlation_id, int64_t version, PyObject *topics, PyObject *rows, int64_t throttle_ms)
+static PyObject *write_response(int64_t correlation_id, int64_t version, PyObject *topics, PyObject *rows,
+                                int64_t throttle_ms)
 {
-    Py_ssize_t count = PyTuple_GET_SIZE(topics), next = 0, size = HEAD_BYTES_MAX + PyTuple_GET_SIZE(rows) * ROW_BYTES_MAX;
+    Py_ssize_t count = PyTuple_GET_SIZE(topics), next = 0,
+               size = HEAD_BYTES_MAX + PyTuple_GET_SIZE(rows) * ROW_BYTES_MAX;
     PyObject *frame = NULL;
     uint8_t *start, *to;
 
@@ -257,7 +286,8 @@ static PyObject *write_frame(PyObject *module, PyObject *const *arguments, Py_ss
 
     (void)module;
     if (!has_arguments(given, 4) || !as_number(arguments[0], &correlation_id) || !as_number(arguments[1], &version) ||
-        !get_number(arguments[3], &names[THROTTLE_TIME], &throttle_ms) || (topics = PySequence_Tuple(arguments[2])) == NULL)
+        !get_number(arguments[3], &names[THROTTLE_TIME], &throttle_ms) ||
+        (topics = PySequence_Tuple(arguments[2])) == NULL)
         return NULL;
     if ((rows = get_attribute(arguments[3], &names[PARTITIONS])) != NULL && PyTuple_Check(rows))
         frame = write_response(correlation_id, version, topics, rows, throttle_ms);
@@ -280,4 +310,7 @@ static struct PyModuleDef definition = {
     .m_methods = functions,
 };
 
-PyMODINIT_FUNC PyInit__produce(void) { return intern_all(texts, names, NAMES) ? PyModule_Create(&definition) : NULL; }
+PyMODINIT_FUNC PyInit__produce(void)
+{
+    return intern_all(texts, names, NAMES) ? PyModule_Create(&definition) : NULL;
+}

@@ -14,8 +14,16 @@
 #include <stdint.h>
 #include <string.h>
 
-enum { SERVED_FROM = 3, START_FROM = 5, ZSTD_FROM = 7, MESSAGES_FROM = 8, FLEXIBLE = 9, ADDS_PARTITIONS_FROM = 12,
-       BY_ID = 13, HIGH = 13 };
+enum {
+    SERVED_FROM = 3,
+    START_FROM = 5,
+    ZSTD_FROM = 7,
+    MESSAGES_FROM = 8,
+    FLEXIBLE = 9,
+    ADDS_PARTITIONS_FROM = 12,
+    BY_ID = 13,
+    HIGH = 13
+};
 enum { UUID_BYTES = 16, ATTRIBUTES_AT = 22, ZSTD = 4, CODEC_OR_TRANSACTION = 0x17 };
 enum { COUNT_BYTES_MAX = 5, HEAD_BYTES_MAX = 9 + COUNT_BYTES_MAX, ROW_BYTES_MAX = 36, TAIL_BYTES_MAX = 5 };
 enum { PLAIN_ELEMENTS_MAX = 256, PLAIN_BYTES_MAX = 2 << 20 };
@@ -58,7 +66,8 @@ static inline int read_number(Cursor *cursor, int size, int64_t *number)
     return 1;
 }
 
-/* The length of a string, an array or records; negative for null. It has `size` bytes unless the version is flexible. */
+/* The length of a string, an array or records; negative for null. It has `size` bytes unless the version is flexible.
+ */
 static inline int read_length(Cursor *cursor, int size, int64_t *length)
 {
     int64_t byte;
@@ -102,12 +111,11 @@ static inline int read_head(Cursor *cursor, int64_t size_max, Head *head)
         return 0;
     cursor->end = cursor->at + size;
     return read_number(cursor, 2, &key) && key == 0 && read_number(cursor, 2, &cursor->version) &&
-           cursor->version >= SERVED_FROM && cursor->version <= HIGH &&
-           read_number(cursor, 4, &head->correlation_id) && read_number(cursor, 2, &size) &&
-           take_nullable(cursor, size, &head->client_id) && read_no_tags(cursor) && read_length(cursor, 2, &size) &&
-           take_nullable(cursor, size, &head->transactional_id) && read_number(cursor, 2, &head->acks) &&
-           head->acks >= -1 && head->acks <= 1 && read_number(cursor, 4, &head->timeout_ms) &&
-           read_count(cursor, &head->topics);
+           cursor->version >= SERVED_FROM && cursor->version <= HIGH && read_number(cursor, 4, &head->correlation_id) &&
+           read_number(cursor, 2, &size) && take_nullable(cursor, size, &head->client_id) && read_no_tags(cursor) &&
+           read_length(cursor, 2, &size) && take_nullable(cursor, size, &head->transactional_id) &&
+           read_number(cursor, 2, &head->acks) && head->acks >= -1 && head->acks <= 1 &&
+           read_number(cursor, 4, &head->timeout_ms) && read_count(cursor, &head->topics);
 }
 
 /* `name` is the topic's name or id, and `key` is the same with its length. */
@@ -199,7 +207,10 @@ static inline uint8_t *put_count(uint8_t *to, int64_t version, int64_t count)
     return put_number(to, 1, count);
 }
 
-static inline uint8_t *put_no_tags(uint8_t *to, int64_t version) { return put_number(to, version >= FLEXIBLE, 0); }
+static inline uint8_t *put_no_tags(uint8_t *to, int64_t version)
+{
+    return put_number(to, version >= FLEXIBLE, 0);
+}
 
 static inline uint8_t *put_head(uint8_t *start, int64_t version, int64_t correlation_id, int64_t topics)
 {

@@ -22,7 +22,8 @@ int LLVMFuzzerInitialize(int *count, char ***arguments)
     /* The interpreter never frees some of what it allocates for imports. */
     __lsan_disable();
     Py_InitializeEx(0);
-    check = or_abort(PyObject_CallMethod(or_abort(PyImport_ImportModule("tests.fuzz.compiled.embedded")), "load", NULL));
+    check =
+        or_abort(PyObject_CallMethod(or_abort(PyImport_ImportModule("tests.fuzz.compiled.embedded")), "load", NULL));
     __lsan_enable();
     return 0;
 }

@@ -18,7 +18,10 @@ int LLVMFuzzerInitialize(int *count, char ***arguments)
 }
 
 /* A heap block of exactly this size, so that AddressSanitizer notices any access beyond it. */
-static inline uint8_t *exact_copy(const uint8_t *bytes, size_t size) { return memcpy(malloc(size), bytes, size); }
+static inline uint8_t *exact_copy(const uint8_t *bytes, size_t size)
+{
+    return memcpy(malloc(size), bytes, size);
+}
 
 static inline uint64_t number_at(const uint8_t *at, int size)
 {
@@ -42,9 +45,15 @@ static inline size_t whole_batch(const uint8_t *at, size_t size)
 }
 
 /* It uses the tables, while the code under test uses the processor's instructions. */
-static inline uint32_t checksum_of(const uint8_t *batch, size_t size) { return ~crc32c_by_tables(~0u, batch + 21, size - 21); }
+static inline uint32_t checksum_of(const uint8_t *batch, size_t size)
+{
+    return ~crc32c_by_tables(~0u, batch + 21, size - 21);
+}
 
-static inline int has_checksum(const uint8_t *batch, size_t size) { return number_at(batch + 17, 4) == checksum_of(batch, size); }
+static inline int has_checksum(const uint8_t *batch, size_t size)
+{
+    return number_at(batch + 17, 4) == checksum_of(batch, size);
+}
 
 static inline uint8_t *repaired_copy(const uint8_t *bytes, size_t size, int flags)
 {

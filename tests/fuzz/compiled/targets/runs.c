@@ -136,7 +136,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *input, size_t size)
             REQUIRE(read.next_offset == run.next_offset && read.following == run.following);
         }
         if (run.size) {
-            /* A file that has shrunk, and a flipped bit, end the run before that byte. A gap can hide a changed offset. */
+            /* A file that has shrunk, and a flipped bit, end the run before that byte. A gap can hide a changed offset.
+             */
             uint8_t *scratch = malloc(RUN_SCRATCH_BYTES);
             REQUIRE(run_is_sound(0, POSITION, run.size, rules, rules_size, scratch));
             file_size = chosen % (size_t)run.size;
