@@ -1,5 +1,10 @@
-"""Declares the optional compiled modules. Everything else is in pyproject.toml."""
+"""Declares the optional compiled modules. Everything else is in pyproject.toml.
 
+With RAFTKAFKA_STRICT_BUILD=1, a compiler warning or a module that does not build fails the installation. That is for
+CI only: a user's compiler may have warnings that ours lacks.
+"""
+
+import os
 import runpy
 import sys
 from pathlib import Path
@@ -42,14 +47,20 @@ LINUX_ONLY = (
     "adapters._verifier",
     "adapters._tls",
 )
+IS_STRICT = os.environ.get("RAFTKAFKA_STRICT_BUILD") == "1"
 
 setup(
+    options={"build_ext": {"parallel": os.cpu_count()}},
     ext_modules=[
         # Without a compiler, the package uses the Python implementations.
         Extension(
-            f"raftkafka.{name}", sources=[f"raftkafka/{name.replace('.', '/')}.c"], depends=HEADERS, optional=True
+            f"raftkafka.{name}",
+            sources=[f"raftkafka/{name.replace('.', '/')}.c"],
+            depends=HEADERS,
+            optional=not IS_STRICT,
+            extra_compile_args=["-Wall", "-Wextra", "-Werror"] if IS_STRICT else [],
         )
         for name in COMPILED
         if suits_compiled() and (sys.platform == "linux" or name not in LINUX_ONLY)
-    ]
+    ],
 )

@@ -24,12 +24,15 @@ from pathlib import Path
 from typing import Final
 
 ROOT: Final = Path(__file__).resolve().parents[1]
+LOCKED: Final = dict.fromkeys(("PIP_CONSTRAINT", "PIP_BUILD_CONSTRAINT"), (ROOT / "requirements.lock").as_uri())
+"""Environment variables that hold pip, and the builds that it starts, to the locked versions."""
 SOURCES: Final = (
     "raftkafka",
     "deploy",
     "ops",
     "docs",
     "pyproject.toml",
+    "requirements.lock",
     "setup.py",
     "MANIFEST.in",
     "README.md",
@@ -114,7 +117,7 @@ def copy_sources(source: Path, names: tuple[str, ...] = SOURCES) -> None:
 
 
 def make_wheels(source: Path, wheels: Path, *options: str, python: str | Path = sys.executable) -> None:
-    """Build raftkafka's wheel from a copy of the sources, and fetch the wheels of its dependencies."""
+    """Build raftkafka's wheel from a copy of the sources, and fetch the wheels of its locked dependencies."""
     copy_sources(source)
     pip = [python, "-m", "pip", "--disable-pip-version-check", "--quiet"]
     # The link commands of pyenv and conda would put a library path of this machine into the modules.
@@ -122,7 +125,7 @@ def make_wheels(source: Path, wheels: Path, *options: str, python: str | Path = 
     built = subprocess.run(
         [*pip, "wheel", "--use-pep517", *options, "--wheel-dir", str(wheels), str(source)],
         # Omit debug information, which contains the build directory.
-        env={**linker, **os.environ, "SOURCE_DATE_EPOCH": str(EPOCH), "CFLAGS": "-O2 -g0"},
+        env={**linker, **os.environ, **LOCKED, "SOURCE_DATE_EPOCH": str(EPOCH), "CFLAGS": "-O2 -g0"},
         check=False,
     )
     if built.returncode:

@@ -17,7 +17,9 @@ from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 from typing import Final
 
-HOME: Final = Path(__file__).resolve().parents[1] / ".pythons"
+from deploy.dist import LOCKED, ROOT
+
+HOME: Final = ROOT / ".pythons"
 EXPECTED: Final = ("3.11", "3.12", "3.13", "3.14", "3.14t", "3.15", "3.15t")
 """Each of these is tested or reported as untested. Other interpreters from 3.11 on are tested if they are found."""
 
@@ -115,10 +117,12 @@ def create_environment(interpreter: Path, directory: Path) -> Path:
 
 
 def pip_install(python: Path, *arguments: str | Path) -> None:
-    """Install with pip. Dependencies must come as wheels, because building them needs Rust and C libraries."""
+    """Install the locked versions. Dependencies must come as wheels: building them needs Rust and C libraries."""
     pip = [python, "-m", "pip", "--disable-pip-version-check", "--quiet", "install", "--no-compile", "--use-pep517"]
     wheels_only = ["--only-binary", ":all:", "--no-binary", "pysyncobj"]  # pure Python, published without a wheel
-    done = subprocess.run([*pip, *wheels_only, *arguments], stderr=subprocess.PIPE, text=True, check=False)
+    done = subprocess.run(
+        [*pip, *wheels_only, *arguments], env={**os.environ, **LOCKED}, stderr=subprocess.PIPE, text=True, check=False
+    )
     if done.returncode == 0:
         return
     if missing := re.search(r"No matching distribution found for (\S+)", done.stderr):

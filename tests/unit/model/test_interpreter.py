@@ -29,7 +29,7 @@ UNSUITABLE = {
 
 def built(monkeypatch: pytest.MonkeyPatch) -> list[str]:
     found: list[str] = []
-    monkeypatch.setattr(setuptools, "setup", lambda ext_modules: found.extend(each.name for each in ext_modules))
+    monkeypatch.setattr(setuptools, "setup", lambda ext_modules, **_: found.extend(each.name for each in ext_modules))
     runpy.run_path(str(ROOT / "setup.py"))
     return found
 

@@ -1,0 +1,44 @@
+# Linters and formatters. .pre-commit-config.yaml calls the same targets.
+
+LINTS := lint-python lint-c lint-js lint-shell lint-workflows
+.PHONY: lint linters format $(LINTS)
+
+C_FILES := $(shell find raftkafka benchmarks tests -name '*.[ch]')
+SHELL_SCRIPTS = $(shell grep -rlIE '^\#!.*[/ ](ba)?sh$$' --exclude='*.md' .ci deploy ops tools)
+
+$(LINTS) format: export PATH := $(CURDIR)/.tools/lint/bin:$(PATH)
+# Runs the program $(1), or says that it is missing.
+linter = command -v $(1) >/dev/null || { echo "$(1) is missing: install it, or install micromamba so that make fetches it" >&2; exit 1; }; $(1)
+
+lint: $(LINTS) ## style, types, layers, C warnings, JavaScript, shell scripts and workflows; needs micromamba, except for `make lint-python`
+
+linters: $(VENV)/.installed-dev .tools/lint
+
+format: linters ## format the Python and C code
+	@$(BIN)/ruff check --quiet --select I --fix-only .
+	@$(BIN)/ruff format .
+	@$(call linter,clang-format) -i $(C_FILES)
+
+lint-python: $(VENV)/.installed-dev
+	@$(BIN)/ruff check .
+	@$(BIN)/ruff format --check .
+	@$(BIN)/mypy
+	@$(BIN)/lint-imports
+
+lint-c: .tools/lint $(patsubst %.c,build/lint/%.s,$(filter %.c,$(C_FILES)))
+	@$(call linter,clang-format) --dry-run --Werror $(C_FILES)
+
+# Some warnings come from the optimizer, so a syntax check is not enough.
+PYTHON_HEADERS = $$($(BIN)/python -c 'import sysconfig; print(sysconfig.get_path("include"))')
+build/lint/%.s: %.c $(filter %.h,$(C_FILES)) tools/lint.mk | $(BIN)/pip
+	@mkdir -p $(@D)
+	@$(CC) -S -O2 -Wall -Wextra -Werror -Iraftkafka -I"$(PYTHON_HEADERS)" -o $@ $<
+
+lint-js: .tools/lint
+	@$(call linter,biome) lint --error-on-warnings raftkafka/console/static
+
+lint-shell: .tools/lint
+	@$(call linter,shellcheck) $(SHELL_SCRIPTS)
+
+lint-workflows: .tools/lint
+	@$(call linter,actionlint) .github/workflows/*.yml
