@@ -247,6 +247,10 @@ class History:
     expired: list[Expired] = field(default_factory=list)
     sent: set[bytes] = field(default_factory=set)
     """Every value given to a producer for a topic that is not in `deleted`; empty if the run does not record them."""
+    shared: set[str] = field(default_factory=set)
+    """Topics that also have writers whose values are not in `sent`."""
+    letters: set[str] = field(default_factory=set)
+    """Dead-letter topics, which repeat the values of other topics in any order."""
     deleted: set[str] = field(default_factory=set)
     idempotent: set[bytes] = field(default_factory=set)
     """The names of the producers whose records must not be duplicated; see `checkers.one_copy`."""

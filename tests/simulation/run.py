@@ -12,6 +12,7 @@ from random import Random
 from typing import Any, NamedTuple, TypeVar
 
 from tests.simulation.checkers import catalogue
+from tests.simulation.task_failures import noting_contained
 from tests.simulation.world import SimNode, World
 
 
@@ -138,7 +139,7 @@ class Run:
         self.world.readable = readable
         self.history = self.world.history
         self.random = Random(self.world.random.getrandbits(64))
-        self.observers: list[AbstractContextManager[object]] = []
+        self.observers: list[AbstractContextManager[object]] = [noting_contained(self.world)]
         """The features' constructors add to these. They are open during all phases."""
         self._invariants = scenario.invariants
         self._tasks: list[asyncio.Task[Any]] = []

@@ -6,6 +6,7 @@ from tests.simulation import mutations as cluster
 from tests.simulation import zookeeper_mutations as zookeeper
 from tests.simulation.consumer_groups import mutations as groups
 from tests.simulation.containment import mutations as containment
+from tests.simulation.everything import mutations as everything
 from tests.simulation.links import mutations as links
 from tests.simulation.shares import mutations as shares
 from tests.simulation.transactions import mutations as transactions
@@ -21,6 +22,7 @@ HUNTS = {
     "upkeep": upkeep.HUNTS,
     "containment": containment.HUNTS,
     "zookeeper": zookeeper.HUNTS,
+    "everything": everything.HUNTS,
 }
 SCENARIOS = {name: each.scenario for name, each in HUNTS.items()}
 SELECTIONS = {name: [name] for name in HUNTS} | {"all": list(HUNTS), "others": list(HUNTS)[1:]}

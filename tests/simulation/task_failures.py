@@ -8,8 +8,11 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import logging
+import sys
 import types
 from collections.abc import Awaitable, Callable, Generator, Iterable, Iterator
+from contextlib import AbstractContextManager
 from dataclasses import dataclass
 from random import Random
 from typing import TYPE_CHECKING, Any, Final
@@ -138,6 +141,19 @@ def injecting(first: World) -> Iterator[None]:
         for kind, owner, name in STEPS:
             patches.enter_context(patch.object(owner, name, failing_step(kind, getattr(owner, name))))
         yield
+
+
+def noting_contained(world: World) -> AbstractContextManager[object]:
+    """A node only logs an exception in a request, and the client retries. Note those that were not injected."""
+    log = logging.Logger.error
+
+    def noting(logger: logging.Logger, text: str, *values: object, exc_info: Any = None, **named: Any) -> None:
+        owner, error = OWNER.get(), sys.exception() if exc_info is True else exc_info
+        if owner is not None and owner.alive and isinstance(error, Exception) and not isinstance(error, InjectedError):
+            world.history.unexpected.append(f"{owner.host} logs {error!r} at {world.loop.now:.3f}: {text % values}")
+        log(logger, text, *values, exc_info=exc_info, **named)
+
+    return patch.object(logging.Logger, "error", noting)
 
 
 async def _awaited(work: Awaitable[object]) -> object:

@@ -16,14 +16,15 @@ def check(history: History) -> Iterator[str]:
         )
     if not history.sent:
         return
+    unknown = {*history.deleted, *history.shared, OFFSETS_TOPIC}
     for read in history.reads:
-        if read.partition[0] not in history.deleted and read.value not in history.sent:
+        if read.partition[0] not in unknown and read.value not in history.sent:
             yield (
                 f"I15: {read.reader} read {read.value!r} at {read.partition} offset {read.offset} at {read.at:.3f}, "
                 "which nobody wrote"
             )
     for replica in history.replicas:
-        if replica.partition[0] in history.deleted or replica.partition[0] == OFFSETS_TOPIC:
+        if replica.partition[0] in unknown:
             continue
         for record in replica.records:
             if record.value not in history.sent:

@@ -12,7 +12,7 @@ from tests.simulation.history import History, Replica
 
 def check(history: History) -> Iterator[str]:
     for replica in history.replicas:
-        if replica.partition[0] not in history.deleted:
+        if replica.partition[0] not in history.deleted | history.letters:
             yield from _check_replica(history, replica)
 
 

@@ -70,8 +70,8 @@ def noting_appends(group: Group) -> contextlib.AbstractContextManager[None]:
     """Add the members' targets to the histories, and count migrations. Clients see neither."""
 
     def make(original: Any) -> Any:
-        def append(self: Partition, records: Any, **named: Any) -> Any:
-            appended = original(self, records, **named)
+        def append(self: Partition, records: Any, *given: Any, **named: Any) -> Any:
+            appended = original(self, records, *given, **named)
             if self.topic == OFFSETS_TOPIC:
                 _note(list(entries_of(bytes(records))), group)
             return appended

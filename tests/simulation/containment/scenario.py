@@ -31,7 +31,7 @@ class Containment(Upkeep):
     applications: BulkApplications
     applications_type = BulkApplications
     faults_type = ContainmentFaults
-    own_faults = (WIPED_MAJORITY,)
+    foreign_faults = (WIPED_MAJORITY,)
 
     def __init__(self, run: Run) -> None:
         super().__init__(run)

@@ -171,7 +171,7 @@ def aborted_stay_hidden(history: LinkHistory) -> Iterator[str]:
 def own_writes_once(history: LinkHistory) -> Iterator[str]:
     yield from (f"L9: {each}" for each in history.refused)
     stored = {place: records_of(line.batches) for place, line in _copies(history)}
-    counts = Counter(value for records in stored.values() for value in records.values())
+    counts = Counter(value for records in stored.values() for value in records.values() if value)
     yield from (f"L9: {value!r} is stored {n} times" for value, n in counts.items() if n > 1 and value.startswith(_OWN))
     for each in history.written:
         for offset, value in enumerate(each.values, each.offset):

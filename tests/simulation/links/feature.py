@@ -48,6 +48,8 @@ class Link(Feature):
     """A subclass promotes the link before `finish`. With `runs_source`, this feature also starts and hits the source."""
 
     runs_source = False
+    foreign_faults: tuple[str, ...] = ()
+    """Those that only another feature can inject."""
 
     def __init__(self, run: Run, plot: Plot) -> None:
         super().__init__(run)
@@ -66,7 +68,7 @@ class Link(Feature):
         run.observers.append(Ledger(sites).copying())
 
     def _faults(self, world: World, other: World) -> SiteFaults:
-        without = self.run.without
+        without = self.run.without + self.foreign_faults
         if len(world.nodes) == 1 or self.sites.plot.doomed == FRAIL:
             without += DESTROY_DATA
         return SiteFaults(world, other, self.new_random(), names=self.run.faults, without=without)
@@ -114,6 +116,7 @@ class Link(Feature):
     def violations(self) -> list[str]:
         history, source, target = self.sites.history, self.run.history, self.sites.target.history
         history.unexpected += target.unexpected
+        source.compacted |= history.compacted
         # A copy also has a gap where the source has deleted records before they were copied. L1 checks such gaps.
         target.compacted |= {*history.compacted, *INTERNAL_TOPICS, *dict(history.deleted_below.keys())}
         if (frail := self.world.newest_image.topic_by_name(FRAIL)) is not None:

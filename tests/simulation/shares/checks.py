@@ -34,7 +34,8 @@ def nothing_lost(of: Evidence) -> Iterator[str]:
         ):
             yield f"{of.name(each.offset)} is finished at {_time(each.at)} without a reason"
     for each in of.delivered():
-        if each.value is None and not of.is_removable(each.offset, each.call.at):
+        is_tombstone = each.offset < len(of.log) and of.log[each.offset].value is None
+        if each.value is None and not is_tombstone and not of.is_removable(each.offset, each.call.at):
             yield f"{_delivery(of, each)} lacks the record"
 
 
@@ -195,7 +196,7 @@ def letters_first(of: Evidence) -> Iterator[str]:
             yield f"{name} is of a record that has not failed"
             continue
         record = of.log[letter.offset]
-        wanted = record.value if rules.copies_records else None, record.key and record.value
+        wanted = record.value if rules.copies_records else None, record.header
         is_lost = dead_letters.OMITTED in headers and of.is_removable(letter.offset, letter.at)
         is_named = (headers[dead_letters.TOPIC], headers[dead_letters.GROUP]) == (TOPIC.encode(), GROUP.encode())
         if not is_named or ((letter.value, headers.get(SOURCE_HEADER)) != wanted and not is_lost):

@@ -119,8 +119,12 @@ class Evidence:
         for each in self.history.deletions:
             if each.partition == self.partition and each.sent_at < at and offset < each.offset:
                 return True
-        later = self.log[offset + 1 :] if self.rules.is_compacted else ()
-        return any(each.key == self.log[offset].key and each.at <= at for each in later)
+        if not self.rules.is_compacted or offset >= len(self.log):
+            return False
+        record, *later = self.log[offset:]
+        if record.is_aborted:
+            return record.decided_at <= at
+        return any(each.key == record.key and each.decided_at <= at and not each.is_aborted for each in later)
 
     def is_void(self, offset: int, at: float) -> bool:
         """Whether the group has nothing to do at this offset."""

@@ -123,6 +123,7 @@ class Logged:
     base_offset: int = 0
     key: bytes | None = None
     value: bytes | None = None
+    header: bytes | None = None
     is_marker: bool = False
     is_aborted: bool = False
 

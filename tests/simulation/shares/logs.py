@@ -12,7 +12,6 @@ from collections.abc import Iterator
 from math import inf
 from struct import Struct
 from typing import Any, Final
-from unittest.mock import patch
 
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.model import dead_letters
@@ -23,8 +22,9 @@ from raftkafka.record.header import crc_ok, iter_headers
 from raftkafka.record.iterate import Record, decode_records
 from raftkafka.record.markers import read_marker
 from raftkafka.storage.log import Log
+from tests.simulation.observers import replaced_on
 from tests.simulation.shares.history import Letter, Logged, Stored, Unfinished
-from tests.simulation.shares.queue import LETTERS_TOPIC, PARTITIONS_MAX, TOPIC, Queue
+from tests.simulation.shares.queue import LETTERS_TOPIC, PARTITIONS_MAX, SOURCE_HEADER, TOPIC, Queue
 
 _KNOWN_TOPIC: Final = 10_003
 _STATE: Final = 10_004
@@ -58,7 +58,11 @@ class Logs:
                 self._commit(partition)
             moved(partition)
 
-        with patch.object(Log, "append_as_follower", following), patch.object(Partition, "_watermark_moved", leading):
+        hosts = {node.host for node in self._queue.world.nodes.values()}
+        with (
+            replaced_on(hosts, Log, "append_as_follower", lambda _: following),
+            replaced_on(hosts, Partition, "_watermark_moved", lambda _: leading),
+        ):
             yield
 
     def _commit(self, partition: Partition) -> None:
@@ -93,6 +97,7 @@ class Logs:
             log.append(
                 Logged(at=now, decided_at=now, base_offset=header.base_offset, key=record.key, value=record.value)
             )
+            log[-1].header = dict(record.headers).get(SOURCE_HEADER)
             if header.is_transactional:
                 log[-1].decided_at = inf
                 self._undecided[partition, header.producer_id].append(log[-1])

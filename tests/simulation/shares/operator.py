@@ -52,9 +52,10 @@ class Operator:
         }
         changes = [AlterableConfig(name=name, value=str(value)) for name, value in configs.items()]
         await self.admin.alter_configs({ConfigResource(ResourceType.GROUP, GROUP): changes})
-        await self.admin.create_topic(
-            TOPIC, num_partitions=self._random.choice([1, 2]), configs=_COMPACTED if rules.is_compacted else None
-        )
+        if TOPIC not in self._queue.world.newest_image.topic_ids:
+            await self.admin.create_topic(
+                TOPIC, num_partitions=self._random.choice([1, 2]), configs=_COMPACTED if rules.is_compacted else None
+            )
         if self._random.random() < 0.6:
             await self.create_letters_topic()
 

@@ -25,7 +25,7 @@ from tests.simulation.shares import checks, producers
 from tests.simulation.shares.history import Rules, ShareHistory, Stored
 from tests.simulation.shares.logs import Logs
 from tests.simulation.shares.operator import Operator
-from tests.simulation.shares.queue import GROUP, Queue
+from tests.simulation.shares.queue import GROUP, LETTERS_TOPIC, Queue
 from tests.simulation.shares.worker import Worker
 from tests.simulation.storm import Storm
 from tests.simulation.world import CLIENTS, World
@@ -90,6 +90,7 @@ class ShareGroup(Feature):
         mischief = self.random.choice([0.3, 1.0, 2.0])
         self.queue = Queue(world=self.world, history=self.history, mischief=mischief, actions=self.actions)
         self._moves_leaders = moves_leaders
+        run.history.letters.add(LETTERS_TOPIC)
         self._workers = count(1)
         run.observers.append(Logs(self.queue).copying())
 

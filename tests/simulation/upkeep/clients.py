@@ -18,10 +18,10 @@ PRODUCER = b"i0"
 class Applications(Workload):
     """`topics` has the number of partitions and the replication factor of each topic."""
 
-    def __init__(self, cluster: Cluster, random: Random) -> None:
+    def __init__(self, cluster: Cluster, random: Random, topics: dict[str, tuple[int, int]] | None = None) -> None:
         super().__init__(cluster, random)
-        self.topics = {"triple": (random.randint(1, 4), 3), "double": (random.randint(2, 4), 2)}
-        if random.random() < 0.5:
+        self.topics = topics or {"triple": (random.randint(1, 4), 3), "double": (random.randint(2, 4), 2)}
+        if not topics and random.random() < 0.5:
             self.topics["single"] = random.randint(1, 2), 1
         self.partitions = [(name, number) for name, (count, _) in self.topics.items() for number in range(count)]
         self._number = 0
@@ -72,6 +72,7 @@ class Applications(Workload):
         value = b"%s-%06d" % (PRODUCER, self._number) + b"." * (padding or self.random.choice([10, 100, 1_000]))
         self._number += 1
         self.world.history.sent.add(value)
-        future = producer.send(partition[0], value, partition=partition[1])
+        key = value.rstrip(b".") if partition[0] in self.world.history.compacted else None
+        future = producer.send(partition[0], value, key=key, partition=partition[1])
         future.add_done_callback(self._settled(partition, value))
         return future

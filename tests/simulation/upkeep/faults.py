@@ -31,18 +31,20 @@ AMBUSH_CHANCES = {
 class UpkeepFaults(Faults):
     """`names` chooses the faults; None lets the seed choose, from all but those in `without`."""
 
+    short = SHORT
     lasting_chances = LASTING
+    mean_pauses_s = (1.5, 3.0, 6.0)
 
     def __init__(
         self, cluster: Cluster, random: Random, *, names: tuple[str, ...] | None, without: tuple[str, ...]
     ) -> None:
         if names is None:
-            chances = dict.fromkeys(SHORT, SHORT_CHANCE) | self.lasting_chances
+            chances = dict.fromkeys(self.short, SHORT_CHANCE) | self.lasting_chances
             names = tuple(name for name, chance in chances.items() if random.random() < chance)
         self.lasting = [name for name in names if name in self.lasting_chances and name not in without]
         super().__init__(cluster, random, names=names, without=(*without, *self.lasting_chances))
         self.cluster = cluster
-        self.mean_pause_s = random.choice([1.5, 3.0, 6.0])
+        self.mean_pause_s = random.choice(self.mean_pauses_s)
         self._table["no_majority"] = self._no_majority
         self._action: asyncio.Future[str] | None = None
         self._keep_away()

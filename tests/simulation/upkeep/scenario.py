@@ -25,8 +25,8 @@ class Upkeep(Feature):
 
     applications_type = Applications
     faults_type = UpkeepFaults
-    own_faults: tuple[str, ...] = ()
-    """Those that a subclass injects itself."""
+    foreign_faults: tuple[str, ...] = ()
+    """Those that a subclass or another feature injects."""
 
     def __init__(self, run: Run) -> None:
         super().__init__(run)
@@ -36,7 +36,7 @@ class Upkeep(Feature):
         self.applications = self.applications_type(cluster, self.new_random())
         self.operator = Operator(cluster, self.new_random())
         self.storm = self.faults_type(
-            cluster, self.new_random(), names=run.faults, without=run.without + self.own_faults
+            cluster, self.new_random(), names=run.faults, without=run.without + self.foreign_faults
         )
         run.observers.append(self.observer.observing())
 
