@@ -131,7 +131,17 @@ class ConsumerGroups:
             _, membership = self.existing(request.group_id)
             member, known = heartbeats.sender(membership, beat, self._topics, settings), membership.matches
         regex = _regex_after(request, member)
-        return regex, self._assigning.matches(known.get(regex), regex, may_describe) if regex else None
+        try:
+            return regex, self._assigning.matches(known.get(regex), regex, may_describe) if regex else None
+        except ApiError as error:
+            if (
+                error.code is _E.INVALID_REGULAR_EXPRESSION
+                and group
+                and isinstance(group.membership, ClassicMembership)
+            ):
+                # As in Kafka, the refusal of an upgrade comes first: a better regex would not help the member.
+                migration.upgraded(group.group_id, group.membership, self._topics, settings, self._parts.now())
+            raise
 
     def _leave(self, request: ConsumerGroupHeartbeat) -> Soon[ConsumerGroupHeartbeatResponse]:
         group, membership = self.existing(request.group_id)
