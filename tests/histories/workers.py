@@ -62,8 +62,9 @@ class ShareGroup:
         self.letters_due += sum(each >= int(self.configs.get(LIMIT_KEY, 5)) for each in delivery_counts)
 
     def end_session(self, worker: Worker) -> None:
-        for offsets in worker.held.values():
-            self.count_releases(offsets.values())
+        for (topic_id, _), offsets in worker.held.items():
+            if topic_id in self.partition_counts:  # the records of a deleted topic get no letters
+                self.count_releases(offsets.values())
         worker.session_epoch, worker.reads = 0, set()
         worker.held.clear()
 
