@@ -32,8 +32,14 @@ class ApacheKafka:
     """One node that is both broker and controller; `data` is its log directory, `more` holds extra properties."""
 
     def __init__(
-        self, directory: Path, *, protocol: str = "PLAINTEXT", more: Mapping[str, str] = MappingProxyType({})
+        self,
+        directory: Path,
+        *,
+        protocol: str = "PLAINTEXT",
+        more: Mapping[str, str] = MappingProxyType({}),
+        java_options: tuple[str, ...] = (),
     ) -> None:
+        self._java_options = java_options
         directory.mkdir()
         self.data = directory / "data"
         self._log = directory / "kafka.log"
@@ -59,7 +65,15 @@ class ApacheKafka:
     def start(self) -> subprocess.Popen[bytes]:
         """Start the broker without waiting for it. The caller ends the process."""
         with self._log.open("ab") as log:
-            command = [str(JAVA), "-Xmx1g", "-cp", f"{JARS}/*", "kafka.Kafka", str(self._properties)]
+            command = [
+                str(JAVA),
+                "-Xmx1g",
+                *self._java_options,
+                "-cp",
+                f"{JARS}/*",
+                "kafka.Kafka",
+                str(self._properties),
+            ]
             return subprocess.Popen(command, stdout=log, stderr=log)
 
     @contextlib.contextmanager

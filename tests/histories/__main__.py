@@ -20,7 +20,6 @@ from tests.histories.judging import AT_ONCE, Judge, replayed
 from tests.histories.link import Broker
 from tests.histories.playing import play
 from tests.histories.shrinking import shrunk
-from tests.histories.step import KINDS
 from tests.histories.storing import load, save
 from tests.histories.turns import Turns
 
@@ -45,21 +44,13 @@ def _arguments() -> argparse.Namespace:
     return arguments
 
 
-def _print_verdicts(judge: Judge) -> None:
-    print(f"{'requests of the user':30} allowed refused")
-    for api in sorted(KINDS):
-        print(f"{api:30} {judge.verdicts[api, False]:7} {judge.verdicts[api, True]:7}")
-    print(f"allowed requests in deep states: {dict(judge.depths)}")
-
-
 async def _search(ours: Broker, kafka: Broker, turns: Turns, arguments: argparse.Namespace) -> bool:
     judge, started = Judge(ours, kafka, turns), time.monotonic()
     await judge.search(range(arguments.first, arguments.first + arguments.count))
     kinds = sorted(judge.found, key=lambda kind: -len(judge.found[kind]))
-    print(f"{arguments.count} histories, {judge.steps} steps, {time.monotonic() - started:.0f} s")
-    if arguments.rights:
-        _print_verdicts(judge)
-    print(f"known differences: {dict(judge.known)}\nseeds on which Kafka differs from itself: {judge.unsteady}")
+    print(f"{arguments.count} histories, {judge.tally.generated.total()} steps, {time.monotonic() - started:.0f} s")
+    print(*judge.tally.lines(with_rights=arguments.rights), sep="\n")
+    print(f"seeds on which Kafka differs from itself: {judge.unsteady}")
     print(f"histories with another difference: {sum(map(len, judge.found.values()))}")
     for kind in kinds:
         print(f"{len(judge.found[kind]):5}  {kind}  (seed {min(judge.found[kind])})", flush=True)
@@ -76,7 +67,7 @@ async def _search(ours: Broker, kafka: Broker, turns: Turns, arguments: argparse
             save(arguments.save / f"{name}.jsonl", short.history, short.kafkas_answers)
 
     await asyncio.gather(*[report(kind) for kind in kinds if re.search(arguments.shrink, kind)])
-    return not kinds
+    return not kinds and not judge.tally.neglected
 
 
 async def _replay(ours: Broker, paths: list[Path], turns: Turns) -> bool:

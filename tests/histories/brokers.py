@@ -22,6 +22,7 @@ from tests.histories.logins import OPERATOR, PASSWORD, with_plain, with_scram
 THIS_CHECKOUT: Final = (sys.executable, *PROGRAM)
 
 _NONE: Final[Mapping[str, str]] = MappingProxyType({})
+_LIGHT_JVM: Final = ("-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xms256m")
 _BOTH: Final = {
     "auto.create.topics.enable": "false",
     "group.initial.rebalance.delay.ms": "0",
@@ -129,7 +130,7 @@ class Node:
 def apache_kafka(directory: Path, *, with_rights: bool = False, more: Mapping[str, str] = _NONE) -> Iterator[str]:
     """The address of a new broker."""
     protocol, rights = ("SASL_PLAINTEXT", _BOTH_WITH_RIGHTS | _KAFKAS_WITH_RIGHTS) if with_rights else ("PLAINTEXT", {})
-    kafka = ApacheKafka(directory, protocol=protocol, more=_BOTH | _KAFKAS | rights | more)
+    kafka = ApacheKafka(directory, protocol=protocol, more=_BOTH | _KAFKAS | rights | more, java_options=_LIGHT_JVM)
     with kafka.running():
         yield kafka.bootstrap
 

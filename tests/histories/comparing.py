@@ -1,9 +1,10 @@
-"""Finds the first difference between two brokers' answers that is not on the list of known differences."""
+"""Compares two brokers' answers field by field, and looks each difference up in the list of known differences."""
 
 from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterator
+from dataclasses import dataclass, field
 
 from tests.histories.client import Answer
 from tests.histories.difference import Difference
@@ -12,35 +13,75 @@ from tests.histories.step import Step
 from tests.histories.verdicts import refusals
 
 
-def _differences(history: list[Step], ours: list[Answer], kafkas: list[Answer]) -> Iterator[Difference]:
-    for at, (one, other) in enumerate(zip(ours, kafkas, strict=True)):
-        keys = [key for key in other | one if one.get(key) != other.get(key) or key == "failure"]
-        # An error explains the other differences of its step.
-        for key in sorted(keys, key=lambda key: (key != "failure", not key.endswith("error"))):
-            yield Difference(
-                history=history[: at + 1], key=key, our_answers=ours[: at + 1], kafkas_answers=kafkas[: at + 1]
-            )
+@dataclass(kw_only=True)
+class Comparison:
+    """The result of comparing the answers to one step."""
+
+    step: Step
+    kafkas: Answer
+    excuses: list[str] = field(default_factory=list)
+    """The area of the known difference for each field that differs."""
+    diverges: bool = False
+    """The last excuse leaves the brokers in different states. The fields after it were not compared."""
+    unlisted: Difference | None = None
+
+    @property
+    def is_last(self) -> bool:
+        return self.diverges or self.unlisted is not None
 
 
-def _known(found: Difference) -> Known | None:
+def _differences_at(at: int, history: list[Step], ours: list[Answer], kafkas: list[Answer]) -> Iterator[Difference]:
+    one, other = ours[at], kafkas[at]
+    keys = [key for key in other | one if one.get(key) != other.get(key) or key == "failure"]
+    # An error explains the other differences of its step.
+    for key in sorted(keys, key=lambda key: (key != "failure", not key.endswith("error"))):
+        yield Difference(
+            history=history[: at + 1], key=key, our_answers=ours[: at + 1], kafkas_answers=kafkas[: at + 1]
+        )
+
+
+def differences(history: list[Step], ours: list[Answer], kafkas: list[Answer]) -> Iterator[Difference]:
+    for at in range(len(history)):
+        yield from _differences_at(at, history, ours, kafkas)
+
+
+def known_for(found: Difference) -> Known | None:
     """Only an entry about rights can explain a step in which the brokers refuse different things."""
+    if found.key == "failure":
+        return None
     is_about_rights = refusals(found.our_answers[-1]) != refusals(found.kafkas_answers[-1])
     entries = [each for each in KNOWN if each.matches and (each.is_about_rights or not is_about_rights)]
     return next((each for each in entries if each.matches(found)), None)
 
 
+def comparison_at(at: int, history: list[Step], ours: list[Answer], kafkas: list[Answer]) -> Comparison:
+    result = Comparison(step=history[at], kafkas=kafkas[at])
+    for difference in _differences_at(at, history, ours, kafkas):
+        if known := known_for(difference):
+            result.excuses.append(known.area)
+            result.diverges = known.diverges(difference) if callable(known.diverges) else known.diverges
+        else:
+            result.unlisted = difference
+        if result.is_last:
+            break
+    return result
+
+
+def comparisons(history: list[Step], ours: list[Answer], kafkas: list[Answer]) -> list[Comparison]:
+    """One for each step, until the brokers diverge or differ in a way that is not listed."""
+    results = []
+    for at in range(len(history)):
+        results.append(comparison_at(at, history, ours, kafkas))
+        if results[-1].is_last:
+            break
+    return results
+
+
 def first_difference(
     history: list[Step], ours: list[Answer], kafkas: list[Answer], tally: Counter[str] | None = None
 ) -> Difference | None:
-    """`tally` counts the known differences."""
-    for difference in _differences(history, ours, kafkas):
-        if difference.key == "failure":
-            return difference
-        known = _known(difference)
-        if known is None:
-            return difference
-        if tally is not None:
-            tally[known.area] += 1
-        if known.diverges(difference) if callable(known.diverges) else known.diverges:
-            break
-    return None
+    """The first that is not listed. `tally` counts the known differences."""
+    results = comparisons(history, ours, kafkas)
+    if tally is not None:
+        tally.update([area for each in results for area in each.excuses])
+    return results[-1].unlisted if results else None

@@ -3,28 +3,25 @@
 from __future__ import annotations
 
 import asyncio
-from collections import Counter, defaultdict
+from collections import defaultdict
 from collections.abc import Iterable
 from pathlib import Path
 from typing import Final
 
 from tests.histories.client import Answer
-from tests.histories.comparing import first_difference
+from tests.histories.comparing import Comparison, comparison_at, comparisons, first_difference
 from tests.histories.difference import Difference
 from tests.histories.generator import history_of
 from tests.histories.link import Broker
-from tests.histories.playing import play
+from tests.histories.playing import Player, play
+from tests.histories.resuming import unaffected
 from tests.histories.step import Step
 from tests.histories.storing import load
+from tests.histories.tally import Tally
 from tests.histories.turns import Turns
-from tests.histories.verdicts import refusals
 
 AT_ONCE: Final = 16
-_DEPTHS: Final = {
-    "open transaction": ("transaction", "Ongoing"),
-    "stable group": ("group state", "Stable"),
-    "fetch session": ("has_session", True),
-}
+KAFKAS_RETRIES: Final = 3
 
 
 async def replayed(paths: list[Path], broker: Broker, turns: Turns | None = None) -> list[Difference | None]:
@@ -44,26 +41,27 @@ class Judge:
         self._kafka = kafka
         self.found: dict[str, dict[int, Difference]] = defaultdict(dict)
         """By kind and seed."""
-        self.known: Counter[str] = Counter()
-        self.steps = 0
-        self.verdicts: Counter[tuple[str, bool]] = Counter()
-        """The user's steps that both brokers answered alike, by API and by whether Kafka refused or hid something."""
-        self.depths: Counter[str] = Counter()
-        """The user's allowed steps after which a transaction is open, a group is stable or a fetch session exists."""
+        self.tally = Tally()
         self._turns = turns or Turns()
-        self.unsteady: list[int] = []
-        """The seeds whose difference was gone when Kafka alone played the history again."""
+        self.unsteady: dict[int, str] = {}
+        """The kinds of differences that were gone when Kafka played the history again, by seed."""
 
-    async def _answers(self, history: list[Step], *brokers: Broker) -> list[list[Answer]]:
-        answers = []
-        # One broker in both roles must not play a history with global steps twice at the same time.
-        for together in [brokers] if self._ours is not self._kafka else [[each] for each in brokers]:
-            async with self._turns.of(history):
-                answers += await asyncio.gather(*[play(history, each) for each in together])
-        return answers
+    async def _compare(self, history: list[Step]) -> list[Comparison]:
+        """Play each step against both brokers, for as long as they agree."""
+        async with self._turns.of(history):
+            if self._ours is self._kafka:  # it must not play a history with global steps twice at the same time
+                return comparisons(history, await play(history, self._ours), await play(history, self._kafka))
+            ours, kafka, results = Player(self._ours), Player(self._kafka), []
+            for at, step in enumerate(history):
+                await asyncio.gather(ours.play(step), kafka.play(step))
+                results.append(comparison_at(at, history, ours.answers, kafka.answers))
+                if results[-1].is_last:
+                    break
+            await asyncio.gather(ours.end(), kafka.end())
+            return results
 
     async def trial(self, history: list[Step]) -> Difference | None:
-        return first_difference(history, *await self._answers(history, self._ours, self._kafka))
+        return (await self._compare(history))[-1].unlisted
 
     async def search(self, seeds: Iterable[int]) -> None:
         ours, kafkas = await self._ours.versions(), await self._kafka.versions()
@@ -77,26 +75,33 @@ class Judge:
 
         async def work() -> None:
             for seed, history in waiting:
-                await self._judge(seed, history)
+                await self.judge(seed, history)
 
         await asyncio.gather(*[work() for _ in range(AT_ONCE)])
 
-    async def _judge(self, seed: int, history: list[Step]) -> None:
-        self.steps += len(history)
-        ours, kafkas = await self._answers(history, self._ours, self._kafka)
-        difference = first_difference(history, ours, kafkas, self.known)
-        self._count(history, ours, kafkas)
-        if difference is not None and difference.kind not in self.found:
-            # Only Kafka gets a second try, so a race in raftkafka still counts as a difference.
-            difference = first_difference(history, ours, *await self._answers(history, self._kafka))
-            if difference is None:
-                self.unsteady.append(seed)
-        if difference is not None:
-            self.found[difference.kind][seed] = difference
+    async def judge(self, seed: int, history: list[Step]) -> None:
+        self.tally.generated.update([step.api for step in history])
+        counted, left = [], history
+        while left:
+            results = await self._compare(counted + left)
+            for each in results[len(counted) :]:
+                self.tally.add(each)
+            if found := results[-1].unlisted:
+                if found.kind in self.found or not await self._is_kafkas_chance(found):
+                    self.found[found.kind][seed] = found
+                    return
+                self.unsteady[seed] = found.kind
+            # A difference that depends on random ids can also appear among the steps that are played again.
+            steps, end = counted + left, max(len(results), len(counted))
+            counted, left = steps[:end], steps[end:]
+            last = counted.pop(len(results) - 1)
+            counted = unaffected(counted, last)
 
-    def _count(self, history: list[Step], ours: list[Answer], kafkas: list[Answer]) -> None:
-        for step, one, other in zip(history, ours, kafkas, strict=True):
-            if not step.by_operator and other and one == other:
-                self.verdicts[step.api, bool(refusals(other))] += 1
-                if not refusals(other):
-                    self.depths.update([name for name, (key, value) in _DEPTHS.items() if other.get(key) == value])
+    async def _is_kafkas_chance(self, found: Difference) -> bool:
+        """Whether Kafka gives our answers when it has nothing else to do. We get no retry, so a race of ours counts."""
+        for _ in range(0 if "failure" in found.our_answers[-1] else KAFKAS_RETRIES):
+            async with self._turns.of(found.history, is_alone=True):
+                results = comparisons(found.history, found.our_answers, await play(found.history, self._kafka))
+            if len(results) == len(found.history) and results[-1].unlisted is None:
+                return True
+        return False

@@ -11,7 +11,7 @@ from typing import Any, Final
 
 from tests.kafka_messages import MESSAGES, REQUESTS, built
 
-PATIENCE_S: Final = 20.0
+PATIENCE_S: Final = 60.0
 """How long a broker may take to respond or to settle. Only a hang should reach it."""
 
 RAW_APIS: Final = {

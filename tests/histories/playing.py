@@ -15,23 +15,42 @@ from tests.histories.steps.share_configs import remove_share_configs
 from tests.histories.steps.topics import TIMEOUT_MS
 
 
+class Player:
+    """Plays the steps of one history. The steps after a failure are not played, and get empty answers."""
+
+    def __init__(self, broker: Broker) -> None:
+        self._client = Client(broker)
+        self._has_failed = False
+        self.answers: list[Answer] = []
+
+    async def play(self, step: Step) -> None:
+        try:
+            if self._client.broker.has_rights and not self.answers:
+                await _add_user(self._client)
+            answer = {} if self._has_failed else await step.play(self._client)
+        except NoResponseError as failure:
+            answer, self._has_failed = {"failure": str(failure)}, True
+        self.answers.append(json.loads(json.dumps(answer)))
+
+    async def end(self) -> None:
+        with contextlib.suppress(NoResponseError):  # the answers or the check of the node's process report it
+            await _tidy(self._client)
+            if self._client.broker.has_rights:
+                await _remove_users(self._client)
+
+
 async def play(history: list[Step], broker: Broker) -> list[Answer]:
-    """An answer for each step. The steps after a failure are not played."""
-    client = Client(broker)
-    answers = []
-    try:
-        if broker.has_rights:
-            await client.ask("AlterUserScramCredentials", 0, deletions=[], upsertions=[credential(client.user_name)])
-            await metadata_at_rest(client)
-        for step in history:
-            answers.append(await step.play(client))
-    except NoResponseError as failure:
-        answers += [{"failure": str(failure)}] + [{}] * (len(history) - len(answers) - 1)
-    with contextlib.suppress(NoResponseError):  # the answers or the check of the node's process report it
-        await _tidy(client)
-        if broker.has_rights:
-            await _remove_users(client)
-    return json.loads(json.dumps(answers))
+    """An answer for each step."""
+    player = Player(broker)
+    for step in history:
+        await player.play(step)
+    await player.end()
+    return player.answers
+
+
+async def _add_user(client: Client) -> None:
+    await client.ask("AlterUserScramCredentials", 0, deletions=[], upsertions=[credential(client.user_name)])
+    await metadata_at_rest(client)
 
 
 async def _remove_users(client: Client) -> None:

@@ -20,9 +20,9 @@ class Turns:
         self._is_empty.set()
 
     @contextlib.asynccontextmanager
-    async def of(self, history: list[Step]) -> AsyncIterator[None]:
+    async def of(self, history: list[Step], *, is_alone: bool = False) -> AsyncIterator[None]:
         async with self._entrance:
-            if self._are_all_alone or any(step.is_global for step in history):
+            if is_alone or self._are_all_alone or any(step.is_global for step in history):
                 await self._is_empty.wait()
                 yield
                 return

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import dataclasses
 from typing import Any, Final
 
 from tests.histories.acls import OTHER_USER
@@ -94,7 +95,8 @@ class AlterConfigs(ConfigsStep):
 
     async def _play_groups(self, client: Client) -> Answer:
         if any(each in client.shares and client.shares[each].configs for each in self.resources):
-            return {"skipped": "the steps of the share group rely on its configs"}
+            # The steps of the share group rely on its configs.
+            return await dataclasses.replace(self, resources=[GROUPS[0]]).play(client)
         groups = list(self.rows(client).values())
         rows = [row | {"configs": [self.config(_SESSION, str(self.session_ms))]} for row in groups]
         found = await self.ask(client, resources=rows, validate_only=False)

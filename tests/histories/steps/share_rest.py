@@ -60,7 +60,8 @@ async def records_at_rest(client: Client, name: str, *, has_released: bool = Fal
     group, answer = client.shares[name], {}
     if group.has_letters:
         answer = await letters(client, name)
-    if has_released or (group.has_letters and group.letters_due):
+    # raftkafka stores that it has skipped markers after its response.
+    if has_released or not client.broker.is_kafka or (group.has_letters and group.letters_due):
         await state_is_stored(client, name)
     return answer | described_offsets(client, await all_offsets(client, name))
 

@@ -1,0 +1,106 @@
+"""What the judge counts, and when it fails, with brokers whose answers the tests choose."""
+
+from __future__ import annotations
+
+from itertools import chain, repeat
+from types import SimpleNamespace
+
+import pytest
+
+from tests.histories import comparing
+from tests.histories.judging import KAFKAS_RETRIES, Judge
+from tests.histories.known import Known
+from tests.histories.link import NoResponseError
+from tests.histories.resuming import unaffected
+from tests.histories.step import Step, step
+from tests.histories.steps.topics import CreateTopics
+from tests.histories.steps.transactions import EndTxn, InitProducerId
+from tests.histories.tally import Tally
+
+
+@step
+class Ask(Step):
+    version: int = 0
+    name: str
+    group: str
+
+    async def play(self, client):
+        client.broker.played.append(self.name)
+        value = next(client.broker.script.get(self.name, iter(())), "same")
+        if value == "hangs":
+            raise NoResponseError(value)
+        return {"skipped" if value == "skipped" else "value": value}
+
+
+@pytest.fixture(autouse=True)
+def two_known_differences(monkeypatch):
+    harmless = Known("harmless", "", "", lambda found: found.ours == "harmless")
+    parting = Known("parting", "", "", lambda found: "parting" in (found.ours, found.kafkas), diverges=True)
+    monkeypatch.setattr(comparing, "KNOWN", (harmless, parting))
+
+
+async def judged(names, ours, kafkas=None):
+    """A step's group is the first letter of its name. A script has the successive answers to some steps."""
+    brokers = [
+        SimpleNamespace(ask=None, has_rights=False, played=[], script={name: iter(each[name]) for name in each})
+        for each in (ours, kafkas or {})
+    ]
+    judge = Judge(*brokers)
+    await judge.judge(1, [Ask(name=name, group=name[0]) for name in names.split()])
+    return judge, " ".join(brokers[0].played)
+
+
+def counts(judge):
+    tally = judge.tally
+    return [each["Ask"] for each in (tally.generated, tally.compared, tally.excused, tally.diverged)]
+
+
+async def test_a_history_goes_on_without_the_past_of_the_group_that_diverged():
+    judge, played = await judged("g1 h1 g2 g3 h2", {"h1": repeat("harmless"), "g2": ["parting"]})
+    assert played == "g1 h1 g2 h1 g3 h2"
+    assert (counts(judge), judge.tally.known, judge.found) == ([5, 4, 1, 1], {"harmless": 1, "parting": 1}, {})
+
+
+async def test_a_difference_after_a_divergence_is_found():
+    judge, _ = await judged("g1 g2 g3", {"g1": ["parting"], "g2": ["wrong"]})
+    assert (list(judge.found), counts(judge)) == (["Ask value: wrong, Kafka same"], [3, 0, 0, 1])
+
+
+async def test_a_divergence_among_repeated_steps_loses_no_step_and_counts_none_twice():
+    judge, played = await judged("h1 k1 g1 g2", {"h1": ["same", "parting"], "g1": ["parting"]})
+    assert (played, counts(judge)) == ("h1 k1 g1 h1 k1 g2", [4, 3, 0, 1])
+
+
+async def test_a_skipped_step_is_not_compared():
+    judge, _ = await judged("g1 g2", {"g1": ["skipped"]}, {"g1": ["skipped"]})
+    assert counts(judge) == [2, 1, 0, 0]
+
+
+@pytest.mark.parametrize("slip", ["late", "hangs"])
+async def test_only_kafka_gets_more_tries(slip):
+    judge, _ = await judged("g1 g2", {}, {"g1": [slip] * KAFKAS_RETRIES})
+    assert (judge.found, list(judge.unsteady), counts(judge)) == ({}, [1], [2, 1, 0, 0])
+    for scripts in (({"g1": [slip]}, {}), ({}, {"g1": repeat(slip)})):
+        judge, _ = await judged("g1 g2", *scripts)
+        assert (len(judge.found), judge.unsteady) == (1, {})
+
+
+async def test_a_retry_that_diverges_before_the_difference_excuses_nothing():
+    judge, _ = await judged("g1 g2", {"g2": ["wrong"]}, {"g1": chain(["same"], repeat("parting"))})
+    assert list(judge.found) == ["Ask value: wrong, Kafka same"]
+
+
+def test_a_producer_that_diverged_keeps_only_its_first_id():
+    topic, init, own = CreateTopics(version=7), InitProducerId(version=4), EndTxn(version=4)
+    other = EndTxn(version=4, producer="b")
+    assert unaffected([topic, init, own, other, init], own) == [topic, init, other]
+
+
+@pytest.mark.parametrize(("generated", "enough"), [(1_000, 900), (101, 91), (50, 45), (20, 15)])
+def test_each_api_needs_enough_compared_steps(generated, enough):
+    tally = Tally()
+    tally.generated.update(Fetch=100_000, EndTxn=generated)
+    tally.compared.update(Fetch=100_000, EndTxn=enough)
+    assert tally.neglected == []
+    tally.compared["EndTxn"] -= 1
+    assert tally.neglected == ["EndTxn"]
