@@ -31,8 +31,9 @@ static PyObject *take_frames(Call *call)
         4);
 }
 
-PyDoc_STRVAR(append_frames_doc, "append_frames(storage_error, partitions, writable, view, size_max, frames_max, now_ms)"
-                                " -> (consumed, frames, responses, unsettled)");
+PyDoc_STRVAR(append_frames_doc,
+             "append_frames(storage_error, partitions, writable, on_frame, view, size_max, frames_max, now_ms)"
+             " -> (consumed, frames, responses, unsettled)");
 
 static PyObject *append_frames(PyObject *module, PyObject *const *arguments, Py_ssize_t given)
 {
@@ -40,13 +41,13 @@ static PyObject *append_frames(PyObject *module, PyObject *const *arguments, Py_
     Call call;
 
     (void)module;
-    if (!has_arguments(given, 7))
+    if (!has_arguments(given, 8))
         return NULL;
     if (!PyDict_Check(arguments[1]))
         return PyErr_Format(PyExc_TypeError, "expected a dict of partitions");
     call.storage_error = arguments[0], call.partitions = arguments[1], call.writable = arguments[2];
-    call.view = arguments[3], call.now = arguments[6];
-    if (!as_number(arguments[4], &call.size_max) || !as_number(arguments[5], &call.frames_max) ||
+    call.on_frame = arguments[3], call.view = arguments[4], call.now = arguments[7];
+    if (!as_number(arguments[5], &call.size_max) || !as_number(arguments[6], &call.frames_max) ||
         !as_number(call.now, &call.now_ms) || PyObject_GetBuffer(call.view, &call.received, PyBUF_SIMPLE) < 0)
         return NULL;
     begin_call(&call, (size_t)call.received.len);

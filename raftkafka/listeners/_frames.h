@@ -16,7 +16,7 @@
 
 /* The arguments of a call, borrowed, and what it has done. */
 typedef struct {
-    PyObject *storage_error, *partitions, *writable, *view, *now;
+    PyObject *storage_error, *partitions, *writable, *on_frame, *view, *now;
     int64_t now_ms, size_max, frames_max;
     Py_buffer received;
 
@@ -272,6 +272,17 @@ static int begin_frame(Call *call, Frame *frame)
     return frame->rows != NULL || PyErr_NoMemory() != NULL;
 }
 
+/* Only the nodes of a test cluster ask for this. False means an exception. */
+static int show_frame(const Call *call, const Frame *frame)
+{
+    PyObject *is_settled = frame->unsettled == NULL ? Py_True : Py_False;
+    PyObject *result = PyObject_CallFunction(call->on_frame, "y#O", call->at, (Py_ssize_t)frame->size, is_settled);
+    int is_shown = result != NULL;
+
+    Py_XDECREF(result);
+    return is_shown;
+}
+
 /* Answers the frame if it was written. Returns whether the call has moved past it; false may mean an exception. */
 static int end_frame(Call *call, Frame *frame, int was_written)
 {
@@ -279,7 +290,7 @@ static int end_frame(Call *call, Frame *frame, int was_written)
 
     for (int at = 0; is_taken && at < frame->found; at++)
         is_taken = note_write(&frame->rows[at].append);
-    if ((is_taken = is_taken && answer_frame(call, frame))) {
+    if ((is_taken = is_taken && answer_frame(call, frame) && (call->on_frame == Py_None || show_frame(call, frame)))) {
         call->at += frame->size;
         call->rows += frame->plain.rows;
         call->frames++;

@@ -9,6 +9,7 @@ def append_frames(
     storage_error: type[StorageError],
     partitions: Partitions,
     writable: Callable[[str | bytes], TopicId | None],
+    on_frame: Callable[[bytes, bool], None] | None,
     view: memoryview,
     size_max: int,
     frames_max: int,

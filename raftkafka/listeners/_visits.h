@@ -18,6 +18,7 @@ enum {
     ITS_VIEW,
     ITS_RING,
     ITS_WRITABLE,
+    ITS_ON_FRAME,
     ITS_SIZE_MAX,
     ITS_RESPONSES,
     ITS_OUTLET,
@@ -28,9 +29,9 @@ enum {
     BACKLOG_BYTES,
     VISIT_NAMES
 };
-static const char *const visit_texts[VISIT_NAMES] = {"socket",       "view",      "ring",   "writable",
-                                                     "size_max",     "responses", "outlet", "buffered_bytes",
-                                                     "unread_bytes", "slots",     "bytes",  "backlog_bytes"};
+static const char *const visit_texts[VISIT_NAMES] = {
+    "socket", "view",           "ring",         "writable", "on_frame", "size_max",     "responses",
+    "outlet", "buffered_bytes", "unread_bytes", "slots",    "bytes",    "backlog_bytes"};
 static Name visit_names[VISIT_NAMES];
 
 /* It owns the parts that are not NULL. */
@@ -73,7 +74,7 @@ static int begin_visit(Visit *visit, PyObject *owner, int64_t in_flight_max)
     for (int part = 0; part <= BUFFERED_BYTES; part++)
         if ((parts[part] = get_attribute(owner, &visit_names[part])) == NULL)
             return 0;
-    call->view = parts[ITS_VIEW], call->writable = parts[ITS_WRITABLE];
+    call->view = parts[ITS_VIEW], call->writable = parts[ITS_WRITABLE], call->on_frame = parts[ITS_ON_FRAME];
     if (!as_number(parts[ITS_SOCKET], &visit->socket) || !as_number(parts[ITS_SIZE_MAX], &call->size_max) ||
         !get_number(parts[ITS_RING], &visit_names[UNREAD_BYTES], &unread) ||
         PyObject_GetBuffer(call->view, &call->received, PyBUF_WRITABLE) < 0)

@@ -80,6 +80,7 @@ class DirectSocket:
     view: memoryview
     ring: ReceiveRing
     writable: Callable[[str | bytes], TopicId | None]
+    on_frame: Callable[[bytes, bool], None] | None
     size_max: int
     responses: ResponseQueue
     outlet: Outlet
@@ -131,7 +132,7 @@ class DirectSockets:
         plain, size_max = found
         adopted = self._sockets[socket] = DirectSocket(
             all=self, owner=owner, exchange=exchange, plain=plain, socket=socket, view=view, ring=ring,
-            writable=plain.writable, size_max=size_max, responses=plain.responses, outlet=outlet,
+            writable=plain.writable, on_frame=plain.on_frame, size_max=size_max, responses=plain.responses, outlet=outlet,
             buffered_bytes=transport.get_write_buffer_size,
         )  # fmt: skip
         return adopted

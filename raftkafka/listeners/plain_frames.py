@@ -9,13 +9,14 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable, Sequence
+from functools import partial
 from typing import Final
 
 from raftkafka.broker.partitions.commits import Commits
 from raftkafka.broker.partitions.partition import Partition
-from raftkafka.broker.requests.plain_writes import API, PlainWrites, count_answered
+from raftkafka.broker.requests.plain_writes import API, FailedRows, PlainWrites, WriteWatcher, count_answered
 from raftkafka.listeners.responses import ResponseQueue
-from raftkafka.model.api.produce import Produce
+from raftkafka.model.api.produce import Produce, ProducePartitionResponse
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ErrorCode, StorageError
 from raftkafka.model.interpreter import require_suitable
@@ -28,6 +29,8 @@ Unsettled = tuple[int, int, int, int, int, list[tuple[Partition, int, int | Stor
 """A frame with rows that are not committed: the start and the end of its response, its version, acks and timeout in ms,
 and these rows. A row has its partition, its position in the response, and the offset after it or the error of its write.
 """
+
+_Errors = dict[int, tuple[ErrorCode, str | None]]
 
 _NONE: Final = ErrorCode.NONE
 _READY: Final = Incoming(0, Produce.api_key, 0, "", None, None, None)
@@ -49,7 +52,18 @@ def is_available() -> bool:
 class PlainFrames:
     """`wake` tells the connection that a response has become ready, and `close` closes it."""
 
-    __slots__ = ("_close", "is_plain", "now", "probe", "responses", "wake", "writable", "writes")
+    __slots__ = (
+        "_close",
+        "_watched",
+        "is_plain",
+        "now",
+        "on_frame",
+        "probe",
+        "responses",
+        "wake",
+        "writable",
+        "writes",
+    )
 
     def __init__(
         self,
@@ -70,6 +84,9 @@ class PlainFrames:
         """Whether the bytes begin with a complete frame that has the form of a plain one."""
         self._close = close
         self.writable = writes.writable_by(context)
+        self._watched: list[Callable[[FailedRows], None]] = []
+        self.on_frame = None if writes.watcher is None else partial(_show, writes.watcher, context, self._watched)
+        """The compiled code calls it with each frame that it has taken, and with whether that frame is settled."""
 
     def take(self, view: memoryview, size_max: int, frames_max: int, began: float) -> int:
         """Serve the leading plain frames, up to about 64 rows and 1 MiB, and return their size. It does not pause."""
@@ -77,7 +94,7 @@ class PlainFrames:
         if not writes.is_open():
             return 0
         consumed, frames, content, unsettled = _frames.append_frames(
-            StorageError, writes.partitions, self.writable, view, size_max, frames_max, writes.now_ms()
+            StorageError, writes.partitions, self.writable, self.on_frame, view, size_max, frames_max, writes.now_ms()
         )
         self.settle(content, unsettled or (), began)
         count_answered(self.probe, frames - len(unsettled or ()), self.now() - began)
@@ -86,7 +103,7 @@ class PlainFrames:
     def detach(self) -> None:
         """The responses are dropped, and `take` is not called again. Frames that wait must not keep the connection."""
         self.wake = self._close = lambda: None
-        del self.writable
+        del self.writable, self.on_frame
 
     def settle(self, content: bytes, unsettled: Sequence[Unsettled], began: float) -> None:
         """Queue the responses to frames that were appended."""
@@ -97,6 +114,8 @@ class PlainFrames:
             queued = stop
             self.probe.kafka_request(API, 1)
             answer = _Answer(self, content[start:stop], version, began)
+            if self._watched:
+                answer.on_final = partial(_show_failed, self._watched.pop(0), rows)
             failed = []
             for partition, position, outcome in rows:
                 if isinstance(outcome, StorageError):
@@ -118,10 +137,37 @@ class PlainFrames:
             self.responses.add(_READY, (content[queued:],))
 
 
+def _show(
+    watcher: WriteWatcher,
+    context: RequestContext,
+    waiting: list[Callable[[FailedRows], None]],
+    frame: bytes,
+    is_settled: bool,
+) -> None:
+    answered = watcher.appended(context, frame)
+    if is_settled:
+        answered(())
+    else:
+        waiting.append(answered)
+
+
+def _show_failed(
+    answered: Callable[[FailedRows], None], rows: Sequence[tuple[Partition, int, object]], errors: _Errors
+) -> None:
+    keys = {position: partition.topic_partition for partition, position, _ in rows}
+    failed = [
+        ProducePartitionResponse(
+            topic_id=keys[at].topic_id, partition=keys[at].partition, error_code=code, error_message=message
+        )
+        for at, (code, message) in errors.items()
+    ]
+    answered(tuple(failed))
+
+
 class _Answer(Commits):
     """The response to one frame. It is encoded as a success, and rows that fail are replaced."""
 
-    __slots__ = ("_began", "_content", "_errors", "_frames", "_slot", "_version")
+    __slots__ = ("_began", "_content", "_errors", "_frames", "_slot", "_version", "on_final")
 
     def __init__(self, frames: PlainFrames, content: bytes, version: int, began: float) -> None:
         Commits.__init__(self, frames.writes.waiting)
@@ -129,7 +175,8 @@ class _Answer(Commits):
         self._content = content
         self._version = version
         self._began = began
-        self._errors: dict[int, tuple[ErrorCode, str | None]] = {}
+        self._errors: _Errors = {}
+        self.on_final: Callable[[_Errors], None] | None = None
 
     def fail(self, position: int, code: ErrorCode, message: str | None) -> None:
         self._errors[position] = code, message
@@ -148,6 +195,8 @@ class _Answer(Commits):
 
     def _final(self) -> bytes:
         """Count the request, and return its response, which is empty with acks=0."""
+        if self.on_final is not None:
+            self.on_final(self._errors)
         frames, errors = self._frames, self._errors if self._content else None
         frames.probe.request(API, errors[min(errors)][0] if errors else _NONE, frames.now() - self._began)
         return produce.with_errors(self._content, self._version, errors) if errors else self._content

@@ -69,7 +69,7 @@ except ImportError:  # the module was not compiled for this interpreter
 
 
 COMPILED: Final = ContextVar("compiled", default=True)
-"""Whether new logs use compiled code where there is some. The simulator turns this off, and runs the Python twins."""
+"""Whether new logs use compiled code where there is some. Tests turn this off to compare it with the Python twins."""
 
 __all__ = [
     "COMPILED",

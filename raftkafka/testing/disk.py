@@ -16,7 +16,7 @@ class UnsyncedDisk(OsDisk):
     """`moved_ms` is the offset of the nodes' clock from system time. It is added to the modification times of files."""
 
     def __init__(self, *, moved_ms: Callable[[], int] = lambda: 0) -> None:
-        super().__init__(threads=1)
+        super().__init__()
         self._moved_ms = moved_ms
 
     def modified_ms(self, path: str) -> int:

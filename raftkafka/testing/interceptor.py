@@ -1,24 +1,26 @@
 """Sits between the listeners and the handlers of an in-process node: it injects faults and writes the story. Layer 6.
 
-Requests are decoded at this point, so every client and protocol is treated alike. Invariant: requests of nodes and of the cluster's
-own clients pass unchanged and unrecorded.
+Requests are decoded at this point, so every client and protocol is treated alike. Invariants: requests of nodes and of the cluster's
+own clients pass unchanged and unrecorded. While an API has no fault, its requests take the same paths as in a real node.
 """
 
 from __future__ import annotations
 
 import asyncio
-from typing import Any
+from collections.abc import Callable
+from functools import partial
+from typing import Any, Final
 
 from raftkafka.broker.requests.pending import Outcome, Pending
+from raftkafka.broker.requests.plain_writes import FailedRows
 from raftkafka.broker.requests.services import Services
 from raftkafka.broker.shares.share_partition import SharePartition
 from raftkafka.listeners.surroundings import Dispatch
 from raftkafka.model.api import Request, Response
 from raftkafka.model.api.cluster import Metadata
-from raftkafka.model.api.fetch import Fetch
 from raftkafka.model.api.groups import FindCoordinator
 from raftkafka.model.api.partitions import CreatePartitions
-from raftkafka.model.api.share_fetch import ShareFetch
+from raftkafka.model.api.produce import ProduceResponse
 from raftkafka.model.api.topics import CreateTopics
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError
@@ -30,6 +32,9 @@ from raftkafka.testing.new_topics import NewTopics
 from raftkafka.testing.properties import OWN_CLIENT_ID
 from raftkafka.testing.share_records import Fates
 from raftkafka.testing.story import Story
+from raftkafka.wire.kafka.produce_frames import read_frame
+
+_REVEALS_TOPICS: Final = (Metadata, FindCoordinator, CreateTopics, CreatePartitions)
 
 
 class NodeInterceptor:
@@ -58,6 +63,18 @@ class NodeInterceptor:
     def closed(self, context: RequestContext, reason: str) -> None:
         self.narrator.closed(context, reason)
 
+    def needs_dispatch(self, context: RequestContext) -> bool:
+        return self._injection.must_see_writes(context)
+
+    def appended(self, context: RequestContext, frame: bytes) -> Callable[[FailedRows], None]:
+        decoded = read_frame(memoryview(frame), self._store, len(frame), len(frame))
+        assert decoded is not None
+        _, _, context.client_id, request, _, _ = decoded
+        if _is_own(context):
+            return lambda _: None
+        self.narrator.asked(context, request)
+        return lambda failed: self.narrator.answered(context, request, ProduceResponse(partitions=failed))
+
     async def stop(self) -> None:
         """Drop the responses that are still waiting."""
         for each in self._waiting:
@@ -65,7 +82,7 @@ class NodeInterceptor:
         await asyncio.gather(*self._waiting, return_exceptions=True)
 
     def _intercept(self, context: RequestContext, request: Request) -> Outcome:
-        if context.is_node or context.client_id == OWN_CLIENT_ID:
+        if _is_own(context):
             return self._dispatch(context, request)
         self.narrator.asked(context, request)
         try:
@@ -75,30 +92,56 @@ class NodeInterceptor:
             raise
         if isinstance(outcome, Pending):
             self._watch(outcome)
-        elif outcome is None or not (isinstance(request, Fetch) or self._injection.is_delayed(context, request)):
-            self.narrator.answered(context, request, outcome)
-            return outcome
-        finishing = asyncio.ensure_future(self._finish(context, request, outcome))
-        self._watch(finishing)
-        answer = Pending.of(finishing)
-        if isinstance(request, Fetch | ShareFetch) and isinstance(outcome, Pending):
-            answer.listen(lambda _: outcome.cancel())
-        return answer
+            answer: Pending[Any] = Pending(on_cancel=outcome.cancel)
+            outcome.listen(partial(self._relay, context, request, answer))
+            return answer
+        if outcome is not None and self._injection.may_change_response(context, request):
+            return Pending.of(self._watch(asyncio.create_task(self._finish(context, request, outcome))))
+        self._note(context, request, outcome)
+        return outcome
+
+    def _relay(self, context: RequestContext, request: Request, answer: Pending[Any], done: Pending[Any]) -> None:
+        """A response meets the faults that were added while it was pending. Without any, it is passed on in this call."""
+        if done.cancelled():
+            answer.cancel()
+        elif isinstance(request, _REVEALS_TOPICS) or self._injection.may_change_response(context, request):
+            finishing = self._watch(asyncio.create_task(self._finish(context, request, done)))
+            finishing.add_done_callback(answer.follow)
+        else:
+            done.exception()  # asyncio would report it if the connection closed before it took the result
+            answer.map(partial(self._passed, context, request)).set_result(done)
+
+    def _passed(self, context: RequestContext, request: Request, done: Pending[Response]) -> Response:
+        response = self._result(context, request, done)
+        self._note(context, request, response)
+        return response
+
+    def _note(self, context: RequestContext, request: Request, response: Response | None) -> None:
+        self._injection.note(request, response)
+        self.narrator.answered(context, request, response)
+
+    def _result(self, context: RequestContext, request: Request, done: Pending[Response]) -> Response:
+        try:
+            return done.result()
+        except ApiError as error:
+            self.narrator.answered(context, request, error)
+            raise
 
     async def _finish(
         self, context: RequestContext, request: Request, outcome: Response | Pending[Response]
     ) -> Response:
-        try:
-            response: Response = await outcome if isinstance(outcome, Pending) else outcome
-        except ApiError as error:
-            self.narrator.answered(context, request, error)
-            raise
-        if isinstance(request, Metadata | FindCoordinator | CreateTopics | CreatePartitions):
+        response = self._result(context, request, outcome) if isinstance(outcome, Pending) else outcome
+        if isinstance(request, _REVEALS_TOPICS):
             await self._new_topics.wait(self._store.image)
         response = await self._injection.finish(context, request, response)
         self.narrator.answered(context, request, response)
         return response
 
-    def _watch(self, future: asyncio.Future[Any]) -> None:
+    def _watch(self, future: asyncio.Future[Any]) -> asyncio.Future[Any]:
         self._waiting.add(future)
         future.add_done_callback(self._waiting.discard)
+        return future
+
+
+def _is_own(context: RequestContext) -> bool:
+    return context.is_node or context.client_id == OWN_CLIENT_ID

@@ -10,7 +10,6 @@ import asyncio
 import logging
 import posixpath
 from collections.abc import Awaitable, Callable, Iterable
-from contextvars import ContextVar
 from typing import Final, Protocol, TypeVar
 
 from raftkafka.broker import background
@@ -29,8 +28,6 @@ _log = logging.getLogger("raftkafka.cleaner")
 CHECKPOINT_INTERVAL_MS: Final = 5_000
 """The checkpoint lists all logs of a directory, so it is not written after each of many small logs."""
 
-COMPILED: Final = ContextVar("compiled key map", default=sifting.IS_COMPILED)
-"""The simulator turns this off, so that a seed replays alike with and without a compiler."""
 
 _T = TypeVar("_T")
 
@@ -40,7 +37,7 @@ class LoopWorkers:
 
     @property
     def compiled(self) -> bool:
-        return COMPILED.get()
+        return sifting.IS_COMPILED
 
     def in_slices(self, work: Callable[[], _T], /) -> Awaitable[_T]:
         return in_slices(work)

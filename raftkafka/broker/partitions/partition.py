@@ -1,8 +1,10 @@
 """One replica on this node: its log, its role, and its delayed requests.
 
-Layer 3. All checks that protect the log are here, in this order: the replica is online, it leads, it leads in the
-requested epoch (I2). The high watermark moves only by `replica.leader` (leader) or by the leader's fetch responses
-(follower).
+Layer 3. An append is checked in this order: the replica is online, it leads, it leads in the requested epoch (I2). The
+high watermark moves by `replica.leader` (leader) or by the leader's fetch responses (follower).
+
+Most writes of clients skip `Partition.append`: `_row.h` repeats its checks in C, and sets the high watermark itself if
+a batch needs neither a sync nor a follower. A new check needs its twin there. `_parts.h` reads attributes by name.
 """
 
 from __future__ import annotations

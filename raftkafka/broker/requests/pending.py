@@ -42,7 +42,7 @@ class Pending(asyncio.Future[_R]):
         """The result of a coroutine or future. Cancelling stops `work` only if it `is_pure`, that is, without effects."""
         future = asyncio.ensure_future(work)
         pending: Pending[_R] = Pending(on_cancel=future.cancel if is_pure else None)
-        future.add_done_callback(pending._follow)
+        future.add_done_callback(pending.follow)
         return pending
 
     def map(self, change: Callable[[_R], _R]) -> Self:
@@ -104,7 +104,8 @@ class Pending(asyncio.Future[_R]):
             listener(self)
         self._listeners.clear()
 
-    def _follow(self, done: asyncio.Future[_R]) -> None:
+    def follow(self, done: asyncio.Future[_R]) -> None:
+        """End in the same way as the finished future."""
         if done.cancelled():
             self.cancel()
         elif (error := done.exception()) is None:

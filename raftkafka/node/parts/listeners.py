@@ -75,9 +75,9 @@ def build_listeners(
     if tracing is not None:
         dispatch = _traced(given, dispatch, tracing)
     plain_writes = direct_sockets = None
-    if interceptor is None and tracing is None:  # injected faults and spans need each request
+    if tracing is None:  # spans need each request
         may_write = None if security.authorizer is None else security.authorizer.is_known_writer
-        plain_writes = PlainWrites(services, quotas=quotas, may_write=may_write)
+        plain_writes = PlainWrites(services, quotas=quotas, may_write=may_write, watcher=interceptor)
         direct_sockets = DirectSockets(
             plain_writes,
             probe=given.probe,

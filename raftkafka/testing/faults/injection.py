@@ -51,7 +51,8 @@ class Injection:
         self._topic_of = partial(topic_of, store)
         self._sessions: dict[int, set[TopicIdPartition]] = {}
         self._shares = ShareInjection(self._topic_of)
-        self._first_batch_failed: set[tuple[TopicIdPartition, int, int]] = set()
+        self._first_batch_failed: dict[tuple[TopicIdPartition, int], tuple[int, str]] = {}
+        """By partition and producer id: the epoch, and the connection on which later batches may be in flight."""
 
     def begin(self, context: RequestContext, request: Request) -> Outcome:
         """Refuse the request or pass it on."""
@@ -77,8 +78,21 @@ class Injection:
             return refusal(api, rule.error)
         return refuse_rows(request, proceed, ROWS[api.__name__], partial(self._error, rule), partial(refused_row, api))
 
-    def is_delayed(self, context: RequestContext, request: Request) -> bool:
+    def must_see_writes(self, context: RequestContext) -> bool:
+        """Whether `begin` or `finish` may change the connection's next Produce request."""
+        failed_on = [address for _, address in self._first_batch_failed.values()]
+        return self._plan.affects(Produce) or context.client_address in failed_on
+
+    def may_change_response(self, context: RequestContext, request: Request) -> bool:
+        """If so, the response goes through `finish`, and otherwise through `note`."""
+        if isinstance(request, Fetch):
+            return self._plan.affects(Fetch)
         return self._plan.find("delay", type(request), context.client_id, self._topics(request)) is not None
+
+    def note(self, request: Request, response: Response | None) -> None:
+        """Follow the fetch sessions, because a later fault needs their partitions."""
+        if isinstance(request, Fetch) and isinstance(response, FetchResponse):
+            self._remember(response.session_id, self._fetched(request))
 
     async def finish(self, context: RequestContext, request: Request, response: Response) -> Response:
         """The response as the client gets it. A Fetch meets its faults only here: it may have waited since before they began."""
@@ -124,7 +138,7 @@ class Injection:
 
     def _produce(self, context: RequestContext, request: Produce, rule: Rule | None) -> Outcome:
         def why_not(row: ProducePartition) -> ErrorCode:
-            code = self._in_sequence(row, self._error(rule, row))
+            code = self._in_sequence(context, row, self._error(rule, row))
             if not request.acks:
                 context.unanswered = context.unanswered or code
             return code
@@ -133,16 +147,18 @@ class Injection:
         outcome = refuse_rows(request, proceed, ROWS["Produce"], why_not, partial(refused_row, Produce))
         return outcome if request.acks else None
 
-    def _in_sequence(self, row: ProducePartition, code: ErrorCode) -> ErrorCode:
+    def _in_sequence(self, context: RequestContext, row: ProducePartition, code: ErrorCode) -> ErrorCode:
         """A log accepts any sequence number from a new producer, so its second batch would overtake a failed first one."""
         try:
             header = read_header(row.records)
         except CorruptionError:
             return code
-        producer = TopicIdPartition(row.topic_id, row.partition), header.producer_id, header.producer_epoch
+        producer = TopicIdPartition(row.topic_id, row.partition), header.producer_id
         if header.producer_id >= 0 and header.base_sequence == 0:
-            (self._first_batch_failed.add if code.retriable else self._first_batch_failed.discard)(producer)
-        elif producer in self._first_batch_failed:
+            self._first_batch_failed.pop(producer, None)
+            if code.retriable:
+                self._first_batch_failed[producer] = header.producer_epoch, context.client_address
+        elif self._first_batch_failed.get(producer) == (header.producer_epoch, context.client_address):
             return code or ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER
         return code
 

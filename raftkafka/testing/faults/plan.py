@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Iterator
 from dataclasses import dataclass
 from typing import Literal, Self
 
@@ -90,16 +90,23 @@ class FaultPlan:
         self, effect: Effect, api: type[Request], client_id: str, topics: Collection[str | None]
     ) -> tuple[Rule, Fault] | None:
         """The first rule that applies to a request. The caller counts the hit."""
-        for rule, fault in self._rules:
+        for rule, fault in self._active(api):
             if (
-                (rule.effect, rule.api) == (effect, api)
-                and not fault.cancelled
-                and (rule.times is None or fault.hits < rule.times)
+                rule.effect == effect
                 and rule.client_id in (None, client_id)
                 and (rule.topic is None or rule.topic in topics)
             ):
                 return rule, fault
         return None
+
+    def affects(self, api: type[Request]) -> bool:
+        """Whether a rule may still apply to some request of this API."""
+        return any(self._active(api))
+
+    def _active(self, api: type[Request]) -> Iterator[tuple[Rule, Fault]]:
+        for rule, fault in self._rules:
+            if rule.api is api and not fault.cancelled and (rule.times is None or fault.hits < rule.times):
+                yield rule, fault
 
     def release(self, topic: str) -> None:
         held = [
