@@ -5,7 +5,7 @@
 
 #include "_readings.h"
 
-static PyObject *sound_run(PyObject *module, PyObject *const *arguments, Py_ssize_t count)
+static PyObject *sound_run(PyObject *Py_UNUSED(module), PyObject *const *arguments, Py_ssize_t count)
 {
     Py_buffer buffer;
     Run run;
@@ -24,7 +24,7 @@ static PyObject *sound_run(PyObject *module, PyObject *const *arguments, Py_ssiz
     return has_begun ? result_of(&run) : NULL;
 }
 
-static PyObject *read_runs(PyObject *module, PyObject *reads)
+static PyObject *read_runs(PyObject *Py_UNUSED(module), PyObject *reads)
 {
     Readings readings = {0};
     PyObject *outcomes = NULL;

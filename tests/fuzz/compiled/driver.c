@@ -19,6 +19,8 @@ static PyObject *or_abort(PyObject *result)
 
 int LLVMFuzzerInitialize(int *count, char ***arguments)
 {
+    (void)count;
+    (void)arguments;
     /* The interpreter never frees some of what it allocates for imports. */
     __lsan_disable();
     Py_InitializeEx(0);

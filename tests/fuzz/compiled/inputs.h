@@ -13,6 +13,8 @@ enum { KEEPS_CHECKSUMS = 1, FITS_LENGTH = 2 };
 
 int LLVMFuzzerInitialize(int *count, char ***arguments)
 {
+    (void)count;
+    (void)arguments;
     crc32c_prepare();
     return 0;
 }

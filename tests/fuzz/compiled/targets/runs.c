@@ -16,6 +16,7 @@ static size_t file_size, read_bytes_max;
 /* Reads are short, and every third one is interrupted. */
 static ssize_t read_file(int descriptor, void *to, size_t size, off_t position)
 {
+    (void)descriptor;
     static unsigned calls;
     size_t at = (size_t)(position - POSITION), left = at < file_size ? file_size - at : 0;
 
@@ -59,6 +60,7 @@ static int claim_size(int descriptor, struct stat *status)
 
 static int claim_cached(void *start, size_t size, unsigned char *pages)
 {
+    (void)start;
     memset(pages, 1, (size + (size_t)getpagesize() - 1) / (size_t)getpagesize());
     return 0;
 }
