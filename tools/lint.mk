@@ -38,7 +38,7 @@ lint-js: .tools/lint
 	@$(call linter,biome) lint --error-on-warnings raftkafka/console/static
 
 lint-shell: .tools/lint
-	@$(call linter,shellcheck) $(SHELL_SCRIPTS)
+	@$(call linter,shellcheck) --source-path=SCRIPTDIR $(SHELL_SCRIPTS)
 
 lint-workflows: .tools/lint
 	@$(call linter,actionlint) .github/workflows/*.yml

@@ -1,5 +1,6 @@
 #!/bin/sh
 # Adds the user to the image, and the paths that users of the Apache, Confluent and Bitnami images rely on.
+# shellcheck disable=SC2086 # $writable is a list of words.
 set -eu
 own=/opt/raftkafka/bin
 image=/opt/raftkafka/image

@@ -1,5 +1,6 @@
 // Runs before the first paint, to avoid a flash of the wrong theme or language.
 (() => {
+  // biome-ignore lint/suspicious/noRedundantUseStrict: this file is a classic script, not a module.
   "use strict";
   const root = document.documentElement;
   let theme = null;

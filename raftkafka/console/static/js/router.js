@@ -94,7 +94,10 @@ async function show() {
   const found = match(path);
   shown.onShow(found?.entry ?? null);
   const root = h("div.page");
-  const view = { root, query, params: found?.params ?? {}, signal, title: (text) => !signal.aborted && (document.title = `${text} · raftkafka`) };
+  const title = (text) => {
+    if (!signal.aborted) document.title = `${text} · raftkafka`;
+  };
+  const view = { root, query, params: found?.params ?? {}, signal, title };
   // Keep the old page until the new one has loaded, to avoid a blank flash.
   const patience = setTimeout(() => put(shown.main, h("div.loading", {}, t("loading"))), 300);
   try {

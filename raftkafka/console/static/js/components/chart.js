@@ -68,7 +68,7 @@ export class Chart {
     const x = (time) => LEFT_PX + ((time - start) / span) * (width - LEFT_PX - 4);
     const y = (value) => height - BOTTOM_PX - (value / top) * (height - BOTTOM_PX - TOP_PX);
     this.#frame(pen, { width, height, start, end, top, x, y });
-    this.series.forEach((line, index) => this.#line(pen, seen, index + 1, colour(this.canvas, `--series-${line.color}`), x, y));
+    for (const [index, line] of this.series.entries()) this.#line(pen, seen, index + 1, colour(this.canvas, `--series-${line.color}`), x, y);
     const picked = this.at === null || !seen.length ? null : seen.reduce((best, each) => (Math.abs(x(each[0]) - this.at) < Math.abs(x(best[0]) - this.at) ? each : best));
     if (picked) {
       pen.strokeStyle = colour(this.canvas, "--line-strong");

@@ -82,7 +82,7 @@ export class Picture {
     this.partitions.forEach((partition, index) => {
       const left = LEFT_PX + (index % across) * size;
       const top = Math.floor(index / across) * band + label;
-      this.brokers.forEach((id, line) => drawCell(pen, colours, { partition, id, left, top: top + line * size, size }));
+      for (const [line, id] of this.brokers.entries()) drawCell(pen, colours, { partition, id, left, top: top + line * size, size });
     });
     this.#cursor(pen, colours);
   }

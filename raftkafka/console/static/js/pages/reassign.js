@@ -33,7 +33,7 @@ export async function open({ root, query, signal, title }) {
   }, { every_ms: WATCH_MS });
   async function cancel(rows) {
     try {
-      const { cancelled } = await del("/reassignments", { partitions: rows && rows.map(({ topic, partition }) => ({ topic, partition })) });
+      const { cancelled } = await del("/reassignments", { partitions: rows?.map(({ topic, partition }) => ({ topic, partition })) ?? null });
       say(t("reassign.cancelled", { count: cancelled }));
     } finally {
       line.refresh();
