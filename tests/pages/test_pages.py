@@ -12,6 +12,7 @@ from typing import Final
 
 import pytest
 
+from deploy.dist import LOCKED
 from tests.clusters import ROOT
 from tests.pages.blocks import RUN, TEXT, Block, blocks, statements
 from tests.pages.terminal import Machine, Terminal
@@ -53,7 +54,9 @@ def packages(tmp_path_factory):
     """The packages that `pip install` can find offline."""
     directory = tmp_path_factory.mktemp("packages")
     pip = [sys.executable, "-m", "pip", "--disable-pip-version-check", "download", "--quiet", "--dest", str(directory)]
-    subprocess.run([*pip, str(ROOT), "confluent-kafka", "setuptools>=77", "wheel"], check=True)
+    subprocess.run(
+        [*pip, str(ROOT), "confluent-kafka", "setuptools>=77", "wheel"], env={**os.environ, **LOCKED}, check=True
+    )
     return directory
 
 
@@ -77,7 +80,10 @@ def test_its_blocks_run(page, tmp_path, packages):
     if page.name != "README.md":
         # The page assumes that raftkafka is installed and, where relevant, that `make test` has been run.
         (here / ".venv").symlink_to(Path(sys.prefix))
-        environment["MAKEFLAGS"] = "--assume-old=.venv/.installed --assume-old=.venv/.installed-dev"
+        for module in ROOT.glob("raftkafka/**/*.so"):
+            shutil.copy2(module, here / module.relative_to(ROOT))
+        # An installation would point the developer's environment at this copy.
+        environment["RAFTKAFKA_INSTALL"] = "no"
         environment["PATH"] = f"{Path(sys.executable).parent}{os.pathsep}{environment['PATH']}"
     with Machine(here, environment) as machine:
         terminal = machine.terminal()
