@@ -104,10 +104,15 @@ def _install(name: str) -> Path:
         raise UnavailableError("not found with its headers on the PATH or in pyenv, and micromamba is not installed")
     prefix, version = HOME / name / "conda", name.removesuffix("t")
     create = [micromamba, "create", "--quiet", "--yes", "--override-channels", "--channel", "conda-forge"]
-    packages = [f"python={version}", f"python_abi={version}=*_cp{name.replace('.', '')}"]
+    packages = [_conda_pin(name) or f"python={version}", f"python_abi={version}=*_cp{name.replace('.', '')}"]
     if subprocess.run([*create, "--prefix", prefix, *packages], check=False).returncode:
         raise UnavailableError("not found, and micromamba could not install it from conda-forge")
     return prefix / "bin" / "python"
+
+
+def _conda_pin(name: str) -> str | None:
+    lines = (ROOT / "tools" / "conda.lock").read_text(encoding="utf-8").splitlines()
+    return next((line.split()[0] for line in lines if line.endswith(f"  # {name}")), None)
 
 
 def create_environment(interpreter: Path, directory: Path) -> Path:
