@@ -67,7 +67,8 @@ static PyObject *is_plain(PyObject *module, PyObject *view)
     (void)module;
     if (PyObject_GetBuffer(view, &received, PyBUF_SIMPLE) < 0)
         return NULL;
-    is_read = read_plain(&(Cursor){received.buf, (const uint8_t *)received.buf + received.len}, INT32_MAX, &plain);
+    Cursor cursor = {.at = received.buf, .end = (const uint8_t *)received.buf + received.len};
+    is_read = read_plain(&cursor, INT32_MAX, &plain);
     PyBuffer_Release(&received);
     return PyBool_FromLong(is_read);
 }

@@ -256,7 +256,7 @@ static void end_call(Call *call)
 /* Whether the next frame is plain in its form, and within the limits of the call. If so, `end_frame` must follow. */
 static int begin_frame(Call *call, Frame *frame)
 {
-    frame->cursor = (Cursor){call->at, call->end};
+    frame->cursor = (Cursor){.at = call->at, .end = call->end};
     frame->found = 0;
     frame->unsettled = NULL;
     if (call->frames >= call->frames_max || call->rows >= STEP_ROWS || call->has_failed ||
