@@ -1,26 +1,34 @@
-# The same four checks as `make lint`, with the versions of the project's own environment.
+# The checks of `make lint`. Each runs if a file of its kind has changed.
 repos:
   - repo: local
     hooks:
-      - id: ruff-check
-        name: ruff check
-        entry: .venv/bin/ruff check --force-exclude
-        language: system
-        types_or: [python, pyi]
-      - id: ruff-format
-        name: ruff format
-        entry: .venv/bin/ruff format --force-exclude
-        language: system
-        types_or: [python, pyi]
-      - id: mypy
-        name: mypy --strict
-        entry: .venv/bin/mypy
+      - id: lint-python
+        name: Python style, types and layers
+        entry: make lint-python
         language: system
         pass_filenames: false
-        types: [python]
-      - id: lint-imports
-        name: the floors of the house
-        entry: .venv/bin/lint-imports
+        types_or: [python, pyi, toml]
+      - id: lint-c
+        name: C warnings and layout
+        entry: make lint-c
         language: system
         pass_filenames: false
-        types: [python]
+        types: [c]
+      - id: lint-js
+        name: the console's JavaScript
+        entry: make lint-js
+        language: system
+        pass_filenames: false
+        types: [javascript]
+      - id: lint-shell
+        name: shell scripts
+        entry: make lint-shell
+        language: system
+        pass_filenames: false
+        types: [shell]
+      - id: lint-workflows
+        name: workflows
+        entry: make lint-workflows
+        language: system
+        pass_filenames: false
+        files: ^\.github/
