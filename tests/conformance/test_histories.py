@@ -37,6 +37,7 @@ async def test_random_histories_show_only_known_differences(apache, with_rights,
         node.close()
     seeds = {kind: sorted(each) for kind, each in judge.found.items()}
     assert not seeds, f"to shrink one, run: python -m tests.histories{' --rights' * with_rights} --count 1 --first SEED"
+    assert not judge.tally.neglected
 
 
 async def test_the_stored_answers_are_kafkas(apache, with_rights):

@@ -50,7 +50,7 @@ async def _search(ours: Broker, kafka: Broker, turns: Turns, arguments: argparse
     kinds = sorted(judge.found, key=lambda kind: -len(judge.found[kind]))
     print(f"{arguments.count} histories, {judge.tally.generated.total()} steps, {time.monotonic() - started:.0f} s")
     print(*judge.tally.lines(with_rights=arguments.rights), sep="\n")
-    print(f"seeds on which Kafka differs from itself: {judge.unsteady}")
+    print(f"differences that a retry did not show: {judge.unsteady}")
     print(f"histories with another difference: {sum(map(len, judge.found.values()))}")
     for kind in kinds:
         print(f"{len(judge.found[kind]):5}  {kind}  (seed {min(judge.found[kind])})", flush=True)

@@ -22,7 +22,7 @@ class Comparison:
     excuses: list[str] = field(default_factory=list)
     """The area of the known difference for each field that differs."""
     diverges: bool = False
-    """The last excuse leaves the brokers in different states. The fields after it were not compared."""
+    """One of the known differences leaves the brokers in different states."""
     unlisted: Difference | None = None
 
     @property
@@ -59,10 +59,9 @@ def comparison_at(at: int, history: list[Step], ours: list[Answer], kafkas: list
     for difference in _differences_at(at, history, ours, kafkas):
         if known := known_for(difference):
             result.excuses.append(known.area)
-            result.diverges = known.diverges(difference) if callable(known.diverges) else known.diverges
+            result.diverges |= known.diverges(difference) if callable(known.diverges) else known.diverges
         else:
             result.unlisted = difference
-        if result.is_last:
             break
     return result
 

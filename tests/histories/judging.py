@@ -44,7 +44,7 @@ class Judge:
         self.tally = Tally()
         self._turns = turns or Turns()
         self.unsteady: dict[int, str] = {}
-        """The kinds of differences that were gone when Kafka played the history again, by seed."""
+        """The kinds of differences that were gone when the history was played again, by seed."""
 
     async def _compare(self, history: list[Step]) -> list[Comparison]:
         """Play each step against both brokers, for as long as they agree."""
@@ -87,7 +87,7 @@ class Judge:
             for each in results[len(counted) :]:
                 self.tally.add(each)
             if found := results[-1].unlisted:
-                if found.kind in self.found or not await self._is_kafkas_chance(found):
+                if found.kind in self.found or not await self._is_chance(found):
                     self.found[found.kind][seed] = found
                     return
                 self.unsteady[seed] = found.kind
@@ -97,11 +97,17 @@ class Judge:
             last = counted.pop(len(results) - 1)
             counted = unaffected(counted, last)
 
-    async def _is_kafkas_chance(self, found: Difference) -> bool:
-        """Whether Kafka gives our answers when it has nothing else to do. We get no retry, so a race of ours counts."""
+    async def _is_chance(self, found: Difference) -> bool:
+        """Whether Kafka gives our answers when it has nothing else to do.
+
+        Our node gets no retry, so a race in it counts. The exception is the progress of a share group, which it may store
+        after its response.
+        """
+        may_be_late = found.field in ("start", "lag") and f"{found.place} lag" in found.our_answers[-1]
         for _ in range(0 if "failure" in found.our_answers[-1] else KAFKAS_RETRIES):
             async with self._turns.of(found.history, is_alone=True):
-                results = comparisons(found.history, found.our_answers, await play(found.history, self._kafka))
+                ours = await play(found.history, self._ours) if may_be_late else found.our_answers
+                results = comparisons(found.history, ours, await play(found.history, self._kafka))
             if len(results) == len(found.history) and results[-1].unlisted is None:
                 return True
         return False

@@ -29,7 +29,7 @@ class Tally:
         self.excused: Counter[str] = Counter()
         """The compared steps that needed a matcher."""
         self.diverged: Counter[str] = Counter()
-        """The steps whose comparison a known difference has cut short. They do not count as compared."""
+        """The steps that have left the brokers in different states. They do not count as compared, as their effects are not."""
         self.known: Counter[str] = Counter()
         """The steps with each known difference, by its area."""
         self.verdicts: Counter[tuple[str, bool]] = Counter()
@@ -40,7 +40,7 @@ class Tally:
     def add(self, result: Comparison) -> None:
         api, answer = result.step.api, result.kafkas
         self.known.update(set(result.excuses))
-        self.diverged[api] += bool(result.diverges)
+        self.diverged[api] += result.diverges
         if result.is_last or "skipped" in answer:
             return
         self.compared[api] += 1

@@ -29,6 +29,8 @@ class Ask(Step):
         value = next(client.broker.script.get(self.name, iter(())), "same")
         if value == "hangs":
             raise NoResponseError(value)
+        if self.group == "s":
+            return {"t/0 start": value, "t/0 lag": 0}
         return {"skipped" if value == "skipped" else "value": value}
 
 
@@ -83,6 +85,17 @@ async def test_only_kafka_gets_more_tries(slip):
     for scripts in (({"g1": [slip]}, {}), ({}, {"g1": repeat(slip)})):
         judge, _ = await judged("g1 g2", *scripts)
         assert (len(judge.found), judge.unsteady) == (1, {})
+
+
+async def test_the_progress_of_a_share_group_may_be_late_but_not_wrong():
+    late, _ = await judged("s1", {"s1": [0, 5]}, {"s1": repeat(5)})
+    wrong, _ = await judged("s1", {"s1": repeat(1_005)}, {"s1": repeat(5)})
+    assert (len(late.found), len(wrong.found)) == (0, 1)
+
+
+def test_a_divergence_does_not_excuse_the_other_fields_of_its_step():
+    found = comparing.first_difference([Ask(name="g1", group="g")], [{"error": "parting", "epoch": 2}], [{"epoch": 1}])
+    assert found.key == "epoch"
 
 
 async def test_a_retry_that_diverges_before_the_difference_excuses_nothing():
