@@ -8,6 +8,7 @@ it is sent.
 from __future__ import annotations
 
 import asyncio
+import select
 import socket
 from collections import deque
 from collections.abc import Callable, Iterable
@@ -49,7 +50,7 @@ class TlsTransport(asyncio.Transport):
     """
 
     __slots__ = (
-        "_closing", "_error", "_fd", "_has_said_goodbye", "_high_bytes", "_is_buffered", "_is_due", "_is_ended",
+        "_closing", "_error", "_failures", "_fd", "_has_said_goodbye", "_high_bytes", "_is_buffered", "_is_due", "_is_ended",
         "_is_paused", "_is_waiting", "_is_watching", "_is_writing_paused", "_loop", "_protocol", "_queue", "_shared",
         "_socket", "_stream", "_unsent_bytes",
     )  # fmt: skip
@@ -59,6 +60,8 @@ class TlsTransport(asyncio.Transport):
         super().__init__({**extra, "ssl_object": stream.tls, "sslcontext": stream.tls.context})
         connection.cipher = stream.cipher
         self._socket, self._fd = connection, int(connection.fileno())
+        self._failures = select.poll()
+        self._failures.register(self._fd, select.POLLERR | select.POLLHUP)
         self._stream, self._shared = stream, shared
         self._loop = asyncio.get_running_loop()
         self.set_protocol(asyncio.Protocol())
@@ -114,9 +117,20 @@ class TlsTransport(asyncio.Transport):
     def _on_leftover(self) -> None:
         self._is_due = False
         if self._stream.has_more and self._is_watching:
-            self._on_readable()
+            self._read()
 
     def _on_readable(self) -> None:
+        self._read()
+        # After a reset, uvloop calls this once and silently stops watching, although bytes may precede the reset.
+        if self._is_watching and self._failures.poll(0):
+            self._unwatch()
+            self._loop.call_soon(self._watch)
+
+    def _unwatch(self) -> None:
+        self._is_watching = False
+        self._loop.remove_reader(self._fd)
+
+    def _read(self) -> None:
         stream = self._stream
         if self._is_paused or self._closing is not None:
             self._read_nothing()
@@ -145,8 +159,7 @@ class TlsTransport(asyncio.Transport):
 
     def _read_nothing(self) -> None:
         if not self._has_said_goodbye:
-            self._is_watching = False
-            self._loop.remove_reader(self._fd)
+            self._unwatch()
         elif not self._guarded(self._discard):
             self._end(None)
 

@@ -249,6 +249,24 @@ async def test_bytes_that_precede_a_reset_arrive():
         assert server.received == CONTENT[1:34_000]
 
 
+@pytest.mark.parametrize("buffer_bytes", [100, 1 << 20])
+@pytest.mark.parametrize("is_closing", [False, True])
+async def test_a_reset_that_arrives_with_the_last_records_ends_the_connection(monkeypatch, buffer_bytes, is_closing):
+    """uvloop calls the reader of a failed socket only once, and one read does not reach the reset."""
+    monkeypatch.setattr("raftkafka.adapters.tls_transport.CLOSE_TIMEOUT_S", 2 * PATIENCE_S)
+    async with connected(buffer_bytes) as (server, client):
+        client.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        client.sendall(b"first")
+        await server.until(lambda: server.received)
+        if is_closing:
+            server.transport.close()
+        client.sendall(CONTENT[:5_000])
+        client.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+        client.close()
+        await server.told("lost")
+        assert server.received == b"first" + (b"" if is_closing else CONTENT[:5_000])
+
+
 async def test_a_damaged_record_ends_the_connection():
     async with connected() as (server, client):
         socket.socket.sendall(client, b"\x17\x03\x03\x00\x20" + bytes(32))
