@@ -94,7 +94,8 @@ class NodePeers:
                 try:
                     return await connection.request(request, timeout_s=timeout_s + EXTENSION_MAX_S)
                 except (asyncio.CancelledError, RequestTimedOutError):
-                    if connection.last_received_at < sent_at and self._overdue(sent_at, timeout_s):
+                    # uvloop's clock counts whole milliseconds, so the previous response often has the same time.
+                    if connection.last_received_at <= sent_at and self._overdue(sent_at, timeout_s):
                         # No byte has arrived since the request, so the node may be suspended. Reconnect to find out.
                         connection.abort()
                     raise
