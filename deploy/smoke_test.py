@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import subprocess
 import sys
+from importlib import import_module
 from pathlib import Path
 
 import raftkafka
@@ -20,6 +21,11 @@ def main() -> None:
     assert Path(raftkafka.__file__).is_relative_to(sys.prefix), f"{raftkafka.__file__} is not the installed package"
     for module in (sync_threads, producer, frozen, codec):
         assert module.IS_COMPILED is suits_compiled(), f"{module.__name__} has not loaded its compiled module"
+    package = Path(raftkafka.__file__).parent
+    for file in package.rglob("_*.so"):
+        name = ".".join([*file.parent.relative_to(package.parent).parts, file.name.partition(".")[0]])
+        if name != "raftkafka.adapters._tls":  # it does not load in a Python that hides its OpenSSL
+            import_module(name)
     StaticFiles()
     lines = b"".join([b"record %d\n" % number for number in range(1_000)])
     with BlockingCluster(processes=True, topics={"smoke": 1}) as cluster:
