@@ -16,25 +16,11 @@ from raftkafka.model.ids import NodeId
 from raftkafka.model.settings.values import Listener, NetworkSettings
 from raftkafka.model.zookeeper.errors import ZkErrorCode
 from raftkafka.ports.probe import NullProbe
-
-BOTH_LOOPS = {
-    "test_busy_polling",
-    "test_connection",
-    "test_authentication",
-    "test_inlet",
-    "test_send_groups",
-    "test_sender",
-    "test_server",
-    "test_zookeeper_connection",
-}
+from tests.loops import defer, pytest_asyncio_loop_factories  # noqa: F401 - a hook
 
 
-@pytest.hookimpl(optionalhook=True)
-def pytest_asyncio_loop_factories(config, item):
-    """A node runs on uvloop, an embedding program may not: the connection shell is tested on both."""
-    if item.path.stem in BOTH_LOOPS:
-        return {"asyncio": asyncio.new_event_loop, "uvloop": uvloop.new_event_loop}
-    return {"asyncio": asyncio.new_event_loop}
+def pytest_itemcollected(item):
+    defer(item, on="asyncio", to=pytest.mark.long)
 
 
 @pytest.fixture

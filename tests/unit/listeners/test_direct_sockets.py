@@ -10,6 +10,7 @@ from contextlib import suppress
 from random import Random
 
 import pytest
+import uvloop
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
@@ -118,8 +119,8 @@ def long_periods(monkeypatch):
 @settings(max_examples=examples(100), deadline=None)
 @given(st.integers(0, 1 << 30), st.sampled_from([FlushPolicy.OS, FlushPolicy.GROUP]), st.just({}) | CONFIGS)
 def test_direct_sockets_answer_store_and_count_as_the_dispatch_does(seed, policy, config):
-    direct = asyncio.run(history(seed, policy, config, is_compiled=True, client_class=SocketClient))
-    for one, other in zip(direct, asyncio.run(history(seed, policy, config, is_compiled=False)), strict=True):
+    direct = uvloop.run(history(seed, policy, config, is_compiled=True, client_class=SocketClient))
+    for one, other in zip(direct, uvloop.run(history(seed, policy, config, is_compiled=False)), strict=True):
         assert one == other
 
 
@@ -282,7 +283,15 @@ async def test_a_bug_closes_only_its_own_connection(caplog):
 
 
 @pytest.mark.parametrize("end", ["period", "eof", "close", "lost"])
-async def test_every_end_releases_the_descriptors(until, end):
+async def test_every_end_releases_the_descriptors(until, end, monkeypatch):
+    loop, timers = asyncio.get_running_loop(), {}
+    call_at = loop.call_at
+
+    def noting(when, callback, *arguments, **named):
+        timers[when] = callback
+        return call_at(when, callback, *arguments, **named)
+
+    monkeypatch.setattr(loop, "call_at", noting)
     async with running(1) as node:
         client = await SocketClient.connect(node)
         gc.collect()
@@ -290,7 +299,7 @@ async def test_every_end_releases_the_descriptors(until, end):
         await client.send(frame(plain(0)), frame(plain(0))[:30])
         assert client.is_direct
         if end == "period":
-            client.sockets._open[1]._run()
+            timers[client.sockets._until]()
         elif end == "eof":
             client.far.shutdown(socket.SHUT_WR)
         elif end == "close":

@@ -10,6 +10,7 @@ from random import Random
 from types import SimpleNamespace
 
 import pytest
+import uvloop
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
@@ -194,7 +195,7 @@ async def history(seed, policy, config, *, is_compiled, client_class=Client):
 @settings(max_examples=examples(100), deadline=None)
 @given(st.integers(0, 1 << 30), st.sampled_from([FlushPolicy.OS, FlushPolicy.GROUP]), st.just({}) | CONFIGS)
 def test_both_paths_answer_store_and_count_the_same(seed, policy, config):
-    compiled, in_python = (asyncio.run(history(seed, policy, config, is_compiled=each)) for each in (True, False))
+    compiled, in_python = (uvloop.run(history(seed, policy, config, is_compiled=each)) for each in (True, False))
     for one, other in zip(compiled, in_python, strict=True):
         assert one == other
 

@@ -21,7 +21,7 @@ async def test_a_step_that_holds_the_loop_up_is_measured():
     probe = Delays()
     meter = LoopDelayMeter(probe)
     meter.start()
-    time.sleep(INTERVAL_S + 0.05)
+    time.sleep(INTERVAL_S + 0.052)  # uvloop's clock counts whole milliseconds
     async with asyncio.timeout(10):
         while len(probe.seen) < 2:
             await asyncio.sleep(0.01)

@@ -54,10 +54,11 @@ async def test_signs_of_life_come_at_half_of_the_time_also_while_the_node_stops(
     with told(heard) as node:
         node.starting()
         assert heard.count("WATCHDOG") == 0
+        now = asyncio.get_running_loop().time
+        began = now()
         node.ready(lambda: "")
-        began = time.monotonic()
         await heard.until("WATCHDOG", 4)
-        assert time.monotonic() - began > 0.25
+        assert now() - began > 0.25
         node.stopping()
         seen = heard.count("WATCHDOG")
         await heard.until("WATCHDOG", seen + 2)
