@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 from pathlib import Path
+from random import randbytes
 from typing import TYPE_CHECKING
 
 import pytest
@@ -34,7 +35,7 @@ CASES = {
 async def fill(cluster: Cluster, topic: str, value_bytes: int) -> None:
     async with Producer(cluster.bootstrap) as producer:
         for _ in range(BATCHES):
-            await producer.send(topic, os.urandom(value_bytes), partition=0)
+            await producer.send(topic, randbytes(value_bytes), partition=0)
 
 
 def segment_of(cluster: Cluster, node_id: int, topic: str) -> Path:

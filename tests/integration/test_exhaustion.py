@@ -7,6 +7,7 @@ import os
 import subprocess
 from collections.abc import Iterator
 from pathlib import Path
+from random import randbytes
 from typing import TYPE_CHECKING
 
 import pytest
@@ -94,7 +95,7 @@ async def test_what_frees_space_works_on_a_full_disk(new_cluster: ClusterFactory
         async with Producer(cluster.bootstrap, acks="all") as producer:
             for name in ("expires", "trimmed", "deleted"):
                 for _ in range(70):
-                    await producer.send(name, os.urandom(100_000))
+                    await producer.send(name, randbytes(100_000))
         for name in ("trimmed", "expires", "deleted"):
             ballast = fill(cluster.place(1).directory)
             async with Producer(

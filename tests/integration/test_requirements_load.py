@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 import asyncio
-import os
 import re
 import sys
 import urllib.request
 from dataclasses import fields
 from pathlib import Path
+from random import randbytes
 
 import pytest
 
@@ -45,7 +45,7 @@ def own_memory_bytes(cluster: Cluster) -> int:
 
 async def fill(producer: Producer, size_bytes: int, *, value_bytes: int = 1_000) -> int:
     """The number of records."""
-    values = [os.urandom(value_bytes) for _ in range(MIB // value_bytes)]
+    values = [randbytes(value_bytes) for _ in range(MIB // value_bytes)]
     calls = size_bytes // MIB
     await asyncio.gather(*[await producer.send_batch("t", values, partition=0) for _ in range(calls)])
     return calls * len(values)

@@ -9,6 +9,7 @@ import os
 import random
 import socket
 import struct
+from random import Random
 
 import pytest
 
@@ -17,11 +18,12 @@ from raftkafka.adapters.workers import workers
 from raftkafka.listeners import inlet
 from raftkafka.wire.session import PREFACE, ClientSession
 from tests.example_counts import examples
+from tests.seeds import SEED
 from tests.unit.listeners.test_connection import produce, produced
 
 pytestmark = pytest.mark.skipif(RECEIVER is None, reason="the receiver is not compiled")
 
-CONTENT = os.urandom(3 << 20)
+CONTENT = Random(SEED).randbytes(3 << 20)
 
 
 class Scene:

@@ -7,6 +7,7 @@ import errno
 import gc
 import os
 import socket
+from random import randbytes
 
 import pytest
 
@@ -60,7 +61,7 @@ class Crowd:
     async def ask(self, until, size=10):
         goal = self.answered + CLIENTS
         for number, one in enumerate(self.sockets):
-            self.expected[number].append(os.urandom(size).hex().encode())
+            self.expected[number].append(randbytes(size).hex().encode())
             one.sendall(b"".join(ClientSession(response_max_bytes=1).encode_request(1, str(number), Metadata())))
         await until(lambda: self.answered == goal)
         await asyncio.sleep(0)

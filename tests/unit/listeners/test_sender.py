@@ -10,6 +10,7 @@ import random
 import socket
 import struct
 import time
+from random import randbytes
 
 import pytest
 
@@ -140,7 +141,7 @@ async def test_a_region_waits_for_the_bytes_that_the_transport_still_holds(serve
     [connection] = scene.connections
     expected = []
     while not connection._outlet.unsent_bytes:
-        expected.append(os.urandom(30_000))
+        expected.append(randbytes(30_000))
         scene.answers.append([expected[-1]])
         writer.write(request)
         await until(lambda: not scene.answers)
@@ -152,7 +153,7 @@ async def test_a_region_waits_for_the_bytes_that_the_transport_still_holds(serve
 
 
 async def test_many_small_parts_need_several_system_calls(serve, scene):
-    parts = [os.urandom(100) for _ in range(5_000)]
+    parts = [randbytes(100) for _ in range(5_000)]
     reader, _ = await scene.ask(await serve(scene.dispatch), parts)
     assert (await frame_of(reader)).endswith(b"".join(parts))
 
