@@ -40,19 +40,19 @@ signal.signal(signal.SIGINT, signal.default_int_handler)
 # Ports
 
 
-def _claim_block() -> int:
+def claim_block(blocks: range) -> int:
     """Keep the first port of a block bound until this process ends, so that tests beside it use other blocks."""
-    for first in _PORT_BLOCKS:
+    for first in blocks:
         with socket.socket() as claim, contextlib.suppress(OSError):
             claim.bind((HOST, first))
             claim.detach()
             return first
-    return random.Random(os.getpid()).choice(_PORT_BLOCKS)
+    return random.Random(os.getpid()).choice(blocks)
 
 
 def _numbers() -> Iterator[int]:
     """Ports below the kernel's ephemeral range, so a port stays free while its node is down."""
-    first, count = _claim_block() + 1, _PORT_BLOCKS.step - 1
+    first, count = claim_block(_PORT_BLOCKS) + 1, _PORT_BLOCKS.step - 1
     for number in itertools.count(random.Random(os.getpid()).randrange(count)):
         yield first + number % count
 

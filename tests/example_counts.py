@@ -1,4 +1,4 @@
-"""How many examples a property test draws: `make test` draws a fraction, `make test-all` all of them."""
+"""How many examples a property test draws: RAFTKAFKA_EXAMPLES=0.1, as in `make test`, draws a tenth."""
 
 from __future__ import annotations
 

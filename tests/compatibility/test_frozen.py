@@ -26,9 +26,9 @@ class Opened(NamedTuple):
 
 
 def _marked(archive: Archive) -> pytest.ParameterSet:
-    """`make test` opens only the data of the first release that need recovery."""
-    is_core = archive.state == "killed" and archive.path.parent == ARCHIVES[0].path.parent
-    return pytest.param(archive, marks=() if is_core else pytest.mark.release, id=str(archive))
+    """CI opens only the data of the first release that need recovery."""
+    in_ci = archive.state == "killed" and archive.path.parent == ARCHIVES[0].path.parent
+    return pytest.param(archive, marks=() if in_ci else pytest.mark.release, id=str(archive))
 
 
 @pytest.fixture(params=map(_marked, ARCHIVES))

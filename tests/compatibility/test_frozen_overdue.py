@@ -32,6 +32,7 @@ async def first_committed(cluster, topic):
         return (await anext(reader)).value
 
 
+@pytest.mark.core
 async def test_overdue_transactions_are_aborted(cluster):
     async with Admin(cluster.bootstrap) as admin, Producer(cluster.bootstrap) as producer:
 

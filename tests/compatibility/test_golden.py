@@ -8,6 +8,8 @@ from tests.compatibility import golden
 from tests.compatibility.formats.kinds import Format
 from tests.compatibility.lists import ACCEPT
 
+pytestmark = pytest.mark.core
+
 
 @pytest.mark.parametrize("format_", golden.FORMATS, ids=lambda format_: format_.name)
 def test_bytes_of_earlier_versions_are_read_and_written(format_: Format) -> None:

@@ -277,7 +277,7 @@ def test_a_port_in_use_is_one_line(places: list[NodePlace], tmp_path: Path) -> N
     assert "in use" in done.stderr.splitlines()[-1]
 
 
-@pytest.mark.release
+@pytest.mark.core
 @pytest.mark.timeout(300)
 def test_the_demonstration_loses_nothing(tmp_path: Path) -> None:
     log = tmp_path / "some.log"

@@ -5,6 +5,7 @@ from __future__ import annotations
 import warnings
 from contextlib import closing
 
+import pytest
 from confluent_kafka import Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic, OffsetSpec
 
@@ -14,6 +15,7 @@ with warnings.catch_warnings():
     from kafka.structs import OffsetAndMetadata
 
 
+@pytest.mark.core
 def test_a_transaction_commits_the_first_offsets_of_a_cluster(rk_cluster):
     """No consumer has connected, so AddOffsetsToTxn has to create `__consumer_offsets`."""
     servers = rk_cluster(topics=["orders"]).bootstrap

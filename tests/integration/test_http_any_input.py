@@ -111,7 +111,7 @@ def test_each_request_has_an_answer_of_the_document(shared_single: Cluster) -> N
         assert status != 500, request
         seen.add(status)
 
-    # `make test` draws only 8 requests in a round, which may lack one of the two statuses by chance.
+    # A short run draws only 8 requests in a round, which may lack one of the two statuses by chance.
     for _ in range(20):
         answered()
         if {200, 400} <= seen:

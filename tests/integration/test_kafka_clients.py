@@ -37,6 +37,7 @@ async def test_F1_topics_stay_without_delete_topic_enable(new_cluster):
     assert (await cluster.topic("orders")).partitions
 
 
+@pytest.mark.core
 async def test_members_with_the_consumer_protocol_share_a_topic_and_resume(shared_single):
     await shared_single.create_topic("orders", partitions=2)
     settings = {"bootstrap.servers": shared_single.bootstrap}

@@ -98,6 +98,7 @@ def config_change(name, value):
     return {ConfigResource(ResourceType.TOPIC, "t"): [AlterableConfig(name=name, value=value)]}
 
 
+@pytest.mark.core
 async def test_a_move_keeps_records_transactions_and_offsets(sites):
     producer = await sites.producer(sites.there, transactional_id="app")
     for value, ends in (("kept", producer.commit_transaction), ("aborted", producer.abort_transaction)):
@@ -148,6 +149,7 @@ async def test_a_mirror_refuses_changes_and_takes_no_marker_from_here(sites):
     assert [(each.offset, each.value) for each in await sites.here.records("t")] == [(0, b"a"), (1, b"b")]
 
 
+@pytest.mark.core
 async def test_topics_partitions_configs_log_starts_and_quotas_follow(sites):
     await sites.link(topics=("t,new.*",), excluded_topics=("newer",))
     await sites.write(sites.there, "a", "b", "c")

@@ -141,6 +141,7 @@ async def test_a_plaintext_client_at_a_tls_port(fresh: SecureCluster) -> None:
     await serves(fresh)
 
 
+@pytest.mark.core
 async def test_a_wrong_password_is_told_at_once(secured: SecureCluster) -> None:
     options = secured.options(password="wrong-password")
     async with Admin(secured.bootstrap, **options) as admin:
@@ -162,6 +163,7 @@ async def test_a_wrong_password_is_told_at_once(secured: SecureCluster) -> None:
     assert PASSWORD not in log
 
 
+@pytest.mark.core
 async def test_an_unknown_user_looks_like_a_wrong_password(secured: SecureCluster) -> None:
     said = set()
     for user in (SUPER, "nobody"):
@@ -220,6 +222,7 @@ async def test_refused_connections_do_not_make_a_sound_authority_look_damaged(fr
     await asyncio.gather(*[fail_and_connect() for _ in range(12)])
 
 
+@pytest.mark.core
 async def test_the_owner_of_a_certificate_is_its_subject(secured: SecureCluster) -> None:
     own = own_certificate(secured, "alice", datetime.now(UTC), 3)
     options = {"ssl_cafile": str(secured.authority), "ssl_certfile": str(own), "ssl_keyfile": str(own)}
@@ -275,6 +278,7 @@ async def test_a_token_of_a_mebibyte(secured: SecureCluster) -> None:
     await serves(secured)
 
 
+@pytest.mark.core
 @pytest.mark.parametrize(
     "claims",
     [{"lifetime_s": -100}, {"aud": "somebody else"}, {"sub": ""}, {"sub": None}],
@@ -357,6 +361,7 @@ async def test_connections_of_an_address_come_at_its_pace(secured: SecureCluster
             await limit(0, remove=True)
 
 
+@pytest.mark.core
 async def test_refusals_and_changes_are_in_the_audit_log(secured: SecureCluster) -> None:
     async with Admin(secured.bootstrap, **secured.options()) as admin:
         await admin.set_password("bob", PASSWORD)

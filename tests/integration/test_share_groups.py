@@ -32,7 +32,7 @@ from raftkafka.testing import Cluster
 from tests.clusters import eventually
 from tests.integration.share_members import ACCEPT, REJECT, RELEASE, RENEW, Worker
 
-pytestmark = pytest.mark.integration
+pytestmark = [pytest.mark.core, pytest.mark.integration]
 
 E = ErrorCode
 EARLIEST = {"share.auto.offset.reset": "earliest"}

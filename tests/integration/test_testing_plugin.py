@@ -11,20 +11,22 @@ from typing import Final
 
 import pytest
 
+from tests.pages.blocks import blocks
+
 pytest_plugins = ["pytester"]
 pytestmark = pytest.mark.integration
 
 ROOT: Final = Path(__file__).parents[2]
 PAGE: Final = ROOT / "docs" / "testing.md"
 BLOCKS: Final = re.findall(r"```python\n(.*?)```", PAGE.read_text(encoding="utf-8"), re.DOTALL)
-CORE: Final = 1
-"""The number of examples that `make test` runs."""
+IN_CI: Final = 1
+"""The number of examples that CI runs."""
 PLAIN: Final = ("-p", "no:randomly", "-p", "no:xdist", "-p", "no:cacheprovider", "-W", "error")
 
 
 def _example(number: int, block: str) -> pytest.ParameterSet:
     name = re.findall(r"def (test_\w+)", block)[0]
-    return pytest.param(block, id=name, marks=() if number < CORE else pytest.mark.release)
+    return pytest.param(block, id=name, marks=() if number < IN_CI else pytest.mark.release)
 
 
 @pytest.fixture
@@ -36,6 +38,13 @@ def run(pytester: pytest.Pytester, monkeypatch: pytest.MonkeyPatch):
         return pytester.runpytest_subprocess(*plugins, *options)
 
     return run
+
+
+@pytest.mark.core
+def test_the_example_of_the_readme_runs(run, pytester: pytest.Pytester) -> None:
+    (example,) = [each.text for each in blocks(ROOT / "README.md") if each.language == "python"]
+    pytester.makepyfile(example)
+    run().assert_outcomes(passed=1)
 
 
 def test_it_is_found_by_pytest() -> None:

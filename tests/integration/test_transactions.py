@@ -63,6 +63,7 @@ def write(made: Producer, topic: str, *values: bytes) -> None:
     made.flush(PATIENCE_S)
 
 
+@pytest.mark.core
 async def test_committed_records_are_seen_and_aborted_ones_are_not(cluster: Cluster) -> None:
     await cluster.create_topic("orders")
 

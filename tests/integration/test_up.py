@@ -10,14 +10,16 @@ import subprocess
 import sys
 import time
 from pathlib import Path
+from urllib.parse import urljoin
+from urllib.request import ProxyHandler, build_opener
 
 import pytest
 
-from tests.clusters import PATIENCE_S
+from tests.clusters import PATIENCE_S, ROOT, claim_block
+from tests.pages.blocks import blocks
 
 RK = str(Path(sys.executable).with_name("rk"))
-WORKER = int(re.sub(r"\D", "", os.environ.get("PYTEST_XDIST_WORKER", "")) or 0) % 8
-PORT = 28_000 + 400 * WORKER
+PORT = claim_block(range(28_000, 32_000, 200)) + 1
 """Above the ports of `tests.clusters`, because `rk up` needs consecutive ports."""
 
 
@@ -63,6 +65,24 @@ def rk(*arguments: str, data: bytes = b"", tool: str = RK) -> str:
     return done.stdout.decode()
 
 
+@pytest.mark.core
+def test_the_quick_start_of_the_readme(tmp_path):
+    (script,) = [each.text for each in blocks(ROOT / "README.md") if "rk topic describe" in each.text]
+    program = re.search(r"<<'END'\n(.*)\nEND", script, re.DOTALL)[1].replace("localhost:9092", f"localhost:{PORT}")
+    with Up(tmp_path):
+        assert subprocess.check_output([sys.executable, "-c", program], text=True) == "two books\n"
+        assert "orders" in rk("topic", "describe", "orders")
+        page = _get("/")
+        assert "<title>" in page
+        assert _get(urljoin("/", re.search(r'<script[^>]* src="([^"]+)"', page)[1]))
+        assert '"orders"' in _get("/api/v1/topics")
+
+
+def _get(path: str) -> str:
+    with build_opener(ProxyHandler({})).open(f"http://127.0.0.1:{PORT + 50}{path}", timeout=PATIENCE_S) as response:
+        return response.read().decode()
+
+
 def test_a_killed_node_is_started_again(tmp_path):
     with Up(tmp_path) as up:
         rk("produce", "orders", data=b"one\n")
@@ -74,7 +94,7 @@ def test_a_killed_node_is_started_again(tmp_path):
         assert rk("consume", "orders", "--from-beginning", "--until-end") == "one\n"
 
 
-@pytest.mark.release
+@pytest.mark.core
 def test_a_node_grows_into_a_cluster_with_its_topics(tmp_path):
     with Up(tmp_path):
         rk("topic", "create", "orders", "--partitions", "2")

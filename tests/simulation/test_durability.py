@@ -10,6 +10,7 @@ from pathlib import Path
 
 import pytest
 
+from raftkafka.model.settings.load import load
 from raftkafka.model.settings.values import FlushPolicy, LogSettings
 from tests.simulation.durability import BLOWS, Case, lost_records
 
@@ -53,6 +54,12 @@ def test_kept(acks: str, policy: FlushPolicy, blow: str, arrangement: str, seed:
     assert lost_records(Case(acks=acks, policy=policy, blow=blow, arrangement=arrangement), seed) == []
 
 
+@pytest.mark.core
+def test_by_default_acks_all_survives_a_power_failure_of_every_replica() -> None:
+    policy = load("node.id=1\nlog.dirs=data\n", source="test").settings.log.flush_policy
+    assert lost_records(Case(acks="all", policy=policy, blow="power_three", arrangement="full"), SEEDS[0]) == []
+
+
 @named(CELLS, KEPT, False)
 @pytest.mark.release
 def test_may_be_lost(acks: str, policy: FlushPolicy, blow: str) -> None:
@@ -61,6 +68,7 @@ def test_may_be_lost(acks: str, policy: FlushPolicy, blow: str) -> None:
     assert any(lost_records(case, seed) for seed in SEEDS), case
 
 
+@pytest.mark.core
 @named(CELLS_ALONE, KEPT_ALONE, True)
 @seeds
 def test_one_replica_kept(acks: str, policy: FlushPolicy, blow: str, seed: int) -> None:
@@ -84,6 +92,7 @@ def test_an_interval_later_everything_is_synced(policy: FlushPolicy) -> None:
         assert any(lost), "without the interval nothing else syncs them in time"
 
 
+@pytest.mark.core
 @pytest.mark.parametrize(("heading", "kept"), [("Three replicas", KEPT), ("One replica", KEPT_ALONE)])
 def test_the_page_says_what_is_tested(heading: str, kept: dict[tuple[str, FlushPolicy], frozenset[str]]) -> None:
     _, _, section = PAGE.read_text(encoding="utf-8").partition(f"## {heading}\n")

@@ -62,6 +62,7 @@ def test_the_settings_for_three_machines_are_secure(node_id: int) -> None:
     assert [each.host for each in settings.advertised_listeners] == [f"kafka{node_id}.example.com"]
 
 
+@pytest.mark.long
 @needs_systemd
 def test_systemd_accepts_the_units(tmp_path: Path) -> None:
     # The check requires the programs to exist, and the paths of the real installation do not exist here.
@@ -89,6 +90,7 @@ def test_systemd_accepts_the_units(tmp_path: Path) -> None:
     assert checked.returncode == 0, checked.stderr
 
 
+@pytest.mark.long
 @needs_systemd
 def test_the_unit_is_hardened(tmp_path: Path) -> None:
     shutil.copy(DEPLOY / "raftkafka@.service", tmp_path)
@@ -156,6 +158,7 @@ def test_scripts_are_ready_to_be_called(name: str) -> None:
     assert "unknown option --purgee" in one_line(script(name, "--purgee"), name)
 
 
+@pytest.mark.long
 @needs_systemd
 def test_a_dry_run_shows_every_step_and_takes_none() -> None:
     python = python_for_services()
@@ -183,6 +186,7 @@ def test_a_dry_run_shows_every_step_and_takes_none() -> None:
     assert "+ rm -rf /etc/raftkafka /var/lib/raftkafka" in script("uninstall.sh", "--dry-run", "--purge").stdout
 
 
+@pytest.mark.long
 @needs_systemd
 def test_an_interpreter_that_does_not_fit(tmp_path: Path) -> None:
     old = tmp_path / "python3"
@@ -198,6 +202,7 @@ def test_an_interpreter_that_does_not_fit(tmp_path: Path) -> None:
         assert "services do not see" in one_line(script(*install, str(hidden)), "install.sh")
 
 
+@pytest.mark.long
 @needs_systemd
 def test_words_that_mean_nothing() -> None:
     assert "is not one of archive" in one_line(script("install.sh", "--dry-run", "--from", "nowhere"), "install.sh")
@@ -247,6 +252,7 @@ def test_the_same_files_give_the_same_archive(tmp_path: Path, dist: Any) -> None
     assert packed[0] == packed[1]
 
 
+@pytest.mark.long
 @needs_systemd
 def test_an_archive_installs_what_is_in_it_and_nothing_that_is_damaged(tmp_path: Path, dist: Any) -> None:
     python = python_for_services()

@@ -7,6 +7,8 @@ import os
 import subprocess
 import sys
 
+import pytest
+
 from raftkafka.adapters.log_format import EscapingFormatter
 
 NAME = "a\nFORGED\r\x1b[2J\x85\u2028\u202e"
@@ -25,6 +27,7 @@ def test_causes_notes_and_groups_are_escaped():
     assert all(each.startswith("  ") and each.isprintable() for each in rest)
 
 
+@pytest.mark.long
 def test_a_node_escapes_every_logger_and_uncaught_exceptions():
     program = f"""
 import logging, threading

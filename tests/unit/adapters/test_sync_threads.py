@@ -271,6 +271,7 @@ async def test_a_fault_of_who_hears_of_one_keeps_nobody_else_from_hearing(syncs,
 # In forked processes
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("forking", ["loop", "thread"])
 async def test_a_forked_child_ends_and_the_parent_goes_on(syncs, files, forking):
     await syncs.sync(files, lambda _: None, None)

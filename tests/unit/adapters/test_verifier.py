@@ -114,6 +114,7 @@ async def test_windows_are_limited_and_do_not_last(log):
     await eventually(is_unmapped, "the windows are unmapped")
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "setup", ["", "faulthandler.enable()", "signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGBUS])"]
 )

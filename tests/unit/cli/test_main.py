@@ -103,6 +103,7 @@ def test_the_manual_page_names_every_command_and_option(capsys: pytest.CaptureFi
     assert requests == {".TH", ".SH", ".SS", ".TP", ".B", ".I", ".PP", ".br"}
 
 
+@pytest.mark.long
 @pytest.mark.skipif(shutil.which("man") is None, reason="there is no man on this machine")
 def test_man_reads_the_manual_page(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     main(["man"])
@@ -189,6 +190,7 @@ def test_a_reader_who_leaves_is_no_failure() -> None:
     assert (done.returncode, done.stderr) == (0, b"")
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("closed", ["<&-", ">&-", "2>&-", "<&- >&- 2>&-"])
 def test_closed_streams_harm_nobody(closed: str) -> None:
     command = (

@@ -64,6 +64,7 @@ SIZES = {
 }
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("factor", [1, 3])
 @pytest.mark.parametrize("sizes", SIZES)
 @pytest.mark.parametrize("shape", SHAPES)

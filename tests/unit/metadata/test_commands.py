@@ -34,6 +34,7 @@ def test_a_list_in_entries_is_the_list(any_command, data):
     assert [command for entry in entries for command in decode(entry)] == commands
 
 
+@pytest.mark.long
 def test_no_entry_is_too_large():
     large = CreateTopic(
         name="a", topic_id=TopicId(b"x" * 16), partitions=((NodeId(1 << 30),) * 10,) * 10_000, configs={}

@@ -61,6 +61,7 @@ def test_malformed_values_are_refused(encoded):
     assert outcome(decode_in_slices, encoded) == "refused"
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "value", [[[]] * 100_000, [[[[[]] * 16] * 16] * 16] * 16, {"a": [[]] * 100_000}], ids=["flat", "tree", "map"]
 )

@@ -11,6 +11,8 @@ import pytest
 from raftkafka.node import collector as module
 from raftkafka.node.collector import LONG_S, Collector
 
+pytestmark = pytest.mark.long
+
 
 class Clock:
     """Advances by `step_s` on each reading, which simulates the duration of a collection."""
@@ -22,6 +24,14 @@ class Clock:
     def __call__(self) -> float:
         self.now_s += self.step_s
         return self.now_s
+
+
+@pytest.fixture(autouse=True, scope="module")
+def frozen_again() -> Iterator[None]:
+    """Without this, every later collection in this process would scan all of pytest's objects."""
+    yield
+    gc.collect()
+    gc.freeze()
 
 
 @pytest.fixture(autouse=True)

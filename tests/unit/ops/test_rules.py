@@ -33,6 +33,7 @@ def promtool(*arguments: str | Path) -> str:
     return done.stdout + done.stderr
 
 
+@pytest.mark.long
 def test_promtool_finds_the_rules_sound() -> None:
     assert "FAILED" not in promtool("check", "rules", *sorted((PROMETHEUS / "rules").glob("*.yml")))
     assert "valid prometheus config file" in promtool("check", "config", PROMETHEUS / "prometheus.yml")

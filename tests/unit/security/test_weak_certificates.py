@@ -10,7 +10,10 @@ from raftkafka.client.connection.tls import client_context
 from raftkafka.model.errors import ConfigurationError
 from raftkafka.model.settings.tls import StoreSettings, TlsSettings
 
-pytestmark = pytest.mark.skipif(not shutil.which("openssl"), reason="only the openssl command still signs with SHA-1")
+pytestmark = [
+    pytest.mark.long,
+    pytest.mark.skipif(not shutil.which("openssl"), reason="only the openssl command still signs with SHA-1"),
+]
 
 STRONG = "ec -pkeyopt ec_paramgen_curve:P-256"
 

@@ -84,6 +84,7 @@ def alive(values: dict[bytes, bytes | None]) -> dict[bytes, bytes]:
     return {key: value for key, value in values.items() if value is not None}
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("seed", range(40))
 async def test_the_last_committed_values_stay(logs, disk, seed: int) -> None:
     random = Random(seed)

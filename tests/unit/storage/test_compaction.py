@@ -461,6 +461,7 @@ def stepwise(logs):
     return disk
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("seed", [0, pytest.param(1, marks=pytest.mark.release)])
 async def test_the_power_may_fail_at_every_step(logs, seed):
     random = Random(seed)

@@ -788,6 +788,7 @@ async def test_the_size_counts_after_the_topic_s_codec(logs, disk):
     assert log.log_end_offset == 0
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("codec", [1, 2, 3, 4], ids=["gzip", "snappy", "lz4", "zstd"])
 async def test_a_bomb_is_refused(logs, disk, codec):
     bomb = encode_records([(b"k", bytes(65 << 20), 1, ())], compression=codec)

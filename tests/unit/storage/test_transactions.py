@@ -70,6 +70,7 @@ async def scanned(logs, log) -> tuple[int, list]:
     return table.stable_below(log.log_end_offset), list(aborted)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("seed", range(60))
 async def test_it_is_what_the_batches_say(logs, disk, seed: int) -> None:
     random = Random(seed)

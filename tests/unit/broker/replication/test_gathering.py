@@ -109,6 +109,7 @@ async def test_a_wait_ends_although_appends_keep_coming(cluster):
     assert max(cluster.latencies_s) <= gathering.WAIT_MAX_S + 2 * ROUND_S
 
 
+@pytest.mark.long
 async def test_producers_with_their_own_pace_are_rarely_delayed(cluster):
     random, per_round = Random(1), gathering.APPENDS_MIN
     for _ in range(1_000 * per_round):

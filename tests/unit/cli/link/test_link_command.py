@@ -125,6 +125,7 @@ def test_only_a_finding_with_an_error_fails_the_check(admin, rk):
     assert (code, [each["error"] for each in json.loads(out)["findings"]]) == (1, [None, "TOPIC_ALREADY_EXISTS"])
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("options", "changes", "access"),
     [
@@ -154,6 +155,7 @@ def test_the_simple_changes(admin, rk, line, action, expected):
     assert (code, json.loads(out), admin.method_calls[-1]) == (0, {"link": "old", "action": action}, expected)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("line", "code", "words"),
     [

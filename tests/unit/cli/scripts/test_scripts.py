@@ -321,6 +321,7 @@ def test_the_server_script_names_what_is_wrong_with_an_override(
     assert "--override: unknown key 'frob.nicate'" in capsys.readouterr().err
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "module",
     [

@@ -326,6 +326,7 @@ async def test_a_reader_may_begin_before_another_task_assigns(cluster):
         assert await consumer.poll(1_100) == {}
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("offset", [None, 3])
 async def test_a_partition_that_does_not_exist_is_an_error_soon_and_harms_no_other(cluster, offset):
     fill(cluster.add_topic("t", 1)[0], b"x")

@@ -301,6 +301,7 @@ async def test_bytes_under_way_are_bounded(port, service, until, monkeypatch):
     assert len(await client.answers(10)) == 10
 
 
+@pytest.mark.long
 async def test_who_does_not_read_his_events_is_cut(port, service, until, monkeypatch):
     monkeypatch.setattr(module, "UNSENT_MAX_BYTES", 1 << 20)
     await port.start()

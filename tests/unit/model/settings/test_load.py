@@ -328,6 +328,7 @@ def test_legal_surprises_are_noted(text: str, words: str) -> None:
     assert any(words in note for note in read(text).notes)
 
 
+@pytest.mark.long
 @given(st.text())
 def test_any_text_is_loaded_or_refused_in_one_line(text: str) -> None:
     try:

@@ -6,6 +6,7 @@ from raftkafka.wire.zookeeper.operations import ROWS, code_of
 from tests.fuzz import zookeeper as fuzz
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("seed", range(4))
 def test_mutated_frames_leave_nothing_but_answers(seed):
     """A part of `make fuzz`, which sends a million mutated frames."""
