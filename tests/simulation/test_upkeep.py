@@ -80,6 +80,7 @@ def test_a_checker_reports_its_violation(invariant: str, kind: str, events: list
     assert broken(**{kind: events}) == [invariant]
 
 
+@pytest.mark.core
 @pytest.mark.parametrize(
     ("first", "fault", "actions"),
     [(1, "gone", {"move to balance", "move to repair"}), (4, "empty_disk", {"vote returned"})],
