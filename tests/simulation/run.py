@@ -181,15 +181,16 @@ class Run:
         )
 
     async def _phases(self) -> None:
+        stuck = None
         try:
             await _take(self.features, "boot", "set_up", "start", "strike")
             await asyncio.sleep(self.faults_s)
             await _take(self.features[::-1], "calm", "recover", "stop", "finish")
             self.history.healed = True
         except StuckError as error:
-            self.history.not_healed = str(error)
+            stuck, self.history.not_healed = error, str(error)
         for task in self._tasks:
-            if not task.cancel() and not task.cancelled():
+            if not task.cancel() and not task.cancelled() and task.exception() is not stuck:
                 task.result()
         await _take(self.features[::-1], "inspect")
 

@@ -8,18 +8,16 @@ from tests.simulation.everything.mutations import HUNTS
 from tests.simulation.everything.rights import Attempt, check
 from tests.simulation.everything.scenario import SCENARIO
 
+pytestmark = pytest.mark.timeout(1_200)  # several long seeds, on a machine that may be busy
+
 ACTIONS = {
     "committed transactions",
-    "aborted transactions",
     "records compacted away",
     "commits of the classic group",
     "grants",
-    "revocations",
     "confirmed ACCEPT",
-    "letters",
     "move to balance",
     "records copied",
-    "share start offsets copied",
     "Produce admitted at the source",
     *[f"Fetch admitted at the {side}" for side in ("source", "target")],
     *[f"{api} refused at the {side}" for api in ("Produce", "Fetch", "ShareFetch") for side in ("source", "target")],

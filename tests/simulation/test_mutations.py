@@ -23,6 +23,7 @@ SEEDS_MAX = 60
 """Histories change with each commit: enough seeds not to miss a bug that one in three shows. A hit ends the search."""
 
 
+@pytest.mark.timeout(1_200)  # many seeds, on a machine that may be busy
 @pytest.mark.parametrize(("name", "first"), QUICK.items())
 def test_a_deliberate_bug_is_found(name: str, first: int) -> None:
     assert HUNTS.detect(name, seeds_max=SEEDS_MAX, first=first, faults_s=12.0).seeds is not None

@@ -6,13 +6,14 @@ from typing import Any
 
 from raftkafka.broker.authorization.authorizer import Authorizer
 from raftkafka.broker.links.rights import Rights
+from raftkafka.group.classic import ClassicMembership
 from raftkafka.metadata.commands import RemoveAcl
 from raftkafka.storage import compaction
 from tests.simulation.consumer_groups.mutations import grant_what_is_not_released
 from tests.simulation.detection import Bug, Hunt, Hunts
 from tests.simulation.everything.scenario import SCENARIO
 from tests.simulation.links.mutations import copy_offsets_beyond_the_end
-from tests.simulation.mutations import _replaced, take_commits_of_any_generation
+from tests.simulation.mutations import _replaced
 from tests.simulation.shares.mutations import confirm_before_it_is_stored
 from tests.simulation.transactions.mutations import show_offsets_before_the_commit
 from tests.simulation.upkeep.mutations import repair_at_once
@@ -25,6 +26,15 @@ def compact_away_single_records() -> Bug:
         return lambda self, header: original(self, header) and header.records_count > 1
 
     return _replaced(compaction._Run, "_may_stay", make)
+
+
+def give_all_members_one_assignment() -> Bug:
+    """Each member of a classic group gets the largest assignment, not its own."""
+
+    def make(original: Any) -> Any:
+        return lambda self, given: original(self, dict.fromkeys(given, max(given.values(), key=len)))
+
+    return _replaced(ClassicMembership, "_store_assignment", make)
 
 
 def remember_revoked_rights() -> Bug:
@@ -54,7 +64,7 @@ HUNTS = Hunts(
     SCENARIO,
     Hunt(show_offsets_before_the_commit, "T8"),
     Hunt(compact_away_single_records, "I14"),
-    Hunt(take_commits_of_any_generation, "I11"),
+    Hunt(give_all_members_one_assignment, "I12"),
     Hunt(grant_what_is_not_released, "G1"),
     Hunt(confirm_before_it_is_stored, "S6"),
     Hunt(repair_at_once, "U5", ("absence",)),
