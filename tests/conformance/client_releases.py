@@ -42,6 +42,7 @@ SARAMA: Final = {
 }
 """Each release, and the path of its module."""
 KAFKA_GO: Final = dict.fromkeys(("0.4.42", "0.4.51"), "github.com/segmentio/kafka-go")
+CI_CONFLUENT: Final = list(CONFLUENT)[-1]
 OLDEST_PYTHON: Final = 8
 OLDEST_GO: Final = (1, 24)
 """An older Go cannot fetch the toolchain that `go.mod` names."""
@@ -87,6 +88,12 @@ def _run(*command: str | Path, cwd: Path | None = None) -> None:
         sys.exit(f"failed: {' '.join(map(str, command))}")
 
 
+def _leave_out(reason: str) -> None:
+    if os.environ.get("RAFTKAFKA_SKIPS") == "refused":
+        sys.exit(f"{reason}, which RAFTKAFKA_SKIPS=refused forbids")
+    print(reason)
+
+
 def _fetch_java(versions: Sequence[str]) -> None:
     """One Maven run with a module for each release, so that each gets its own versions of the codecs."""
     with tempfile.TemporaryDirectory() as name:
@@ -102,11 +109,12 @@ def _fetch_java(versions: Sequence[str]) -> None:
         _run("mvn", "--quiet", "--batch-mode", "--threads", "4", goal, f"-Dclients={BUILT}", cwd=reactor)
 
 
-def _compile_java(program: str, version: str) -> None:
+def _compile_java(version: str, *programs: str) -> None:
     compiler = shutil.which("javac") or shutil.which("ecj") or "javac"
     jars = os.pathsep.join(map(str, (BUILT / f"kafka-clients-{version}").glob("*.jar")))
     options = ("-proc:none", "-source", "17", "-target", "17", "-nowarn")
-    _run(compiler, *options, "-d", BUILT / "java", "-cp", jars, PROGRAMS / "java" / f"{program}.java")
+    sources = [PROGRAMS / "java" / f"{each}.java" for each in programs]
+    _run(compiler, *options, "-d", BUILT / "java", "-cp", jars, *sources)
 
 
 def _interpreter(newest: int) -> Path | None:
@@ -128,7 +136,7 @@ def _install(package: str, version: str, newest: int, *more: str) -> None:
         return
     interpreter = _interpreter(newest)
     if interpreter is None:
-        print(f"no Python 3.{newest} or older here: {package} {version} is left out")
+        _leave_out(f"no Python 3.{newest} or older here: {package} {version} is left out")
         return
     shutil.rmtree(directory, ignore_errors=True)
     pip = (sys.executable, "-m", "pip", "--disable-pip-version-check", "--quiet", "--python", interpreter)
@@ -141,7 +149,7 @@ def _has_go() -> bool:
     said = shutil.which("go") and subprocess.run(["go", "env", "GOVERSION"], capture_output=True, check=False).stdout
     if said and tuple(map(int, re.findall(rb"\d+", said)[:2])) >= OLDEST_GO:
         return True
-    print("no Go 1.24 here: franz-go, sarama and kafka-go are left out")
+    _leave_out("no Go 1.24 here: franz-go, sarama and kafka-go are left out")
     return False
 
 
@@ -156,24 +164,39 @@ def _build_go(package: str, imported: str, module: str, version: str, *options: 
         _run("go", "build", modfile, "-mod=mod", *options, "-o", program, f"./{package}", cwd=source)
 
 
-def sample() -> None:
-    """The programs of `clients/README.md` that take an action, with one to three releases of each client."""
+def _build_programs(*go_arguments: str) -> None:
     _fetch_java(JAVA_SAMPLE)
-    _compile_java("KafkaClient", JAVA_SAMPLE[0])
-    _compile_java("Members", JAVA_SAMPLE[-1])
-    _compile_java("Workers", JAVA_SAMPLE[-1])
+    _compile_java(JAVA_SAMPLE[0], "KafkaClient")
+    _compile_java(JAVA_SAMPLE[-1], "Members", "Workers")
     if _has_go():
-        packages = ("./copier", "./franz", "./members", "./sarama", "./workers")
-        _run("go", "build", "-o", f"{BUILT}/", *packages, cwd=PROGRAMS / "go")
+        _run("go", "build", "-o", f"{BUILT}/", *go_arguments, cwd=PROGRAMS / "go")
     if shutil.which("npm"):
         shutil.copytree(PROGRAMS / "node", BUILT / "node", dirs_exist_ok=True)
-        _run("npm", "install", "--silent", "--prefix", BUILT / "node")
+        _run("npm", "install", "--loglevel=error", "--no-audit", "--no-fund", "--prefix", BUILT / "node")
+    else:
+        _leave_out("no npm here: kafkajs is left out")
+
+
+def _compile_steps() -> None:
+    # This release has both the methods that Kafka 4 has removed and their replacements.
+    _compile_java("3.9.2", "Steps")
+
+
+def ci() -> None:
+    """Only what the tests of the level `long` need. Go compiles faster without optimizations and debug information."""
+    _build_programs("-gcflags=all=-N -l -dwarf=false", "-ldflags=-w", "./franz", "./members", "./workers")
+    _compile_steps()
+    _install("confluent-kafka", CI_CONFLUENT, CONFLUENT[CI_CONFLUENT])
+
+
+def sample() -> None:
+    """The programs of `clients/README.md` that take an action, with one to three releases of each client."""
+    _build_programs("./copier", "./franz", "./members", "./sarama", "./workers")
 
 
 def java_releases() -> None:
     _fetch_java(JAVA)
-    # This release has both the methods that Kafka 4 has removed and their replacements.
-    _compile_java("Steps", "3.9.2")
+    _compile_steps()
 
 
 def python_releases() -> None:
@@ -193,13 +216,13 @@ def go_releases() -> None:
         _build_go("kafka-go-steps", module, module, version)
 
 
-FAMILIES: Final = {"sample": sample, "java": java_releases, "python": python_releases, "go": go_releases}
+FAMILIES: Final = {"ci": ci, "sample": sample, "java": java_releases, "python": python_releases, "go": go_releases}
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("families", nargs="*", metavar="FAMILY", help=f"{', '.join(FAMILIES)} (default: all)")
-    families = parser.parse_args().families or FAMILIES
+    families = parser.parse_args().families or [each for each in FAMILIES if each != "ci"]
     if unknown := set(families) - set(FAMILIES):
         parser.error(f"unknown family: {', '.join(sorted(unknown))}")
     BUILT.mkdir(parents=True, exist_ok=True)

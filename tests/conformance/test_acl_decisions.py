@@ -6,6 +6,8 @@ import itertools
 import random
 from collections import Counter
 
+import pytest
+
 from raftkafka.model.hosts import network_of
 from raftkafka.model.rights import AclBinding, AclOperation, AclPermission, AclResourceType, PatternType
 from raftkafka.security.acls import Caller, Rights
@@ -58,6 +60,7 @@ def rows(is_open, acls, questions):
         yield f"{'one' if name else 'any'}\t{user}\t{host}\t{kind:d}\t{operation:d}\t{name}"
 
 
+@pytest.mark.long
 def test_decisions_equal_those_of_kafkas_authorizer():
     dice = random.Random(140)
     cases = [random_case(dice) for _ in range(SETS)]

@@ -13,12 +13,14 @@ import pytest
 
 from tests.clusters import Cluster
 from tests.conformance.apache_kafka import MISSING
-from tests.conformance.client_releases import RELEASES
+from tests.conformance.cases import cases
+from tests.conformance.client_releases import CI_CONFLUENT, JAVA_SAMPLE, RELEASES
 from tests.conformance.client_steps import Broker, apache_kafka, recorded, run_on_apache_kafka, run_steps
 from tests.kafka_clients import Client
 
 pytestmark = pytest.mark.timeout(900)
 
+IN_CI = (f"kafka-clients {JAVA_SAMPLE[0]}", f"kafka-clients {JAVA_SAMPLE[-1]}", f"confluent-kafka {CI_CONFLUENT}")
 REFRESH = "record it with `python -m tests.conformance.client_steps`"
 
 
@@ -35,6 +37,7 @@ def kafka(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Broker]:
         yield broker
 
 
+@pytest.mark.parametrize("client", cases(RELEASES, mark=pytest.mark.long, on=IN_CI), indirect=True)
 async def test_steps_pass(client: Client, shared_cluster: Cluster) -> None:
     broker = Broker(shared_cluster.bootstrap, [place.directory for place in shared_cluster.places])
     outcome = await asyncio.to_thread(run_steps, client, broker)
@@ -50,10 +53,12 @@ def test_apache_kafka_agrees_with_the_record(client: Client, kafka: Broker) -> N
     assert outcome.row() == row, f"{outcome.failed}; if this is right, {REFRESH}"
 
 
+@pytest.mark.long
 def test_the_record_has_every_release() -> None:
     assert list(recorded()) == [each.name for each in RELEASES], REFRESH
 
 
+@pytest.mark.long
 def test_no_release_lacks_a_step_that_an_earlier_one_has() -> None:
     """Otherwise the client has renamed a method, and the program reports the step as absent by mistake."""
     for (earlier, old), (later, new) in pairwise(recorded().items()):

@@ -19,6 +19,7 @@ from confluent_kafka.admin import AdminClient, ConsumerGroupDescription, NewPart
 
 from tests.cluster_fixtures import QUICK, ClusterFactory
 from tests.clusters import Cluster, eventually
+from tests.conformance.cases import cases
 from tests.conformance.members import CLIENTS, JAVA, LIBRDKAFKA, Ledger, Members
 from tests.kafka_clients import PATIENCE_S, Client
 
@@ -187,7 +188,11 @@ async def _has_members(scene: Scene, count: int) -> bool:
     return group is not None and len(group.members) == count
 
 
-@pytest.mark.parametrize("classic", ["eager", "cooperative"])
+@pytest.mark.parametrize(
+    ("client", "classic"),
+    cases(CLIENTS, ["eager", "cooperative"], mark=pytest.mark.long, on=[f"{JAVA.name}-eager"]),
+    indirect=["client"],
+)
 async def test_a_classic_group_migrates_and_returns(client, classic, cluster, members):
     """A rolling restart in each direction."""
     async with under_load(cluster, members) as scene:
@@ -262,6 +267,7 @@ async def test_a_regex_follows_new_topics_and_partitions(client, cluster, member
         await scene.settles("a", "b", topics=(TOPIC, "orders-eu"))
 
 
+@pytest.mark.parametrize("client", cases(CLIENTS, mark=pytest.mark.long, on=["franz-go"]), indirect=True)
 async def test_the_range_assignor_keeps_equal_partition_numbers_together(client, cluster, members):
     async with under_load(cluster, members) as scene:
         topics = (TOPIC, "payments")

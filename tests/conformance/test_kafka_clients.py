@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from tests import kafka_clients
+from tests.conformance.cases import cases
 from tests.conformance.client_releases import JAVA_SAMPLE
 from tests.kafka_clients import AIOKAFKA, CONFLUENT, KAFKA_PYTHON, KAFKAJS, compiled, java
 
@@ -28,6 +29,7 @@ def client(request):
     return request.param
 
 
+@pytest.mark.parametrize("client", cases(CLIENTS, mark=pytest.mark.long, on=["franz-go", "kafkajs"]), indirect=True)
 async def test_story(client, shared_cluster):
     await kafka_clients.tells_its_story(client, shared_cluster)
 

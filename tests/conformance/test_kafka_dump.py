@@ -29,6 +29,7 @@ BATCHES = 80
 CODECS = ("none", "gzip", "snappy", "lz4", "zstd")
 
 pytestmark = [
+    pytest.mark.long,
     pytest.mark.skipif(JAVA is None, reason="no Java on the PATH"),
     pytest.mark.skipif(not JARS.is_dir(), reason="Kafka's jars are not there: make conformance"),
 ]
@@ -46,8 +47,8 @@ _RECORD = re.compile(
 
 def dump(*files: Path, options: tuple[str, ...] = ()) -> list[str]:
     """The lines that Kafka's tool prints about the files."""
-    command = [str(JAVA), "-Xmx256m", "-cp", f"{JARS}/*", "org.apache.kafka.tools.DumpLogSegments", *options]
-    command += ["--files", ",".join(map(str, files))]
+    command = [str(JAVA), "-Xmx256m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", f"{JARS}/*"]
+    command += ["org.apache.kafka.tools.DumpLogSegments", *options, "--files", ",".join(map(str, files))]
     done = subprocess.run(command, capture_output=True, text=True, timeout=TOOL_TIMEOUT_S, check=False)
     assert done.returncode == 0, done.stdout + done.stderr
     return done.stdout.splitlines()

@@ -13,6 +13,7 @@ import pytest
 from tests.clusters import Cluster
 
 pytestmark = [
+    pytest.mark.long,
     pytest.mark.skipif(shutil.which("kcat") is None, reason="needs kcat: apt install kcat"),
     pytest.mark.timeout(120),
 ]

@@ -25,6 +25,7 @@ from tests.stuck_group import LONG_SESSIONS, stuck_group
 pytestmark = [pytest.mark.skipif(MISSING is not None, reason=MISSING or ""), pytest.mark.timeout(300)]
 
 SCRIPTS = Path(sys.executable).parent
+JVM = (JAVA, "-Xmx256m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", f"{JARS}/*")
 TOOLS = "org.apache.kafka.tools"
 
 
@@ -43,11 +44,11 @@ def output(*command: object) -> tuple[str, int]:
 @pytest.mark.parametrize(
     ("script", "tool", "line"),
     [
-        ("kafka-get-offsets.sh", "GetOffsetShell", "S --topic orders"),
+        pytest.param("kafka-get-offsets.sh", "GetOffsetShell", "S --topic orders", marks=pytest.mark.long),
         ("kafka-get-offsets.sh", "GetOffsetShell", "S --topic-partitions orders:1-,:0 --time earliest"),
         ("kafka-get-offsets.sh", "GetOffsetShell", "S --topic gone"),
         ("kafka-get-offsets.sh", "GetOffsetShell", "S --topic orders --time latest-tiered"),
-        ("kafka-broker-api-versions.sh", "BrokerApiVersionsCommand", "S"),
+        pytest.param("kafka-broker-api-versions.sh", "BrokerApiVersionsCommand", "S", marks=pytest.mark.long),
         ("kafka-features.sh", "FeatureCommand", "S upgrade --feature metadata.version=99"),
         ("kafka-features.sh", "FeatureCommand", "S downgrade --feature metadata.version=0 --dry-run"),
         ("kafka-metadata-quorum.sh", "MetadataQuorumCommand", "S describe --status"),
@@ -63,7 +64,7 @@ async def test_same_output_and_exit_code(script: str, tool: str, line: str, node
         part for word in line.split() for part in (("--bootstrap-server", node.bootstrap) if word == "S" else (word,))
     ]
     ours = await asyncio.to_thread(output, SCRIPTS / script, *words)
-    theirs = await asyncio.to_thread(output, JAVA, "-Xmx256m", "-cp", f"{JARS}/*", f"{TOOLS}.{tool}", *words)
+    theirs = await asyncio.to_thread(output, *JVM, f"{TOOLS}.{tool}", *words)
     assert ours == theirs
 
 
@@ -84,7 +85,8 @@ _ABOUT_GROUPS = """
 """
 
 
-async def test_same_output_about_groups_of_every_kind(new_cluster: ClusterFactory) -> None:
+@pytest.mark.parametrize("verbose", [pytest.param(True, marks=pytest.mark.long), False], ids=["verbose", "others"])
+async def test_same_output_about_groups_of_every_kind(new_cluster: ClusterFactory, verbose: bool) -> None:
     node = new_cluster(1, {**LONG_SESSIONS, "group.initial.rebalance.delay.ms": "0"})
     node.start()
     await node.ready()
@@ -113,9 +115,11 @@ async def test_same_output_about_groups_of_every_kind(new_cluster: ClusterFactor
         assert await classic.poll(60_000)
         await classic.commit()
         for script, tool, line in listings + groups:
+            if ("--verbose" in line) != verbose:
+                continue
             words = ["--bootstrap-server", node.bootstrap, *line.split()]
             ours, _ = await asyncio.to_thread(output, SCRIPTS / script, *words)
-            java = (JAVA, "-Xmx256m", "-XX:TieredStopAtLevel=1", "-cp", f"{JARS}/*", f"{TOOLS}.{tool}")
+            java = (*JVM, f"{TOOLS}.{tool}")
             theirs, _ = await asyncio.to_thread(output, *java, *words)
             order = sorted if "--list" in line else list  # Kafka lists in the order of a hash table
             assert order(ours.split("\n")) == order(theirs.split("\n")), line
@@ -141,7 +145,7 @@ async def test_same_output_about_share_groups(new_cluster: ClusterFactory) -> No
     lines = [("share-groups", "consumer.group.ShareGroupCommand", each) for each in _ABOUT_SHARE_GROUPS.split("\n")]
     async with busy_queue(node.bootstrap) as ann, Admin(node.bootstrap) as admin:
         for script, tool, line in [("groups", "GroupsCommand", "--list --share"), *lines[1:-1]]:
-            java = (JAVA, "-Xmx256m", "-XX:TieredStopAtLevel=1", "-cp", f"{JARS}/*", f"{TOOLS}.{tool}")
+            java = (*JVM, f"{TOOLS}.{tool}")
             printed = []
             for command in ((SCRIPTS / f"kafka-{script}.sh",), java):
                 await ann.beat()
@@ -162,7 +166,7 @@ async def test_kafkas_dump_decodes_the_records_of_consumer_groups(new_cluster: C
             consumer.subscribe(["^ord.*"])
             await asyncio.to_thread(wait_until, lambda: consumer.poll(0.1) or consumer.assignment())
     [segment] = node.partition_dir(1, "__consumer_offsets").glob("*.log")
-    java = (JAVA, "-Xmx256m", "-cp", f"{JARS}/*", f"{TOOLS}.DumpLogSegments")
+    java = (*JVM, f"{TOOLS}.DumpLogSegments")
     dump, code = await asyncio.to_thread(output, *java, "--offsets-decoder", "--files", segment)
     lines = [line for line in dump.splitlines() if line.startswith("| offset")]
     found = [re.search(r" key: (\{.*?\}\}) payload: (\{.*\}|<DELETE>)$", line) for line in lines]
@@ -190,7 +194,7 @@ async def test_both_tools_unregister_a_stopped_broker(new_cluster: ClusterFactor
     await cluster.ready()
     await cluster.stop(2, 3)
     words = ["unregister", "--bootstrap-server", cluster.place(1).address, "--id"]
-    java = [JAVA, "-Xmx256m", "-cp", f"{JARS}/*", f"{TOOLS}.ClusterTool"]
+    java = [*JVM, f"{TOOLS}.ClusterTool"]
     assert await asyncio.to_thread(output, *java, *words, 2) == ("Broker 2 is no longer registered.\n", 0)
     ours = await asyncio.to_thread(output, SCRIPTS / "kafka-cluster.sh", *words, 3)
     assert ours == ("Broker 3 is no longer registered.\n", 0)
@@ -198,6 +202,7 @@ async def test_both_tools_unregister_a_stopped_broker(new_cluster: ClusterFactor
         assert [each.node_id for each in (await admin.describe_cluster()).brokers] == [1]
 
 
+@pytest.mark.long
 async def test_same_dump_of_a_segment(node: Cluster) -> None:
     await node.create_topic("orders")
     produced = ["--bootstrap-server", node.bootstrap, "--topic", "orders", "--property", "parse.key=true"]
@@ -212,7 +217,5 @@ async def test_same_dump_of_a_segment(node: Cluster) -> None:
     for option in ("--print-data-log", "--deep-iteration"):
         words = ["--files", str(segment), option]
         ours = await asyncio.to_thread(output, SCRIPTS / "kafka-dump-log.sh", *words)
-        theirs = await asyncio.to_thread(
-            output, JAVA, "-Xmx256m", "-cp", f"{JARS}/*", f"{TOOLS}.DumpLogSegments", *words
-        )
+        theirs = await asyncio.to_thread(output, *JVM, f"{TOOLS}.DumpLogSegments", *words)
         assert ours == theirs

@@ -17,6 +17,8 @@ from cryptography.hazmat.primitives.asymmetric import rsa
 from cryptography.hazmat.primitives.serialization import BestAvailableEncryption, load_pem_private_key, pkcs12
 
 from raftkafka.cli.certs import issue_into
+from tests.cluster_fixtures import QUICK
+from tests.conformance.cases import cases
 from tests.kafka_clients import AIOKAFKA, CONFLUENT, KAFKA_PYTHON, KAFKAJS, Client, compiled, java
 from tests.secure_cluster import SecureCluster, stranger
 
@@ -34,6 +36,13 @@ CLIENTS: Final = (
     KAFKAJS,
 )
 WAYS: Final = ("TLS", "mTLS", "PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", "OAUTHBEARER")
+IN_CI: Final = (
+    "confluent-kafka-mTLS",
+    "kafkajs-PLAIN",
+    "franz-go-SCRAM-SHA-256",
+    "kafka-clients 4.4.0-SCRAM-SHA-512",
+    "kafka-clients 4.4.0-OAUTHBEARER",
+)
 USER, PASSWORD = "alice", "wonder=land, 1865"
 STORE_PASSWORD: Final = "changeit"
 COUNT: Final = 5
@@ -54,7 +63,7 @@ TOKEN_HANDLERS: Final = {
 
 @pytest_asyncio.fixture(scope="module", loop_scope="module")
 async def cluster(tmp_path_factory: pytest.TempPathFactory) -> AsyncIterator[SecureCluster]:
-    made = SecureCluster(tmp_path_factory.mktemp("secure") / "cluster", 1, {})
+    made = SecureCluster(tmp_path_factory.mktemp("secure") / "cluster", 1, QUICK)
     try:
         made.start()
         await made.ready()
@@ -67,7 +76,7 @@ async def cluster(tmp_path_factory: pytest.TempPathFactory) -> AsyncIterator[Sec
         made.close()
 
 
-@pytest.fixture(params=CLIENTS, ids=lambda each: each.name)
+@pytest.fixture
 def client(request):
     if request.param.missing:
         pytest.skip(request.param.missing)
@@ -162,7 +171,7 @@ async def output(process: subprocess.Popen[str], timeout_s: float) -> tuple[str,
         return process.communicate()
 
 
-@pytest.mark.parametrize("way", WAYS)
+@pytest.mark.parametrize(("client", "way"), cases(CLIENTS, WAYS, mark=pytest.mark.long, on=IN_CI), indirect=["client"])
 async def test_right_and_wrong_credentials(client: Client, way: str, cluster: SecureCluster, tmp_path: Path) -> None:
     if way == "OAUTHBEARER" and client.name == "kafka-clients 2.4.1":
         pytest.skip("this version sends no signed tokens")

@@ -19,6 +19,7 @@ from confluent_kafka import Consumer, KafkaError, Message, Producer, TopicPartit
 from raftkafka.client import Admin, AlterableConfig, ConfigResource, ResourceType
 from tests.cluster_fixtures import ClusterFactory
 from tests.clusters import Cluster, eventually
+from tests.conformance.cases import cases
 from tests.conformance.members import Members, Program
 from tests.conformance.workers import CLIENTS, FRANZ_GO, JAVA, Place, WorkLedger
 from tests.kafka_clients import PATIENCE_S, Client
@@ -124,8 +125,8 @@ def one_node(new_cluster: ClusterFactory, tmp_path: Path) -> contextlib.Abstract
     return scene_of(new_cluster(1, SETTINGS), tmp_path, 1)
 
 
-def for_clients(*clients: Client) -> pytest.MarkDecorator:
-    return pytest.mark.parametrize("client", clients, ids=lambda each: each.name)
+def for_clients(*clients: Client, in_ci: Sequence[str] = ()) -> pytest.MarkDecorator:
+    return pytest.mark.parametrize("client", cases(clients, mark=pytest.mark.long, on=in_ci))
 
 
 # Failures
@@ -246,6 +247,7 @@ def _judge(group: Group, written: Mapping[Place, Message], letters: Sequence[Mes
     print(f"{group.name}: {len(written)} records, {len(accepted)} accepted, {len(letters)} letters of {len(dead)}")
 
 
+@pytest.mark.long
 def test_the_ledger_tells_a_revived_record_from_one_that_was_fetched_ahead():
     ledger = WorkLedger()
     for line in ("a polling", "b polling", "a got t:0 7 2 accept", "a confirmed t:0 7 accept", "b polling"):
@@ -259,7 +261,7 @@ def test_the_ledger_tells_a_revived_record_from_one_that_was_fetched_ahead():
 # Features
 
 
-@for_clients(*CLIENTS)
+@for_clients(*CLIENTS, in_ci=["confluent-kafka"])
 async def test_a_released_record_waits_twice_as_long_each_time(client, one_node):
     async with one_node as scene:
         group = await scene.group(client, {"share.retry.backoff.ms": 400})
@@ -272,7 +274,7 @@ async def test_a_released_record_waits_twice_as_long_each_time(client, one_node)
         assert all(wait >= least - 2 for wait, least in zip(waits_ms, (400, 800, 1_600), strict=True)), waits_ms
 
 
-@for_clients(*CLIENTS)
+@for_clients(*CLIENTS, in_ci=["franz-go"])
 async def test_read_committed_skips_aborted_records_and_waits_for_open_transactions(client, one_node):
     async with one_node as scene:
         group = await scene.group(client, {"share.isolation.level": "read_committed"})
@@ -317,6 +319,7 @@ async def test_record_limit_mode_locks_only_a_part_of_a_batch(client, one_node):
         assert {each.count for found in ledger.deliveries.values() for each in found} == {1}
 
 
+@pytest.mark.long
 async def test_javas_admin_client_describes_resets_and_deletes_a_group(one_node):
     async with one_node as scene:
         group = await scene.group(JAVA)

@@ -10,6 +10,7 @@ import time
 from datetime import UTC, datetime
 from functools import cache
 
+import pytest
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes
 from cryptography.hazmat.primitives.serialization import Encoding
@@ -131,6 +132,7 @@ def test_claims_are_checked_as_in_kafka():
     assert [(user, readable(case)) for case, user in zip(cases, wanted, strict=True) if ours(*case) != user] == []
 
 
+@pytest.mark.long
 def test_forged_and_damaged_tokens_are_refused_as_in_kafka():
     right, key = token("RSA"), private_key("RSA", 0)
     header, claims, signature = right.split(".")

@@ -234,7 +234,7 @@ def auto_create():
     return values(read(f"{NAME}-auto", 0, 10))
 
 
-step("metadata", partitions, NAME)
+step("metadata", until, 6, lambda: partitions(NAME))
 step("create-topic", create_topic)
 step("describe-config", until, "3600000", retention)
 step("alter-config", alter_config)

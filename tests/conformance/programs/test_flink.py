@@ -72,7 +72,7 @@ async def ongoing(cluster: Cluster) -> list[TransactionListing]:
         return await admin.list_transactions(states=["Ongoing"])
 
 
-@pytest.mark.parametrize("module", ["flink-1.20", "flink-2.2"])
+@pytest.mark.parametrize("module", ["flink-1.20", pytest.param("flink-2.2", marks=pytest.mark.long)])
 async def test_a_restored_job_commits_what_its_checkpoint_holds(module: str, cluster: Cluster, tmp_path: Path) -> None:
     for topic in (SOURCE, COPY):
         await cluster.create_topic(topic, partitions=PARTITIONS, replicas=3)

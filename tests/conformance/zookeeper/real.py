@@ -52,8 +52,8 @@ def _started(directory: Path, port: int) -> Iterator[str]:
         "4lw.commands.whitelist=*\nadmin.enableServer=false\nextendedTypesEnabled=true\n",
         encoding="utf-8",
     )
-    command = ["java", "-Xmx256m", "-Dzookeeper.extendedTypesEnabled=true", "-cp", str(JAR)]
-    command += ["org.apache.zookeeper.server.ZooKeeperServerMain", str(config)]
+    command = ["java", "-Xmx256m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", str(JAR)]
+    command += ["-Dzookeeper.extendedTypesEnabled=true", "org.apache.zookeeper.server.ZooKeeperServerMain", str(config)]
     with (
         (directory / "zookeeper.log").open("wb") as log,
         subprocess.Popen(command, stdout=log, stderr=log, cwd=directory) as process,

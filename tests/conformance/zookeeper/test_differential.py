@@ -232,6 +232,7 @@ class Side:
         return (*own, stat.mzxid == stat.czxid, stat.mtime >= stat.ctime)
 
 
+@pytest.mark.long
 async def test_random_operations_are_answered_alike(new_cluster: Callable[..., Cluster], tmp_path: Any) -> None:
     cluster = new_cluster(1)
     port = _free_port()

@@ -27,7 +27,7 @@ public class Steps {
         startMs = Long.parseLong(given[2]);
         patienceS = Long.parseLong(given[3]);
         admin = AdminClient.create(settings());
-        step("metadata", () -> partitions(name));
+        step("metadata", () -> until(6, () -> partitions(name)));
         topics(name + "-admin");
         records();
         groups(name + "-group");
