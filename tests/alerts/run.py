@@ -9,6 +9,7 @@ from __future__ import annotations
 import argparse
 import asyncio
 import contextlib
+import os
 import shutil
 import sys
 import tempfile
@@ -35,6 +36,7 @@ from tests.clusters import Cluster
 from tests.failing_jobs import create_letters, create_queue, work
 from tests.open_transactions import leave_hanging
 from tests.prometheus_server import RULES, Prometheus, why_no_prometheus
+from tests.skips import EXCUSED
 
 LIMIT_S: Final = 120.0
 """The timeout for an alert to fire, and again to resolve; only a broken alert should reach it."""
@@ -65,6 +67,8 @@ class Row:
 
     @property
     def is_good(self) -> bool:
+        if self.skipped is not None:
+            return os.environ.get("RAFTKAFKA_SKIPS") != "refused" or any(each in self.skipped for each in EXCUSED)
         return self.fired_s is not None and self.resolved_s is not None
 
 
@@ -469,7 +473,7 @@ def main() -> int:
     seen = {row.alert for row in rows}
     for alert in sorted(everything - seen):
         print(f"{alert}: nothing here makes it fire")
-    return 0 if everything == seen and all(row.is_good or row.skipped for row in rows) else 1
+    return 0 if everything <= seen and all(row.is_good for row in rows) else 1
 
 
 if __name__ == "__main__":

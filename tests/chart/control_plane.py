@@ -132,6 +132,7 @@ def start_control_plane(directory: Path) -> Api:
     )
     for kind in ("ServiceMonitor", "PrometheusRule"):
         api.call("POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", _definition(kind))
+        until(lambda kind=kind: kind in str(api.get("/apis/monitoring.coreos.com/v1")), f"the kind {kind}")
     return api
 
 

@@ -44,13 +44,24 @@ def validation(it: Installation) -> None:
         it.kubectl(*apply, text=it.helm("template", {"resources": {"limit": {"cpu": "1"}}}))
 
 
-def lifecycle(it: Installation) -> None:
-    """Restarts, new addresses, a lost volume, growing and shrinking, all under load."""
+def _install(it: Installation) -> None:
     it.helm("install", {})
     it.wait(3)
     it.load = Load({"bootstrap.servers": f"{it.service}:9092"})
-    assert it.replicas_by_node() == dict.fromkeys(range(3), PARTITIONS)
     it.done("installed")
+    assert it.replicas_by_node() == dict.fromkeys(range(3), PARTITIONS)
+
+
+def installation(it: Installation) -> None:
+    """With the default values, three pods form a cluster, serve a client and stop."""
+    _install(it)
+    it.wait_for_members(3, 3)
+    it.finish()
+
+
+def lifecycle(it: Installation) -> None:
+    """Restarts, new addresses, a lost volume, growing and shrinking, all under load."""
+    _install(it)
 
     values, before = {"config": {"log.retention.hours": 72}}, it.uids()
     it.helm("upgrade", values)
@@ -285,5 +296,5 @@ def _scrape(it: Installation) -> str:
 
 STORIES: Final[dict[str, Callable[[Installation], None]]] = {
     each.__name__.replace("_", "-"): each
-    for each in (validation, lifecycle, without_hooks, without_pod_0, voters, secure, manual, *TROUBLES)
+    for each in (validation, installation, lifecycle, without_hooks, without_pod_0, voters, secure, manual, *TROUBLES)
 }

@@ -12,7 +12,7 @@ from raftkafka.cli.pod.release import Release
 from raftkafka.model.settings.load import load
 from tests.chart.charts import CHART, MONITORED, REPOSITORY, SECURE, VALUES, rendered, run, the
 
-pytestmark = [pytest.mark.release, pytest.mark.skipif(not shutil.which("helm"), reason="helm is not installed")]
+pytestmark = [pytest.mark.long, pytest.mark.skipif(not shutil.which("helm"), reason="helm is not installed")]
 
 
 def settings_of(values, directory, node_id=0):

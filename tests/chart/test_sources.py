@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+import pytest
 import yaml
 
 from raftkafka import __version__
 from tests.chart.charts import CHART, REPOSITORY
+
+pytestmark = pytest.mark.core
 
 
 def test_the_rules_are_those_of_ops():

@@ -12,12 +12,15 @@ from tests.chart.charts import REPOSITORY
 from tests.chart.control_plane import TOOLS
 from tests.containers.image import missing
 
-pytestmark = [pytest.mark.release, pytest.mark.timeout(1500)]
+pytestmark = pytest.mark.timeout(1500)
 
 
-@pytest.mark.parametrize(
-    "story", ["validation", "lifecycle", "without-hooks", "without-pod-0", "voters", "secure", "manual"]
-)
+@pytest.mark.long
+def test_the_api_server_accepts_the_chart_and_its_pods_serve_a_client():
+    tell("validation", "installation")
+
+
+@pytest.mark.parametrize("story", ["lifecycle", "without-hooks", "without-pod-0", "voters", "secure", "manual"])
 def test_story(story):
     tell(story)
 
@@ -27,9 +30,10 @@ def test_trouble(story):
     tell(story)
 
 
-def tell(story):
+def tell(*stories):
     if reason := missing() or next((f"{each} is not installed" for each in TOOLS if not shutil.which(each)), None):
         pytest.skip(reason)
     if subprocess.run(["unshare", "--net", "--pid", "--fork", "true"], check=False).returncode:
         pytest.skip("no network namespaces can be made here")
-    assert subprocess.run([sys.executable, "-m", "tests.chart", story], cwd=REPOSITORY, check=False).returncode == 0
+    command = [sys.executable, "-m", "tests.chart", *stories]
+    assert subprocess.run(command, cwd=REPOSITORY, check=False).returncode == 0

@@ -12,6 +12,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
+from deploy.dist import LOCKED
+
 ROOT: Final = Path(__file__).parents[2]
 CACHE: Final = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "raftkafka" / "releases"
 """Outside of the working tree, so that a fresh clone does not install the release again."""
@@ -77,7 +79,7 @@ def _install(found: Release) -> None:
     subprocess.run([sys.executable, "-m", "venv", found.directory / ".venv"], check=True)
     pip = [found.python, "-m", "pip", "--disable-pip-version-check", "--quiet", "install"]
     # Editable: the nodes start in the checkout and import its sources, so the compiled modules have to be there.
-    subprocess.run([*pip, "--editable", ".[zookeeper]"], cwd=found.directory, check=True)
+    subprocess.run([*pip, "--editable", ".[zookeeper]"], cwd=found.directory, env={**os.environ, **LOCKED}, check=True)
 
 
 def _modules_alone() -> Path:

@@ -27,6 +27,9 @@ from tests.integration.test_scripts_cluster import run
 
 LEVELS = {FIRST_RELEASE: 1, PREVIOUS_RELEASE: 8}
 """The feature level of the clusters that each release creates."""
+THERE_AND_BACK = [(node_id, back) for back in (False, True, False) for node_id in (1, 2, 3)]
+"""Each step restarts a node, with the release if it goes back."""
+ONE_GOES_BACK = [(1, False), (2, False), (1, True), (3, False), (1, False)]
 PROPERTIES = {
     "min.insync.replicas": "2",
     "group.initial.rebalance.delay.ms": "0",
@@ -113,6 +116,12 @@ class MixedCluster(Cluster):
             await admin.alter_configs({ConfigResource(ResourceType.TOPIC, name): [config]})
             if step:
                 await admin.delete_topics([f"step-{step - 1}"])
+
+        async def is_deleted() -> bool:
+            return not any(self.partition_dir(each, f"step-{step - 1}").exists() for each in self.node_ids)
+
+        # `keeps_logs` would miss a log that a node deletes only after its restart.
+        await eventually(is_deleted, "every node has deleted the topic of the previous step")
 
 
 class Traffic:
@@ -226,18 +235,27 @@ def test_a_missing_commit_is_an_error_that_names_the_remedy() -> None:
 @pytest.mark.integration
 @pytest.mark.release
 @pytest.mark.timeout(900)
-@pytest.mark.parametrize("commit", LEVELS, ids=["first", "previous"])
-async def test_nodes_are_upgraded_and_downgraded_one_by_one_under_load(mixed: MixedCluster, commit: str) -> None:
+@pytest.mark.parametrize(
+    ("commit", "steps", "linger_ms"),
+    [
+        pytest.param(FIRST_RELEASE, THERE_AND_BACK, None, id="first"),
+        pytest.param(PREVIOUS_RELEASE, THERE_AND_BACK, None, id="previous"),
+        pytest.param(PREVIOUS_RELEASE, ONE_GOES_BACK, 100, id="previous-short", marks=pytest.mark.long),
+    ],
+)
+async def test_nodes_are_upgraded_and_downgraded_one_by_one_under_load(
+    mixed: MixedCluster, commit: str, steps: list[tuple[int, bool]], linger_ms: int | None
+) -> None:
     mixed.start()
     await mixed.ready()
     old, new = "written-by-old", "written-by-new"
-    old_program = mixed.release.program("traffic", mixed.bootstrap, old)
-    new_program = [sys.executable, "-m", "tests.compatibility.traffic", mixed.bootstrap, new]
+    pace = [] if linger_ms is None else [str(linger_ms)]
+    old_program = mixed.release.program("traffic", mixed.bootstrap, old, *pace)
+    new_program = [sys.executable, "-m", "tests.compatibility.traffic", mixed.bootstrap, new, *pace]
     async with (
         Traffic.on(mixed, old, old_program, mixed.release.directory) as first,
         Traffic.on(mixed, new, new_program, ROOT) as second,
     ):
-        steps = [(node_id, back) for back in (False, True, False) for node_id in mixed.node_ids]
         for step, (node_id, back) in enumerate(steps):
             await asyncio.gather(first.more(), second.more())
             await mixed.restart(node_id, old=back)

@@ -1,8 +1,8 @@
 """Clients that run during an upgrade: a producer with acks=all, and a group of two consumers that reads its records.
 
-`python -m tests.compatibility.traffic BOOTSTRAP TOPIC` runs with the code of a release or with the present code. For
-each line on standard input it waits until `MORE` further records per partition are acknowledged, then prints a line. At
-the end of the input it stops writing and checks that every record was stored once and read once.
+`python -m tests.compatibility.traffic BOOTSTRAP TOPIC [LINGER_MS]` runs with the code of a release or with the present
+code. For each line on standard input it waits until `MORE` further records per partition are acknowledged, then prints a
+line. At the end of the input it stops writing and checks that every record was stored once and read once.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ import sys
 from collections.abc import AsyncIterator
 from typing import Final
 
-from raftkafka.client import Consumer
+from raftkafka.client import Consumer, Producer
 from tests.clusters import Cluster, Load, eventually
 
 PARTITIONS: Final = 3
@@ -27,6 +27,14 @@ class Reader:
 
     def __init__(self, bootstrap: str) -> None:
         self.bootstrap = bootstrap
+
+
+class LightLoad(Load):
+    """A load that waits before each batch. `Load` itself cannot take this option, because it may be a release's."""
+
+    def __init__(self, bootstrap: str, topic: str, linger_ms: int) -> None:
+        super().__init__(bootstrap, topic, PARTITIONS)
+        self._producer = Producer(bootstrap, acks="all", linger_ms=linger_ms)
 
 
 class Member:
@@ -61,9 +69,10 @@ async def reading(*members: Member) -> AsyncIterator[None]:
         await asyncio.gather(*tasks, return_exceptions=True)
 
 
-async def main(bootstrap: str, topic: str) -> None:
+async def main(bootstrap: str, topic: str, linger_ms: str = "") -> None:
     members = [Member(bootstrap, topic), Member(bootstrap, topic)]
-    async with Load(bootstrap, topic, PARTITIONS) as load, reading(*members):
+    load = LightLoad(bootstrap, topic, int(linger_ms)) if linger_ms else Load(bootstrap, topic, PARTITIONS)
+    async with load, reading(*members):
         while await asyncio.to_thread(sys.stdin.readline):
             await load.more(MORE)
             print(f"{load.count} records are acknowledged", flush=True)

@@ -67,7 +67,7 @@ async def alice(browser, tmp_path, request):
     assert_no_traceback([cluster])
 
 
-@pytest.mark.parametrize("alice", ["en-US", "ko-KR"], indirect=True)
+@pytest.mark.parametrize("alice", [pytest.param("en-US", marks=pytest.mark.long), "ko-KR"], indirect=True)
 async def test_every_page_shows_her_part_or_a_note(alice):
     page = alice.page
     for number, path in enumerate([*SHOWN, *DENIED]):

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import pytest
+
 from raftkafka.client import Admin, Consumer, Producer, TopicPartition
 from tests.clusters import eventually
 from tests.console.browser import Visitor
@@ -57,6 +59,7 @@ async def _polled(consumer: Consumer) -> bool:
     return len(consumer.assignment()) == 2
 
 
+@pytest.mark.long
 async def test_offsets_are_reset_after_a_preview(visitor: Visitor) -> None:
     await written(visitor, "rewound")
     await commit(visitor, "rewinders", "rewound", 7, 8)

@@ -8,6 +8,8 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING, Final
 from urllib.parse import parse_qs, urlsplit
 
+import pytest
+
 from tests.clusters import eventually
 from tests.console.browser import Visitor
 
@@ -99,6 +101,7 @@ async def _rows(visitor: Visitor, count: int) -> bool:
     return await visitor.page.get_by_role("grid", name="Topics").locator(".grid-body > .grid-row").count() == count
 
 
+@pytest.mark.long
 async def test_both_languages_have_all_texts(visitor: Visitor) -> None:
     await visitor.open("/")
     english, korean = await visitor.page.evaluate(

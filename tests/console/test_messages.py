@@ -6,6 +6,8 @@ import csv
 import io
 import json
 
+import pytest
+
 from raftkafka.client import Consumer, Producer, TopicPartition
 from tests.clusters import eventually
 from tests.console.browser import Visitor
@@ -87,6 +89,7 @@ async def test_messages_are_found_by_offset_time_key_and_text(visitor: Visitor) 
     await page.get_by_text("No messages to show.").wait_for()
 
 
+@pytest.mark.long
 async def test_a_message_is_shown_as_json_and_in_hex(visitor: Visitor) -> None:
     await written(visitor, "shown", 1)
     async with Producer(visitor.cluster.bootstrap) as producer:
@@ -117,6 +120,7 @@ async def test_more_pages_of_messages(visitor: Visitor) -> None:
     await visitor.row("Messages", "0-149").wait_for()
 
 
+@pytest.mark.long
 async def test_a_message_is_produced_and_a_client_reads_it(visitor: Visitor) -> None:
     await visitor.cluster.create_topic("produced", partitions=2)
     await visitor.open("/topics/produced")

@@ -32,6 +32,7 @@ async def test_a_topic_is_created_with_its_settings(visitor: Visitor) -> None:
     await visitor.shows("/topics/made-here")
     topic = await visitor.cluster.has_leaders("made-here")
     assert [len(each.replica_nodes) for each in topic.partitions] == [2] * 4
+    await visitor.cluster._replicas_have_logs("made-here")
     assert await config_of(visitor, "made-here", "retention.ms") == "123456789"
     assert await config_of(visitor, "made-here", "cleanup.policy") == "compact"
     await visitor.screenshot("topic")
@@ -96,6 +97,7 @@ async def test_several_topics_grow_at_once(visitor: Visitor) -> None:
         assert len((await visitor.cluster.has_leaders(name)).partitions) == 3
 
 
+@pytest.mark.long
 async def test_a_topic_is_deleted_only_when_its_name_is_typed(visitor: Visitor) -> None:
     await visitor.cluster.create_topic("doomed")
     await visitor.open("/topics/doomed")

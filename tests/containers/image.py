@@ -22,7 +22,15 @@ REPOSITORY = Path(__file__).parents[2]
 CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "raftkafka" / "image"
 TOOLS = ("mmdebstrap", "buildah", "runc", "ip", "unshare")
 
-_SOURCES = (".dockerignore", "pyproject.toml", "setup.py", "deploy/Containerfile", "deploy/image", "raftkafka")
+_SOURCES = (
+    ".dockerignore",
+    "pyproject.toml",
+    "setup.py",
+    "requirements.lock",
+    "deploy/Containerfile",
+    "deploy/image",
+    "raftkafka",
+)
 _BUILDAH = ("buildah", "--root", str(CACHE / "storage"), "--runroot", str(CACHE / "run"))
 _SLIM = ("exclude=/usr/share/man/*", "exclude=/usr/share/locale/*", "exclude=/usr/share/doc/*", "include=/usr/share/doc/*/copyright")  # fmt: skip
 _APT_SOURCES = ("sources.list", "sources.list.d/debian.sources", "sources.list.d/ubuntu.sources")

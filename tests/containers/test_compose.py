@@ -99,6 +99,7 @@ def test_confluent_with_zookeeper(engine):
     assert consume(engine, 29092, 1) == {b"a"}
 
 
+@pytest.mark.long
 def test_confluent_with_tls_logins_and_acls(engine, files):
     up(engine, STYLES / "confluent-secure.yaml")
     trust = {"ssl.ca.location": str(files / "stranger-ca.pem")}

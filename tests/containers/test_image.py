@@ -15,6 +15,7 @@ from tests.containers.image import REPOSITORY
 QUICK_GROUPS = {"KAFKA_GROUP_INITIAL_REBALANCE_DELAY_MS": "0"}
 
 
+@pytest.mark.long
 def test_without_variables_one_node_runs_as_process_1_and_keeps_its_records(engine):
     mounts = {"/var/lib/kafka/data": engine.volume("data", "/var/lib/kafka/data")}
     engine.publish(9092, "kafka", 9092)
@@ -34,6 +35,7 @@ def test_without_variables_one_node_runs_as_process_1_and_keeps_its_records(engi
     assert consume(engine, 9092, 2) == {b"first", b"second"}
 
 
+@pytest.mark.long
 def test_it_has_every_compiled_module_and_all_byte_code_but_no_compiler(engine):
     root = engine.image.root
     [package] = root.glob("opt/raftkafka/lib/python*/site-packages/raftkafka")
@@ -43,6 +45,7 @@ def test_it_has_every_compiled_module_and_all_byte_code_but_no_compiler(engine):
     assert not [each for each in ("cc", "gcc", "ld") if os.path.lexists(root / "usr/bin" / each)]
 
 
+@pytest.mark.long
 def test_any_user_of_group_0_runs_it_from_a_mounted_file(engine, tmp_path):
     (tmp_path / "server.properties").write_text("node.id=4\nlisteners=PLAINTEXT://:9092\nnum.partitions=2\n")
     node = engine.run(
@@ -68,6 +71,7 @@ def test_kafkas_own_commands_format_and_start_it(engine):
 
 
 @pytest.mark.parametrize(("token", "status"), [("", 404), ("sixteen-characters-or-more", 401)])
+@pytest.mark.long
 def test_the_console_opens_only_with_a_token(engine, token, status):
     engine.publish(9644, "kafka", 9644)
     engine.run(env={"KAFKA_HTTP_LISTENER": "HTTP://:9644", "KAFKA_HTTP_AUTH_TOKEN": token}).wait_for_log()
@@ -88,6 +92,7 @@ def get(path, token):
             return error.code
 
 
+@pytest.mark.long
 def test_a_security_variable_that_cannot_be_applied_ends_it_with_one_line(engine):
     node = engine.run(env={"KAFKA_AUTHORIZER_CLASS_NAME": "com.example.Authorizer"})
     assert node.wait() == 78

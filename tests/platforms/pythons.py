@@ -7,6 +7,7 @@ import re
 import sys
 import tempfile
 import tomllib
+from functools import partial
 from pathlib import Path
 from typing import Final
 
@@ -30,7 +31,7 @@ CORE: Final = (
     "tests/integration/test_native_transactions.py",
     "tests/platforms/test_this_python.py",
 )
-"""The code that depends most on the interpreter. Tests marked `long` are left out."""
+"""The code that depends most on the interpreter. Tests of the level `release` are left out."""
 
 _NEEDED: Final = re.compile(r"pytest|hypothesis|setuptools|kafka-python")
 """Clients with compiled code are left out: their wheels for a new interpreter appear late."""
@@ -41,19 +42,24 @@ _REFERENCE_CODEC: Final = "lz4"
 def main() -> int:
     parser = argparse.ArgumentParser(prog="make test-pythons", description=__doc__)
     parser.add_argument("pythons", nargs="*", type=interpreter_name, help="for example 3.12 3.14t (default: all)")
-    return run_on_each(run_core, parser.parse_args().pythons)
+    parser.add_argument("--short", action="store_true", help="of the unit tests, run only those of the level `core`")
+    options = parser.parse_args()
+    return run_on_each(partial(run_core, short=options.short), options.pythons)
 
 
-def run_core(name: str, interpreter: Path) -> str:
+def run_core(name: str, interpreter: Path, *, short: bool = False) -> str:
     with tempfile.TemporaryDirectory(prefix=f"raftkafka-{name}-") as directory:
         # A copy keeps this interpreter's compiled modules out of the checkout.
         source = Path(directory, "source")
         copy_sources(source, (*SOURCES, "tests", "benchmarks"))
         python = create_environment(interpreter, Path(directory, "environment"))
         pip_install(python, "--editable", f"{source}[otel,zookeeper]", *_requirements(), _REFERENCE_CODEC)
-        pytest = [python, "-m", "pytest", "-q", "-rfE", "-m", "not long", *CORE]
-        # Tests of the compiled modules are skipped on free-threaded builds; `test_this_python` checks that they load.
-        step("the tests", *pytest, cwd=source, RAFTKAFKA_EXAMPLES="0.1", RAFTKAFKA_SKIPS="")
+        unit = [each for each in CORE if each.startswith("tests/unit/")]
+        others = [each for each in CORE if each not in unit]
+        for levels, tests in (("core" if short else "core,long", unit), ("core,long", others)):
+            pytest = [python, "-m", "pytest", "-q", "-rfE", "--level", levels, *tests]
+            # Free-threaded builds skip the tests of the compiled modules; `test_this_python` checks that they load.
+            step("the tests", *pytest, cwd=source, RAFTKAFKA_EXAMPLES="0.1", RAFTKAFKA_SKIPS="")
         for scenario in ("import_every_module", "fail_over"):
             step(f"the scenario {scenario}", python, "-m", "tests.platforms.scenarios", scenario, cwd=source)
     return "passed"

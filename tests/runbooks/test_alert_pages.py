@@ -29,7 +29,7 @@ PAGES = sorted(
     }
 )
 QUICK = "node-down"
-"""`make test` runs only this page. Breaking and repairing a cluster for each of the others takes minutes."""
+"""CI runs only this page. Breaking and repairing a cluster for each of the others takes minutes."""
 LINKS = "link-lagging"
 """This page needs a second cluster."""
 AT_RISK = "at-risk"
@@ -42,6 +42,7 @@ def page(name: str) -> str:
 
 
 @pytest.mark.parametrize("name", PAGES)
+@pytest.mark.long
 def test_every_alert_has_a_page_of_one_form(name: str) -> None:
     text = page(name)
     positions = [text.index(part) for part in ("# RaftKafka", "**It means:**", *HEADINGS)]
@@ -51,13 +52,12 @@ def test_every_alert_has_a_page_of_one_form(name: str) -> None:
     assert f"]({name}.md)" in page("README")
 
 
-@pytest.mark.release
 @pytest.mark.integration
 @pytest.mark.timeout(600)
 @pytest.mark.parametrize(
     "pages",
     [
-        pytest.param([QUICK], id=QUICK),
+        pytest.param([QUICK], id=QUICK, marks=pytest.mark.long),
         pytest.param([AT_RISK], id=AT_RISK),
         pytest.param([page for page in PAGES if page not in (QUICK, LINKS, AT_RISK)], id="others"),
     ],
@@ -95,7 +95,6 @@ async def test_every_command_works(cluster: Cluster, tmp_path: Path, pages: list
         await cluster.wait_isr_full("orders")
 
 
-@pytest.mark.release
 @pytest.mark.integration
 @pytest.mark.timeout(300)
 async def test_every_command_for_links_works(new_cluster, tmp_path: Path) -> None:
@@ -145,6 +144,7 @@ async def prepare(cluster: Cluster) -> None:
         await consumer.commit(dict.fromkeys(places, 20))
 
 
+@pytest.mark.long
 def test_what_is_printed_is_compared() -> None:
     assert not_printed(["a ... c", "d"], "x\na b c\nd\n") is None
     assert not_printed(["d", "a ... c"], "x\na b c\nd\n") == "a ... c"
@@ -152,6 +152,7 @@ def test_what_is_printed_is_compared() -> None:
     assert not_printed(["3 fenced"], "3 active") == "3 fenced"
 
 
+@pytest.mark.long
 def test_steps_of_a_page() -> None:
     text = "x\n<!-- test: kill 3 -->\n```console\n$ one \\\n> two\nout\n$ three   # exits with 7\n```\n```sh\n$ not ours\n```\n"
     kill, one, three = steps(text)

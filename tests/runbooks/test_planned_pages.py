@@ -35,6 +35,7 @@ PROPERTIES = {"offsets.topic.num.partitions": "3"}
 
 
 @pytest.mark.parametrize("name", PLANNED)
+@pytest.mark.long
 def test_pages_have_one_form_and_a_test(name: str) -> None:
     text = (RUNBOOKS / f"{name}.md").read_text(encoding="utf-8")
     positions = [text.index(part) for part in ("# ", "**What it is for:**", "**Never**", "## How to know it is over")]
@@ -85,7 +86,6 @@ async def run(
         raise AssertionError(f"{name}.md: {error}") from error
 
 
-@pytest.mark.release
 async def test_a_backup_made_under_writes_brings_back_what_was_acknowledged_before(
     new_cluster: ClusterFactory, tmp_path: Path
 ) -> None:
@@ -124,7 +124,6 @@ async def test_a_backup_made_under_writes_brings_back_what_was_acknowledged_befo
         await more.end()
 
 
-@pytest.mark.release
 async def test_a_dead_node_is_replaced_while_records_come_in(new_cluster: ClusterFactory, tmp_path: Path) -> None:
     cluster = new_cluster(3, PROPERTIES)
     await prepared(cluster)
@@ -141,7 +140,6 @@ async def test_a_dead_node_is_replaced_while_records_come_in(new_cluster: Cluste
     await are_equal_on_all_disks(cluster)
 
 
-@pytest.mark.release
 async def test_a_cluster_grows_while_records_come_in(new_cluster: ClusterFactory, tmp_path: Path) -> None:
     cluster = new_cluster(5, PROPERTIES)
     voters = ",".join(f"{each}@{HOST}:{cluster.place(each).ports.raft}" for each in (1, 2, 3))
@@ -213,7 +211,6 @@ def replaced(path: Path, old: str, new: str) -> None:
     path.write_text(text.replace(old, new), encoding="utf-8")
 
 
-@pytest.mark.release
 async def test_another_version_and_back_while_records_come_in(tmp_path: Path, request: pytest.FixtureRequest) -> None:
     cluster = VersionedCluster(tmp_path / "cluster", 3, PROPERTIES)
     request.addfinalizer(cluster.close)
@@ -257,7 +254,6 @@ async def test_another_version_and_back_while_records_come_in(tmp_path: Path, re
     await are_equal_on_all_disks(cluster)
 
 
-@pytest.mark.release
 async def test_files_of_another_cluster_keep_their_records_and_offsets(
     new_cluster: ClusterFactory, tmp_path: Path
 ) -> None:
@@ -319,7 +315,6 @@ async def test_files_of_another_cluster_keep_their_records_and_offsets(
     await are_equal_on_all_disks(cluster)
 
 
-@pytest.mark.release
 async def test_the_files_of_a_compacted_topic_keep_records_that_are_older_than_the_retention(
     new_cluster: ClusterFactory, tmp_path: Path
 ) -> None:

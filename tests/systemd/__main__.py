@@ -28,11 +28,12 @@ def main() -> int:
     parser = argparse.ArgumentParser(description="Run raftkafka under a really booted systemd, in a container.")
     parser.add_argument("--transcript", type=Path, help="write what happened to this page")
     parser.add_argument("--archive", type=Path, help="take this archive of `make dist` in place of making one")
+    parser.add_argument("--short", action="store_true", help="no watchdog, rolling restart, reboot or removal")
     options = parser.parse_args()
     reason = why_no_machine()
     if reason is not None:
         print(f"skipped: {reason}", file=sys.stderr)
-        return 0
+        return 1 if os.environ.get("RAFTKAFKA_SKIPS") == "refused" else 0
     began = time.monotonic()
     with tempfile.TemporaryDirectory() as scratch:
         archive = options.archive or make_archive(Path(scratch))
@@ -42,7 +43,7 @@ def main() -> int:
         with Machine() as machine:
             version = machine.run("systemctl", "--version").stdout.splitlines()[0]
             transcript.say(f"The target machine runs `{version}`.")
-            Story(machine, archive, transcript).tell()
+            Story(machine, archive, transcript).tell(short=options.short)
     took_s = time.monotonic() - began
     print(f"\nall as it should be, in {took_s:.0f} s", flush=True)
     if options.transcript:

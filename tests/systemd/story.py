@@ -29,7 +29,8 @@ class Story:
         self._page = transcript
         self._records = 0
 
-    def tell(self) -> None:
+    def tell(self, *, short: bool = False) -> None:
+        left_out = (self.watchdog, self.rolling_restart, self.reboot, self.uninstall) if short else ()
         for chapter in (
             self.install,
             self.one_node,
@@ -44,6 +45,8 @@ class Story:
             self.reboot,
             self.uninstall,
         ):
+            if chapter in left_out:
+                continue
             began = time.monotonic()
             chapter()
             print(f"({time.monotonic() - began:.0f} s)", flush=True)
@@ -144,6 +147,7 @@ class Story:
         assert "Job for raftkafka@3.service failed" in refused
         shown = self.run("systemctl show raftkafka@3 -p ActiveState,Result,ExecMainStatus")
         assert shown.split() == ["Result=exit-code", "ExecMainStatus=78", "ActiveState=failed"]
+        self.quietly("journalctl --sync")
         said = self.run("journalctl -q --no-pager -o cat -u raftkafka@3 -p crit -n 1")
         assert "server-3.properties:" in said
         assert "log.retention.hours" in said
