@@ -16,12 +16,30 @@ from tests.histories.link import Broker
 from tests.histories.playing import Player, play
 from tests.histories.resuming import unaffected
 from tests.histories.step import Step
+from tests.histories.steps.membership import WaitingStep
 from tests.histories.storing import load
 from tests.histories.tally import Tally
 from tests.histories.turns import Turns
 
 AT_ONCE: Final = 16
-KAFKAS_RETRIES: Final = 3
+RETRIES: Final = 3
+
+
+async def common_versions(node: Broker, kafka: Broker) -> dict[str, range]:
+    ours, kafkas = await node.versions(), await kafka.versions()
+    return {
+        api: range(max(ours[api].start, kafkas[api].start), min(ours[api].stop, kafkas[api].stop))
+        for api in ours.keys() & kafkas.keys()
+    }
+
+
+def _may_be_early(found: Difference) -> bool:
+    """Whether the step may have looked at our node too soon, because no response marks the end of the work.
+
+    That holds for a request that may stay without a response, and for the progress of a share group.
+    """
+    is_progress = found.field in ("start", "lag") and f"{found.place} lag" in found.our_answers[-1]
+    return is_progress or (isinstance(found.step, WaitingStep) and found.key != "failure")
 
 
 async def replayed(paths: list[Path], broker: Broker, turns: Turns | None = None) -> list[Difference | None]:
@@ -29,8 +47,12 @@ async def replayed(paths: list[Path], broker: Broker, turns: Turns | None = None
     turns = turns or Turns()
 
     async def replay(history: list[Step], kafkas: list[Answer]) -> Difference | None:
-        async with turns.of(history):
-            return first_difference(history, await play(history, broker), kafkas)
+        for retry in range(1 + RETRIES):
+            async with turns.of(history, is_alone=retry > 0):
+                found = first_difference(history, await play(history, broker), kafkas)
+            if found is None or not (broker.is_kafka or _may_be_early(found)):
+                break
+        return found
 
     return await asyncio.gather(*[replay(*load(path)) for path in paths])
 
@@ -64,11 +86,7 @@ class Judge:
         return (await self._compare(history))[-1].unlisted
 
     async def search(self, seeds: Iterable[int]) -> None:
-        ours, kafkas = await self._ours.versions(), await self._kafka.versions()
-        versions = {
-            api: range(max(ours[api].start, kafkas[api].start), min(ours[api].stop, kafkas[api].stop))
-            for api in ours.keys() & kafkas.keys()
-        }
+        versions = await common_versions(self._ours, self._kafka)
         histories = [(seed, history_of(seed, versions, with_rights=self._kafka.has_rights)) for seed in seeds]
         # A history that needs the brokers for itself waits until all others have ended, so such histories come last.
         waiting = iter(sorted(histories, key=lambda each: any(step.is_global for step in each[1])))
@@ -100,13 +118,11 @@ class Judge:
     async def _is_chance(self, found: Difference) -> bool:
         """Whether Kafka gives our answers when it has nothing else to do.
 
-        Our node gets no retry, so a race in it counts. The exception is the progress of a share group, which it may store
-        after its response.
+        Our node plays again only if the step may have been early, so any other race in it counts as a difference.
         """
-        may_be_late = found.field in ("start", "lag") and f"{found.place} lag" in found.our_answers[-1]
-        for _ in range(0 if "failure" in found.our_answers[-1] else KAFKAS_RETRIES):
+        for _ in range(0 if "failure" in found.our_answers[-1] else RETRIES):
             async with self._turns.of(found.history, is_alone=True):
-                ours = await play(found.history, self._ours) if may_be_late else found.our_answers
+                ours = await play(found.history, self._ours) if _may_be_early(found) else found.our_answers
                 results = comparisons(found.history, ours, await play(found.history, self._kafka))
             if len(results) == len(found.history) and results[-1].unlisted is None:
                 return True

@@ -8,7 +8,7 @@ from types import SimpleNamespace
 import pytest
 
 from tests.histories import comparing
-from tests.histories.judging import KAFKAS_RETRIES, Judge
+from tests.histories.judging import RETRIES, Judge
 from tests.histories.known import Known
 from tests.histories.link import NoResponseError
 from tests.histories.resuming import unaffected
@@ -80,7 +80,7 @@ async def test_a_skipped_step_is_not_compared():
 
 @pytest.mark.parametrize("slip", ["late", "hangs"])
 async def test_only_kafka_gets_more_tries(slip):
-    judge, _ = await judged("g1 g2", {}, {"g1": [slip] * KAFKAS_RETRIES})
+    judge, _ = await judged("g1 g2", {}, {"g1": [slip] * RETRIES})
     assert (judge.found, list(judge.unsteady), counts(judge)) == ({}, [1], [2, 1, 0, 0])
     for scripts in (({"g1": [slip]}, {}), ({}, {"g1": repeat(slip)})):
         judge, _ = await judged("g1 g2", *scripts)

@@ -19,7 +19,13 @@ def places_of(client: Client, rows: Iterable[Any]) -> list[str]:
 
 def described_consumers(client: Client, found: Any) -> Answer:
     """`unordered` counts the members that `range` sorts by a random id."""
-    members = sorted(found.members, key=lambda each: (client.label(each.member_id), each.instance_id or ""))
+
+    def order(member: Any) -> tuple[Any, ...]:
+        """Members that were never told their ids have the same label."""
+        topics, target = client.own(member.subscribed_topic_names), member.target_assignment.topic_partitions
+        return client.label(member.member_id), member.instance_id or "", topics, places_of(client, target)
+
+    members = sorted(found.members, key=order)
 
     def by_member(show: Any) -> list[Any]:
         return [[client.label(each.member_id), show(each)] for each in members]

@@ -19,6 +19,10 @@ from tests.histories.steps.share_views import described_workers
 
 NEVER_MS: Final = 300_000
 """No session and no rebalance times out during a history."""
+_OVERTAKERS_MAX: Final = 12
+"""A busy raftkafka node may pause a request and serve later ones (ADR 37). A request that this many have passed is taken
+to wait for its group.
+"""
 
 
 @step
@@ -72,8 +76,11 @@ class WaitingStep(MemberStep):
         link = await self.sender(client).borrow()
         link.send(self.api, self.version, **values)
         group.waiting[self.api, values["member_id"] or object()] = self, link
-        # A broker that reads two connections at once may serve either first, but not a request that is sent later.
-        await _round_trip(client, self.group)
+        # Kafka may serve either of two connections first, but not a request that is sent later.
+        for _ in range(1 if client.broker.is_kafka else _OVERTAKERS_MAX):
+            await _round_trip(client, self.group)
+            if not link.is_waiting:
+                break
         if group.is_consumer_group and group.state != "Empty":
             # The response waits only for its commit, even if the request has begun a downgrade and its rebalance.
             await settled("the response", lambda: _round_trip(client, self.group), lambda _: not link.is_waiting)
