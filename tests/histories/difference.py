@@ -27,6 +27,24 @@ class Difference:
         return list(zip(self.history[:-1], self.kafkas_answers, strict=False))
 
     @property
+    def our_past(self) -> list[tuple[Any, Answer]]:
+        """The earlier steps, with our answers. The comparison has accepted them."""
+        return list(zip(self.history[:-1], self.our_answers, strict=False))
+
+    @property
+    def our_answer(self) -> Answer:
+        return self.our_answers[-1]
+
+    @property
+    def kafkas_answer(self) -> Answer:
+        return self.kafkas_answers[-1]
+
+    @property
+    def subject(self) -> str:
+        """The key without its field."""
+        return self.key.rpartition(" ")[0]
+
+    @property
     def place(self) -> str:
         """The partition, if the key has one."""
         return self.key.partition(" ")[0].replace("'", "")

@@ -1,7 +1,7 @@
 """The differences from Apache Kafka that stay, each with its reason. `docs/kafka-differences.md` is made from this list.
 
-Prefer a change to the product over a new entry. An entry that histories can reach has a matcher in one of the
-`*matchers.py`, which accepts as little as possible.
+Prefer a change to the product over a new entry. An entry that histories can reach has a matcher in `expected/`, which
+computes raftkafka's answer, and an example with a wrong answer in `examples/`.
 """
 
 from __future__ import annotations
@@ -10,8 +10,8 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Final
 
-from tests.histories import consumer_matchers, matchers, share_matchers
 from tests.histories.difference import Difference
+from tests.histories.expected import consumers, coordinators, migrations, reads, shares, writes
 
 
 @dataclass(frozen=True)
@@ -59,21 +59,21 @@ KNOWN: Final = (
         "consumer protocol: assignors",
         "`uniform` may give a member other partitions than in Kafka. So may `range`, if the broker has chosen the member ids.",
         "Several assignments are equally even, and Kafka's choice depends on random ids.",
-        consumer_matchers.other_targets,
+        consumers.other_targets,
         diverges=True,
     ),
     Known(
         "consumer protocol: empty subscription",
         "A member without topics does not affect the others. In Kafka, its join can leave all members without partitions, or give it some.",
         "Every subscribed partition needs an owner.",
-        consumer_matchers.empty_subscription_empties_targets,
+        consumers.empty_subscription_empties_targets,
         diverges=True,
     ),
     Known(
         "consumer protocol: repeated assignment",
         "Every heartbeat response has the assignment until the member has reported it. Kafka sends it once.",
         "After a lost response, the rebalance would hang until its timeout.",
-        consumer_matchers.assignment_is_repeated,
+        consumers.assignment_is_repeated,
     ),
     Known(
         "consumer protocol: revocation",
@@ -81,7 +81,7 @@ KNOWN: Final = (
         "An owned list from before that report releases nothing.",
         "librdkafka reports nothing as owned until it has applied its first assignment. Kafka takes that for a release, and "
         "gives the partition a second owner.",
-        consumer_matchers.revocation_waits_for_report,
+        consumers.revocation_waits_for_report,
         diverges=True,
     ),
     Known(
@@ -89,7 +89,7 @@ KNOWN: Final = (
         "A member that still has to release partitions loses those of a topic that it has left after that release. Kafka "
         "takes them at once.",
         "A member has one revocation at a time, with one deadline.",
-        consumer_matchers.revocation_is_not_extended,
+        consumers.revocation_is_not_extended,
         diverges=True,
     ),
     Known(
@@ -97,13 +97,13 @@ KNOWN: Final = (
         "A heartbeat with the member's previous epoch gets the current epoch and assignment, even if it has no owned list "
         "or lists partitions of a deleted or unsubscribed topic. Kafka then responds with FENCED_MEMBER_EPOCH.",
         "A lost response must not fence a healthy member.",
-        consumer_matchers.previous_epoch_is_answered,
+        consumers.previous_epoch_is_answered,
     ),
     Known(
         "consumer protocol: progress after a lost response",
         "A heartbeat with the previous epoch may change the subscription, but does not move the member towards its target.",
         "If that response were lost too, the member would be two epochs behind and be fenced.",
-        consumer_matchers.previous_epoch_moves_no_member,
+        consumers.previous_epoch_moves_no_member,
         diverges=True,
     ),
     Known(
@@ -111,7 +111,7 @@ KNOWN: Final = (
         "If a subscribed topic changes while the group is Assigning, the pending target covers the change. Kafka first "
         "raises the group epoch again.",
         "No member has seen a target for the pending epoch.",
-        consumer_matchers.topic_change_shares_an_epoch,
+        consumers.topic_change_shares_an_epoch,
         diverges=True,
     ),
     Known(
@@ -119,7 +119,7 @@ KNOWN: Final = (
         "A cooperative classic member keeps the unassigned partitions that it owned at its last join, until it releases them. "
         "Kafka gives them to other members at once.",
         "The member may still be reading them.",
-        consumer_matchers.upgrade_keeps_owned_partitions,
+        migrations.upgrade_keeps_owned_partitions,
         diverges=True,
     ),
     Known(
@@ -128,7 +128,7 @@ KNOWN: Final = (
         "computes a target. Kafka does so only if the joining member changes the subscriptions.",
         "In Kafka, the group can become Stable with partitions that have no owner. The upgrade fails there with "
         "UNKNOWN_SERVER_ERROR if a member lacks the group's last protocol.",
-        consumer_matchers.upgrade_computes_a_target,
+        migrations.upgrade_computes_a_target,
         diverges=True,
     ),
     Known(
@@ -136,14 +136,14 @@ KNOWN: Final = (
         "A refused heartbeat leaves a classic group's waiting joins and syncs alone. Kafka fails them with "
         "REBALANCE_IN_PROGRESS.",
         "A refused request changes nothing.",
-        consumer_matchers.refused_upgrade_releases_nothing,
+        migrations.refused_upgrade_releases_nothing,
         diverges=True,
     ),
     Known(
         "consumer protocol: repeated static join",
         "A static member may join again under the same member id. Kafka responds with UNRELEASED_INSTANCE_ID.",
         "A client repeats its join after a lost response, and that error would end it.",
-        consumer_matchers.repeated_static_join,
+        consumers.repeated_static_join,
         diverges=True,
     ),
     Known(
@@ -151,21 +151,21 @@ KNOWN: Final = (
         "A member that joins again under its id with a new instance id gets its partitions in that response. Kafka's "
         "response lacks them.",
         "No other member holds them.",
-        consumer_matchers.member_becomes_static,
+        consumers.member_becomes_static,
         diverges=True,
     ),
     Known(
         "consumer protocol: join with the ids of two members",
         "A join with one member's id and another's instance id fails with UNRELEASED_INSTANCE_ID. Kafka merges the two.",
         "Kafka forgets the partitions of the first member, which may still be reading them.",
-        consumer_matchers.join_as_two_members,
+        consumers.join_as_two_members,
         diverges=True,
     ),
     Known(
         "consumer protocol: assignments after a downgrade",
         "Until the classic group has rebalanced, its members keep the partitions that they held. Kafka records their targets.",
         "If the group is upgraded again in that time, Kafka's record gives a partition to a member that was never told.",
-        consumer_matchers.assignments_after_downgrade,
+        migrations.assignments_after_downgrade,
         diverges=True,
     ),
     Known(
@@ -177,7 +177,7 @@ KNOWN: Final = (
         "consumer protocol: refused JoinGroup",
         "A JoinGroup with an unknown member id leaves an empty group as it is. Kafka drops the group from memory, or makes it a classic one.",
         "A refused request changes nothing, and the group may have offsets.",
-        consumer_matchers.refused_join_keeps_empty_group,
+        migrations.refused_join_keeps_empty_group,
         diverges=True,
     ),
     Known(
@@ -191,14 +191,14 @@ KNOWN: Final = (
         "last member with the consumer protocol, or else gives that member an older generation. A group also becomes classic if that "
         "last member joins again under its id with the classic protocol. In Kafka it stays a consumer group.",
         "Members may still be waiting for partitions, which only a rebalance gives them in a classic group.",
-        consumer_matchers.downgrade_rebalances,
+        migrations.downgrade_rebalances,
         diverges=True,
     ),
     Known(
         "consumer protocol: leader after a downgrade",
         "Another member than in Kafka may lead the classic group.",
         "Kafka's choice depends on random ids.",
-        consumer_matchers.leader_after_downgrade,
+        migrations.leader_after_downgrade,
         diverges=True,
     ),
     Known(
@@ -212,7 +212,7 @@ KNOWN: Final = (
         "A regex that is very long or has large nested repeats, such as `(a{100}){100}`, fails with "
         "INVALID_REGULAR_EXPRESSION. Kafka accepts it.",
         "Compiling and matching it would delay all other requests.",
-        consumer_matchers.regex_is_refused,
+        consumers.regex_is_refused,
     ),
     Known(
         "share groups: assignment",
@@ -226,7 +226,7 @@ KNOWN: Final = (
         "A group has all partitions of a topic from the moment at which it has one. Those that a reset did not name follow "
         "`share.auto.offset.reset`. Kafka adds them at the next heartbeat, and starts them at 0.",
         "The lag of a new partition shows while the group has no members, and a reset affects only what it names.",
-        share_matchers.group_knows_whole_topics,
+        shares.group_knows_whole_topics,
         diverges=True,
     ),
     Known(
@@ -234,25 +234,32 @@ KNOWN: Final = (
         "The start offset is stored before the first fetch is answered, and with each later change. Kafka's is unknown until "
         "the first acknowledgement, and stays behind afterwards. It does not pass a deleted record that a member still holds, so other "
         "members cannot acknowledge that record. "
-        "The lag is never negative, and omits deleted and skipped "
+        "It passes other deleted records at the next fetch, or earlier. The lag is never negative, and omits deleted and skipped "
         "offsets.",
         "The figures show the work that is left.",
-        share_matchers.offsets_are_current,
-        diverges=share_matchers.changes_holders,
+        shares.offsets_are_current,
+        diverges=shares.changes_holders,
     ),
     Known(
         "share groups: a group that is away",
         "`share.auto.offset.reset` is applied once. Kafka applies it again if all members disconnect before an "
         "acknowledgement. A reset takes effect at once, even if a former member is still connected.",
         "With `latest`, Kafka skips the records that arrive while the group is away.",
-        share_matchers.start_is_kept,
+        shares.start_is_kept,
         diverges=True,
     ),
     Known(
         "share groups: `latest` with `read_committed`",
         "A new group starts at the last stable offset. In Kafka it starts at the high watermark.",
         "A transaction that commits after the group has begun is new to it.",
-        share_matchers.latest_is_stable,
+        shares.latest_is_stable,
+        diverges=True,
+    ),
+    Known(
+        "share groups: deleted records",
+        "A record below the log start is never delivered. Kafka can deliver the whole batch that contains the log start.",
+        "DeleteRecords has removed the record.",
+        shares.deleted_records_stay_deleted,
         diverges=True,
     ),
     Known(
@@ -262,8 +269,8 @@ KNOWN: Final = (
         "records. Kafka finishes the range of an earlier delivery, and also halves repeated deliveries by those ranges. "
         "A response has at most 500 ranges of one partition.",
         "The records, their order and their delivery counts are the same.",
-        share_matchers.response_has_other_size,
-        diverges=share_matchers.changes_holders,
+        shares.response_has_other_size,
+        diverges=shares.changes_holders,
     ),
     Known(
         "share groups: locks and retries",
@@ -278,28 +285,34 @@ KNOWN: Final = (
         "UNKNOWN_TOPIC_OR_PARTITION for one that the group has not subscribed to. With `by_duration` and no such record, "
         "it starts at the end, where Kafka fails with OFFSET_NOT_AVAILABLE.",
         "Kafka's code depends on what it has in memory. For a refused fetch it may send UNKNOWN_SERVER_ERROR, or no error.",
-        share_matchers.refusal_has_other_code,
+        shares.refusal_has_other_code,
+    ),
+    Known(
+        "share groups: an offset in two ranges",
+        "A request that renews the lock of one offset twice fails with INVALID_RECORD_STATE. Kafka accepts it.",
+        "The ranges of a request must not overlap, whatever their types.",
+        shares.offset_is_renewed_twice,
     ),
     Known(
         "share groups: UNKNOWN_SERVER_ERROR",
         "An acknowledgement of offsets that nobody has fetched fails only for its partition. With `read_committed`, a group "
         "can start inside an aborted batch. Kafka can respond to both with UNKNOWN_SERVER_ERROR.",
         "The first is the client's fault, and the second is none.",
-        share_matchers.kafka_fails_inside,
+        shares.kafka_fails_inside,
         diverges=True,
     ),
     Known(
         "share groups: hidden topics",
         "A refused AlterShareGroupOffsets has the topic's id only if the user may describe the topic.",
         "Kafka tells every user which topics exist.",
-        share_matchers.hidden_topic_has_no_id,
+        shares.hidden_topic_has_no_id,
     ),
     Known(
         "share groups: dead letters",
         "A letter keeps the record's headers, and has `__dlq.errors.topic.id`. If it lacks the key and value, it has "
         "`__dlq.errors.omitted`. A failed record waits until its letter is committed, whatever is wrong with the topic.",
         "Kafka drops the record if it cannot write the letter. `rk group redrive` needs the headers.",
-        share_matchers.letters_have_more_headers,
+        shares.letters_have_more_headers,
     ),
     Known(
         "share groups: coordinator of the state",
@@ -310,7 +323,7 @@ KNOWN: Final = (
         "very long strings",
         "A request of a flexible version with a string of 32 KiB to 1 MiB gets a response. Kafka closes the connection.",
         "The client can show the error to its user.",
-        consumer_matchers.long_string_is_answered,
+        consumers.long_string_is_answered,
         is_about_rights=True,
     ),
     Known(
@@ -344,40 +357,40 @@ KNOWN: Final = (
         "InitProducerId during a transaction",
         "The broker holds the request while it aborts the open transaction. Kafka responds with CONCURRENT_TRANSACTIONS.",
         "The producer gets the same id and epoch without a retry.",
-        matchers.init_is_held,
+        coordinators.init_is_held,
     ),
     Known(
         "repeated batches",
         "The response to a batch that is already stored has no append time, unless the topic uses `LogAppendTime`. Kafka "
         "sends the largest timestamp of the batch.",
         "A client would report that value as the timestamp of every record in the batch.",
-        matchers.time_of_duplicate,
+        writes.time_of_duplicate,
     ),
     Known(
         "JoinGroup",
         "A client that got its member id without an instance id, and then joins with one, gets UNKNOWN_MEMBER_ID or "
         "FENCED_INSTANCE_ID instead of UNKNOWN_SERVER_ERROR.",
         "The fault is in the request.",
-        matchers.join_with_late_instance_id,
+        coordinators.join_with_late_instance_id,
     ),
     Known(
         "OffsetCommit to an unknown group",
         "A member's commit fails with ILLEGAL_GENERATION in every version. Kafka sends GROUP_ID_NOT_FOUND from version 9 on.",
         "ILLEGAL_GENERATION makes a consumer join again, while GROUP_ID_NOT_FOUND ends it.",
-        matchers.commit_to_no_group,
+        coordinators.commit_to_no_group,
     ),
     Known(
         "OffsetFetch of all topics",
         "With `require_stable`, a partition whose first offset is in an open transaction gets UNSTABLE_OFFSET_COMMIT. Kafka "
         "leaves the partition out.",
         "A consumer that finds no offset starts from its reset position, and may process records twice.",
-        matchers.first_offset_is_unstable,
+        coordinators.first_offset_is_unstable,
     ),
     Known(
         "InitProducerId with a stale epoch",
         "The request fails with PRODUCER_FENCED, and the open transaction goes on. Kafka aborts that transaction first.",
         "A fenced producer must not be able to abort the transaction of its successor.",
-        matchers.stale_init_spares_transaction,
+        coordinators.stale_init_spares_transaction,
         diverges=True,
     ),
     Known(
@@ -385,7 +398,7 @@ KNOWN: Final = (
         "In version 5, the request counts as a retry only if the last transaction had that epoch. Otherwise it fails with "
         "PRODUCER_FENCED. Kafka takes any such request for a retry.",
         "Kafka can acknowledge the commit of a fenced producer whose records were aborted.",
-        matchers.end_by_fenced_producer,
+        coordinators.end_by_fenced_producer,
         diverges=True,
     ),
     Known(
@@ -393,7 +406,7 @@ KNOWN: Final = (
         "A refused batch of an ended transaction does not affect the next transaction. Kafka can refuse the next batch, "
         "which has the right sequence number, with OUT_OF_ORDER_SEQUENCE_NUMBER.",
         "A delayed duplicate must not stop a healthy producer.",
-        matchers.write_after_late_batch,
+        writes.write_after_late_batch,
         diverges=True,
     ),
     Known(
@@ -401,7 +414,7 @@ KNOWN: Final = (
         "INVALID_REQUIRED_ACKS comes before other errors except a missing right, and the request adds no partition to a transaction. Kafka checks "
         "`acks` last.",
         "No retry of such a request can succeed.",
-        matchers.invalid_acks_come_first,
+        writes.invalid_acks_come_first,
         diverges=True,
     ),
     Known(
@@ -409,7 +422,7 @@ KNOWN: Final = (
         "An invalid batch may get its own error where Kafka reports a stale epoch or a missing transaction. It may also "
         "leave its partition out of the transaction.",
         "No retry of such a batch can succeed.",
-        matchers.invalid_batch_before_transaction,
+        writes.invalid_batch_before_transaction,
         diverges=True,
     ),
     Known(
@@ -417,26 +430,26 @@ KNOWN: Final = (
         "An invalid batch, or one for an unknown topic, gets its own error and does not count. Kafka fails the whole "
         "request with INVALID_PRODUCER_ID_MAPPING.",
         "Such a batch is refused before its producer is looked at.",
-        matchers.mixed_epochs_beside_other_error,
+        writes.mixed_epochs_beside_other_error,
         diverges=True,
     ),
     Known(
         "zstd before Produce version 7",
         "The batch fails with UNSUPPORTED_COMPRESSION_TYPE even if the topic has no such partition.",
         "No retry of such a batch can succeed.",
-        matchers.codec_before_partition,
+        writes.codec_before_partition,
     ),
     Known(
         "wrong offset deltas",
         "The records of an uncompressed batch are renumbered. Kafka stores them as they are.",
         "Consumers would see duplicate offsets, or offsets of other batches.",
-        matchers.renumbered_records,
+        reads.renumbered_records,
     ),
     Known(
         "header names that are not UTF-8",
         "The name is kept when the broker compresses the batch again. Kafka replaces the invalid bytes.",
         "Consumers get what the producer sent.",
-        matchers.header_name_is_kept,
+        reads.header_name_is_kept,
     ),
     Known(
         "malformed batches",
@@ -444,7 +457,7 @@ KNOWN: Final = (
         "refused. Attributes that only a broker may set are cleared. Some malformed batches get another error code "
         "([ADR 36](adr/0036-checking-produced-records.md)).",
         "Kafka stores some batches that no consumer can read.",
-        matchers.append_time_attribute,
+        reads.append_time_attribute,
     ),
     Known(
         "very large compressed batches",
@@ -462,7 +475,7 @@ KNOWN: Final = (
         "A client's request fails with CLUSTER_AUTHORIZATION_FAILED, whatever its rights. Kafka serves a client that has "
         "CLUSTER_ACTION on the cluster, and sends others TOPIC_AUTHORIZATION_FAILED.",
         "Only nodes replicate, and they authenticate with the cluster secret.",
-        matchers.fetch_as_follower,
+        reads.fetch_as_follower,
         is_about_rights=True,
     ),
     Known(
@@ -492,21 +505,21 @@ KNOWN: Final = (
         "last stable offset",
         "It is never below the log start, even if DeleteRecords has removed the beginning of an open transaction.",
         "A `read_committed` consumer that seeks to the end would be out of range.",
-        matchers.stable_offset_at_log_start,
+        reads.stable_offset_at_log_start,
     ),
     Known(
         "fetch sessions",
         "The next response has a partition even if nothing is new, after the client has changed its leader epoch or the topic "
         "was created again.",
         "The high watermark that the client knows is from another epoch or topic.",
-        matchers.partition_without_news,
+        reads.partition_without_news,
     ),
     Known(
         "sequence numbers after a refused batch",
         "A transactional batch that was invalid, had a wrong epoch or used the other transaction protocol does not affect "
         "which sequence number may come next, and no refused batch affects one outside a transaction. In Kafka they can.",
         "A refused batch is not in the log, and its producer does not send it again.",
-        matchers.sequence_after_refusal,
+        writes.sequence_after_refusal,
         diverges=True,
     ),
     Known(
@@ -514,7 +527,7 @@ KNOWN: Final = (
         "The lookup considers only records that have a timestamp and that the client may read. Kafka can return a deleted "
         "record, and returns nothing to a `read_committed` client if the newest record is above the last stable offset.",
         "The client can fetch the offset that it gets.",
-        matchers.largest_time_of_no_record,
+        reads.largest_time_of_no_record,
     ),
     Known(
         "OffsetCommit version 1, DescribeConfigs version 0",
@@ -550,9 +563,9 @@ KNOWN: Final = (
     ),
     Known(
         "negative offsets",
-        "A commit of a negative offset fails with INVALID_REQUEST.",
+        "A commit of a negative offset fails with INVALID_REQUEST, before the member and the transaction are checked.",
         "No record has a negative offset, and -1 in an OffsetFetch response means that nothing is committed.",
-        matchers.negative_offset,
+        coordinators.negative_offset,
         diverges=True,
     ),
     Known(

@@ -1,0 +1,86 @@
+"""The listed differences in transactions, classic groups and committed offsets."""
+
+from __future__ import annotations
+
+from tests.histories.client import about
+from tests.histories.difference import Difference
+from tests.histories.expected.logs import Logs, topic_of
+from tests.histories.expected.predicting import Predictions, only, predicts
+from tests.histories.expected.rosters import own_join
+from tests.histories.verdicts import is_refusal
+
+
+@predicts("InitProducerId")
+def init_is_held(found: Difference) -> Predictions:
+    if found.kafkas_answer.get("is_retried"):
+        yield {"is_retried": False}
+
+
+@predicts("InitProducerId")
+def stale_init_spares_transaction(found: Difference) -> Predictions:
+    step, logs = found.step, Logs(found.our_past)
+    before = logs.transactions.get(step.producer, {})
+    is_stale = logs.writer(step) != (before.get("transaction_producer"), before.get("transaction_epoch"))
+    if step.resumes and step.version >= 3 and is_stale and found.kafkas_answer.get("is_retried"):
+        code = "PRODUCER_FENCED" if step.version >= 4 else "INVALID_PRODUCER_EPOCH"
+        yield only(found, before | {"error": code, "is_retried": False})
+
+
+@predicts("EndTxn")
+def end_by_fenced_producer(found: Difference) -> Predictions:
+    """A true retry does not match: it follows the step that both ended a transaction and raised the epoch."""
+    step, logs = found.step, Logs(found.our_past)
+    before, (producer, epoch) = logs.transactions.get(step.producer, {}), logs.writer(step)
+    has_successor = before.get("transaction_epoch") == epoch + 1 and any(
+        (answer["transaction_producer"], answer["transaction_epoch"]) == (producer, epoch + 1)
+        for _, answer in found.before
+        if answer.get("transaction") == "Ongoing" and "transaction_epoch" in answer
+    )
+    if step.version >= 5 and has_successor and found.kafkas_answer.get("error") in ("NONE", "INVALID_TXN_STATE"):
+        yield only(found, before | {"error": "PRODUCER_FENCED"})
+
+
+@predicts("JoinGroup")
+def join_with_late_instance_id(found: Difference) -> Predictions:
+    step, kafkas = found.step, found.kafkas_answer
+    if step.instance and found.subject == own_join(step, kafkas) and found.kafkas == "UNKNOWN_SERVER_ERROR":
+        is_taken = any(f" {step.instance} " in f"{line} " for line in kafkas.get("group members", ()))
+        yield {found.key: "FENCED_INSTANCE_ID" if is_taken else "UNKNOWN_MEMBER_ID"}
+
+
+@predicts("OffsetCommit", "TxnOffsetCommit")
+def negative_offset(found: Difference) -> Predictions:
+    """Only an unknown partition and a missing right come first."""
+    step, kafkas = found.step, found.kafkas_answer
+    if step.offset < 0:
+        codes = {key: code for key, code in kafkas.items() if key.endswith(" error") and not is_refusal(code)}
+        refused = {key: "INVALID_REQUEST" for key, code in codes.items() if not code.startswith("UNKNOWN_TOPIC_")}
+        yield refused | (Logs(found.our_past).transactions.get(step.producer, {}) if "transaction" in kafkas else {})
+
+
+@predicts("OffsetCommit")
+def commit_to_no_group(found: Difference) -> Predictions:
+    step = found.step
+    if step.version >= 9 and step.member is not None and step.offset >= 0 and found.kafkas == "GROUP_ID_NOT_FOUND":
+        states = [answer for each, answer in found.before if "waiting" in answer and each.group == step.group]
+        if not states or "share state" not in states[-1]:
+            yield {found.key: "ILLEGAL_GENERATION"}
+
+
+@predicts("OffsetFetch")
+def first_offset_is_unstable(found: Difference) -> Predictions:
+    """Kafka leaves out a partition for which an open transaction has sent an offset."""
+    step, key = found.step, f"{found.place} error"
+    if step.places is not None or not step.stable or key in found.kafkas_answer:
+        return
+    pending = set()
+    for earlier, answer in found.before:
+        if earlier.api == "TxnOffsetCommit" and earlier.group == step.group and answer.get(key) == "NONE":
+            pending.add(earlier.producer)
+        if answer.get("transaction", "Ongoing") != "Ongoing":
+            pending.discard(earlier.producer)
+        if earlier.api == "DeleteTopics" and earlier.topic == topic_of(found.place) and answer["error"] == "NONE":
+            pending.clear()
+    if pending:
+        row = {"error": "UNSTABLE_OFFSET_COMMIT", "offset": -1, "leader_epoch": -1, "metadata": "empty"}
+        yield about(found.place, row)

@@ -1,0 +1,224 @@
+"""A model of a share group's progress, built from the records that its members have acquired and acknowledged.
+
+It follows docs/share-groups.md, and reads no start offset and no lag from any answer.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from dataclasses import dataclass, field
+from itertools import cycle
+from typing import Any
+
+from tests.histories.client import Answer
+from tests.histories.expected.logs import Log, Logs, topic_of
+from tests.histories.workers import LIMIT_KEY, runs
+
+Records = list[tuple[int, int]]
+"""Offsets with their delivery counts."""
+
+
+def records(ranges: list[list[int]] | None) -> Records:
+    return [(offset, count) for first, last, count in ranges or () for offset in range(first, last + 1)]
+
+
+def ranges(found: Records) -> list[list[int]]:
+    counts = {count for _, count in found}
+    return sorted([[*run, count] for count in counts for run in runs(at for at, each in found if each == count)])
+
+
+@dataclass
+class Queue:
+    """One partition in one group. An offset below `next` is finished unless it has a delivery count."""
+
+    log: Log
+    next: int
+    counts: dict[int, int] = field(default_factory=dict)
+    holders: dict[int, str] = field(default_factory=dict)
+    together: dict[int, int] = field(default_factory=dict)
+    """The number of adjacent records that were first delivered in the same step as an offset."""
+    trims: set[int] = field(default_factory=set)
+    """The log starts since the last fetch. The group passes deleted records at the next fetch, or earlier."""
+    passed_over: range = range(0)
+    """The offsets from the last stable one to the high watermark, when `latest` was applied."""
+
+    def starts(self) -> set[int]:
+        """The first unfinished offset. There is a choice only between a deletion of records and the next fetch."""
+        return {
+            min([at for at in self.counts if at >= trim or at in self.holders], default=max(self.next, trim))
+            for trim in {0, *self.trims}
+        }
+
+    @property
+    def lag(self) -> int:
+        return sum(at >= self.next or at in self.counts for at in range(self.log.start, self.log.end))
+
+    @property
+    def begins_in_aborted_batch(self) -> bool:
+        """Whether a reset or a deletion of records has split such a batch."""
+        first = max(self.next, self.log.start)
+        return any(each.outcome == "abort" and first in each.offsets[1:] for each in self.log.batches)
+
+    def held_by(self, member: str) -> list[int]:
+        return sorted([at for at, holder in self.holders.items() if holder == member])
+
+    def available(self, *, committed: bool) -> Records:
+        return [
+            (at, self.counts.get(at, 0) + 1)
+            for at in range(self.log.start, self.log.visible_end(committed=committed))
+            if (at >= self.next or at in self.counts) and at not in self.holders and not self.is_void(at, committed)
+        ]
+
+    def is_void(self, offset: int, committed: bool) -> bool:
+        batch = self.log.batch_at(offset)
+        return batch is None or (committed and batch.outcome == "abort")
+
+    def fetch(self, member: str, acquired: Records, *, committed: bool) -> None:
+        for first, last in runs(at for at, count in acquired if count == 1):
+            self.together |= dict.fromkeys(range(first, last + 1), last - first + 1)
+        self.holders |= {at: member for at, _ in acquired}
+        self.counts = {at: count for at, count in self.counts.items() if at >= self.log.start or at in self.holders}
+        self.counts |= acquired
+        self.next, self.trims = max(self.next, self.log.start, *[at + 1 for at, _ in acquired]), {self.log.start}
+        while self.next < self.log.visible_end(committed=committed) and self.is_void(self.next, committed):
+            self.next += 1
+
+    def settle(self, offset: int, kind: str, limit: int) -> None:
+        if kind != "renew" and self.holders.pop(offset, None) and (kind != "release" or self.counts[offset] >= limit):
+            del self.counts[offset]
+
+
+class Queues(dict[str, Queue]):
+    """The partitions in which a group has a start offset, by place."""
+
+    def __init__(self, group: str, played: Iterable[tuple[Any, Answer]]) -> None:
+        self.logs = Logs()
+        self.configs: dict[str, str] = {}
+        self.topics: set[str] = set()
+        """The topics that the group knows."""
+        self.loaded: set[str] = set()
+        """The partitions whose state the leader has in memory."""
+        self.voided: set[str] = set()
+        """Those of them whose offsets were deleted after their last use."""
+        self._group = group
+        self._members: dict[str, list[str]] = {}
+        """The subscription of each."""
+        for step, answer in played:
+            self.apply(step, answer)
+
+    @property
+    def committed(self) -> bool:
+        return self.configs.get("share.isolation.level") == "read_committed"
+
+    @property
+    def limit(self) -> int:
+        return int(self.configs.get(LIMIT_KEY, 5))
+
+    @property
+    def reset(self) -> str:
+        return self.configs.get("share.auto.offset.reset", "latest").partition(":")[0]
+
+    def opened(self, place: str) -> Queue:
+        """The first fetch applies `share.auto.offset.reset`. Every record's time is within the duration."""
+        self._load(place)
+        if place not in self:
+            log = self.logs[place]
+            end = log.visible_end(committed=self.committed)
+            by_duration = min(log.times(committed=self.committed), default=end)
+            start = {"earliest": log.start, "latest": end, "by_duration": by_duration}[self.reset]
+            self[place] = Queue(log, start, passed_over=range(end, log.end) if self.reset == "latest" else range(0))
+        return self[place]
+
+    def apply(self, step: Any, answer: Answer) -> None:
+        old = set(self.logs)
+        self.logs.apply(step, answer)
+        is_done = answer.get("error") == "NONE"
+        if is_done and step.area == "topics":
+            self._follow_topics(step, self.logs.keys() - old)
+        elif is_done and getattr(step, "share_configs", None) and step.resources == [self._group]:
+            self.configs = dict(line.split("=") for line in step.share_configs)
+        elif getattr(step, "group", None) == self._group:
+            self.before_fetch(step, answer)
+            for labeled in _subjects(answer, "fetch_error"):
+                if self.logs.exists(labeled):
+                    acquired = records(answer.get(f"{labeled} acquired"))
+                    self.opened(labeled.replace("'", "")).fetch(step.member, acquired, committed=self.committed)
+
+    def before_fetch(self, step: Any, answer: Answer) -> None:
+        """Apply a step of this group, except for what it acquires."""
+        is_done = answer.get("error") == "NONE"
+        if step.area == "shares" or "share state" in answer:  # such a step begins with heartbeats of all members
+            self._subscribe()
+        if step.api in ("ShareFetch", "ShareAcknowledge"):
+            places = [each.replace("'", "") for each in _subjects(answer, "ack_error") if self.logs.exists(each)]
+            for place, kinds in [(each, self.acknowledged(step, each)) for each in places if each in self]:
+                for offset, kind in kinds.items():
+                    self[place].settle(offset, kind, self.limit)
+            if (is_done and step.move == "close") or getattr(step, "hangs_up", False):
+                self._release(step.member)
+        elif step.api in ("AlterShareGroupOffsets", "DeleteShareGroupOffsets", "DeleteGroups"):
+            self._administer(step, answer)
+        elif step.api == "ShareGroupHeartbeat" and is_done:
+            names = [name for name, *_ in answer.get("share members", ())]
+            self._members = dict(zip(names, answer.get("share topics", ()), strict=False))
+            self._subscribe()
+
+    def _subscribe(self) -> None:
+        self.topics |= {topic for topics in self._members.values() for topic in topics if self.logs.places(topic)}
+
+    def _follow_topics(self, step: Any, added: set[str]) -> None:
+        if step.api == "DeleteTopics":
+            self._forget({step.topic})
+            self.loaded &= self.logs.keys()
+            self.voided &= self.logs.keys()
+        elif step.api == "DeleteRecords" and step.place in self:
+            self[step.place].trims.add(self.logs[step.place].start)
+        elif step.api == "CreatePartitions" and step.topic in self.topics:
+            self.update({place: Queue(self.logs[place], 0) for place in added})
+
+    def acknowledged(self, step: Any, place: str) -> dict[int, str]:
+        """The type for each offset that the next step acknowledges."""
+        others = {holder for each in self.values() for holder in each.holders.values()} - {step.member}
+        member = min(others) if others and step.which == "others" else step.member
+        held = self[place].held_by(member) if place in self else []
+        beyond = [*held, *[at + 1 for at in held[-1:]], *[at + 50 for at in held[-1:]]]
+        named = runs({"first": held[:1], "last": held[-1:], "beyond": beyond}.get(step.which, held))
+        if step.which[0].isdigit():
+            named = [tuple(map(int, step.which.split()))] if place == step.place else []
+        return {
+            at: kind for first, last in named for at, kind in zip(range(first, last + 1), cycle(step.types.split()))
+        }
+
+    def _release(self, member: str | None = None) -> None:
+        for queue in self.values():
+            for offset in queue.held_by(member) if member else list(queue.holders):
+                queue.settle(offset, "release", self.limit)
+
+    def _administer(self, step: Any, answer: Answer) -> None:
+        if not self._members:  # the step has first ended all sessions
+            self._release()
+        if step.api == "DeleteGroups" and answer.get("error") == "NONE":
+            self._forget(set(self.topics))
+        elif step.api == "DeleteShareGroupOffsets":
+            self._forget(set(_subjects(answer, "error")))
+        for place in self.logs.keys() & _subjects(answer, "reset_error"):
+            self.topics.add(topic_of(place))
+            self._load(place)
+            self.pop(place, None)
+            if step.offset >= 0:
+                self[place] = Queue(self.logs[place], step.offset, trims={self.logs[place].start})
+
+    def _load(self, place: str) -> None:
+        self.loaded.add(place)
+        self.voided.discard(place)
+
+    def _forget(self, topics: set[str]) -> None:
+        self.voided |= {each for each in self.loaded if topic_of(each) in topics}
+        self.topics -= topics
+        for place in [each for each in self if topic_of(each) in topics]:
+            del self[place]
+
+
+def _subjects(answer: Answer, code: str) -> list[str]:
+    """The topics or partitions for which this field reports success."""
+    return [key.partition(" ")[0] for key, value in answer.items() if key.endswith(f" {code}") and value == "NONE"]

@@ -1,0 +1,260 @@
+"""The listed differences in share groups (KIP-932)."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from typing import Any, Final
+
+from raftkafka.model import dead_letters
+from tests.histories.client import Answer, about
+from tests.histories.difference import Difference
+from tests.histories.expected.logs import topic_of
+from tests.histories.expected.predicting import Predictions, predicts
+from tests.histories.expected.queues import Queue, Queues, Records, ranges, records
+from tests.histories.steps.share_fetch import PLENTY
+
+_SESSIONS: Final = ("ShareFetch", "ShareAcknowledge")
+_WITH_OFFSETS: Final = (
+    *(*_SESSIONS, "ShareGroupHeartbeat", "DeleteGroups"),
+    *("DescribeShareGroupOffsets", "AlterShareGroupOffsets", "DeleteShareGroupOffsets"),
+)
+_NOT_HELD: Final = ("INVALID_RECORD_STATE", "INVALID_REQUEST", "UNKNOWN_TOPIC_OR_PARTITION")
+_LOCK_MS: Final = 600_000
+
+
+def changes_holders(found: Difference) -> bool:
+    return found.field in ("acquired", "ack_error")
+
+
+def _before(found: Difference) -> Queues:
+    return Queues(found.step.group, found.our_past)
+
+
+def _after(found: Difference) -> Queues:
+    return Queues(found.step.group, [*found.our_past, (found.step, found.our_answer)])
+
+
+def _progress(found: Difference, queues: Queues) -> Iterator[Answer]:
+    queue = queues.get(found.place)
+    has_lag = found.step.api != "DescribeShareGroupOffsets" or found.step.version > 0
+    for start, lag in [(each, queue.lag) for each in queue.starts()] if queue else [(-1, -1)]:
+        yield {"start": start, "lag": lag if has_lag else None}
+
+
+@predicts(*_WITH_OFFSETS)
+def offsets_are_current(found: Difference) -> Predictions:
+    """Kafka's figures depend on when it has last stored its state, so they play no part."""
+    if found.field in ("start", "lag") and found.kafkas is not None:
+        yield from (about(found.place, each) for each in _progress(found, _after(found)))
+    yield from _ignored_by_kafka(found, lambda _, queue: range(queue.log.start))
+
+
+def _ignored_by_kafka(found: Difference, below_its_start: Callable[[Queues, Queue], range]) -> Predictions:
+    """Both brokers ignore the acknowledgement of an offset below their start, and Kafka's start is higher."""
+    if (found.field, found.kafkas) == ("ack_error", "NONE") and (queue := (queues := _before(found)).get(found.place)):
+        offsets = queues.acknowledged(found.step, found.place).keys() - queue.held_by(found.step.member)
+        if any(at >= min(queue.starts()) and at in below_its_start(queues, queue) for at in offsets):
+            yield from ({found.key: code} for code in _refusals(found, queues, found.place))
+
+
+@predicts(*_WITH_OFFSETS)
+def group_knows_whole_topics(found: Difference) -> Predictions:
+    """Kafka lists other partitions of the topic."""
+    topic, kafkas = topic_of(found.place), found.kafkas_answer
+    is_listed = any(topic_of(key) == topic and key.endswith(" start") for key in kafkas)
+    is_whole = found.step.api != "DescribeShareGroupOffsets" or found.step.places is None
+    if (
+        is_listed
+        and is_whole
+        and f"{found.place} error" not in kafkas
+        and found.place in (queues := _after(found)).logs
+    ):
+        listed = {}
+        for place in queues.logs.places(topic):
+            listed |= about(place, {"error": "NONE", "id": queues.logs.labeled(topic)})
+        yield from (listed | about(found.place, each) for each in _progress(found, queues))
+
+
+def _sizes(step: Any, queues: Queues, queue: Queue, available: Records) -> range:
+    """How many of the available records one response may have."""
+    size = least = min(step.max_records, len(available))
+    if not (step.mode and step.version >= 2):
+        offset, count = available[size - 1]
+        rest = [(at, count) for at in queue.log.batch_at(offset).offsets if at > offset]
+        size += sum(one == other for one, other in zip(rest, available[size:], strict=False))
+        least = size if count == 1 else least  # acknowledgements may have split the batch
+    halvings = [count - max(2, (queues.limit + 1) // 2) for _, count in available]
+    throttled = next((at for at, each in enumerate(halvings) if each > 0), size)
+    if throttled > 0:
+        return range(min(least, throttled), min(size, throttled) + 1)
+    offset, count = available[0]
+    most = 1 if count == queues.limit else max(1, queue.together[offset] >> halvings[0])
+    return range(1, min(size, most) + 1)
+
+
+def _deliveries(found: Difference, queues: Queues, labeled: str) -> Predictions:
+    """The step shows its first response only if that is certain, and then does not exceed `max_records`."""
+    step, ours, queue = found.step, found.our_answer, queues.opened(labeled.replace("'", ""))
+    available, is_limited = queue.available(committed=queues.committed), step.max_records < PLENTY
+    is_alone = sum(key.endswith(" acquired") for key in ours) == 1
+    row = {"fetch_error": "NONE", "acquired": ranges(available), "first_response": None, "markers": []}
+    if not available or any(key.endswith(" ack_error") for key in ours) or (is_limited and not is_alone):
+        yield about(labeled, row)
+        return
+    for size in _sizes(step, queues, queue, available):
+        first = ranges(available[:size])
+        yield about(labeled, row | {"first_response": first} | ({"acquired": first} if is_limited else {}))
+
+
+def _at_fetch(found: Difference) -> Queues | None:
+    """The group before it delivers, if the difference is in what a partition delivers."""
+    if found.field not in ("acquired", "first_response", "markers", "fetch_error"):
+        return None
+    queues = _before(found)
+    queues.before_fetch(found.step, found.our_answer)
+    return queues if queues.logs.exists(found.subject) and topic_of(found.place) in queues.topics else None
+
+
+def _missed_by_kafka(found: Difference, queues: Queues) -> list[int]:
+    """The available offsets below the first one that Kafka delivers."""
+    kafkas = records(found.kafkas_answer.get(f"{found.subject} acquired"))
+    available = queues.opened(found.place).available(committed=queues.committed)
+    is_served = found.kafkas_answer.get(f"{found.subject} fetch_error") == "NONE"
+    return [at for at, _ in available if is_served and (not kafkas or at < kafkas[0][0])]
+
+
+@predicts(*_SESSIONS)
+def start_is_kept(found: Difference) -> Predictions:
+    """Kafka had not stored its start offset, and has applied the reset again."""
+    if found.kafkas_answer.get(f"{found.place} start") != -1:
+        return
+    yield from _ignored_by_kafka(
+        found, lambda group, queue: range(queue.passed_over.stop, queue.log.end if group.reset == "latest" else 0)
+    )
+    if (queues := _at_fetch(found)) is None or queues.reset == "earliest" or found.place not in queues:
+        return
+    missed = set(_missed_by_kafka(found, queues)) - set(queues[found.place].passed_over)
+    if missed:
+        yield from _deliveries(found, queues, found.subject)
+
+
+@predicts("ShareFetch")
+def deleted_records_stay_deleted(found: Difference) -> Predictions:
+    kafkas = records(found.kafkas_answer.get(f"{found.subject} acquired"))
+    if kafkas and (queues := _at_fetch(found)) is not None and kafkas[0][0] < queues.logs[found.place].start:
+        yield from _deliveries(found, queues, found.subject)
+
+
+@predicts(*_SESSIONS)
+def latest_is_stable(found: Difference) -> Predictions:
+    yield from _ignored_by_kafka(found, lambda _, queue: queue.passed_over)
+    if (queues := _at_fetch(found)) is not None:
+        missed = set(_missed_by_kafka(found, queues))
+        if missed and missed <= set(queues[found.place].passed_over):
+            yield from _deliveries(found, queues, found.subject)
+
+
+@predicts("ShareFetch")
+def response_has_other_size(found: Difference) -> Predictions:
+    """Kafka delivers the same records in the same order, and a marker or a repeated delivery changes its portions."""
+    if found.field == "fetch_error" or (queues := _at_fetch(found)) is None:
+        return
+    queue = queues.opened(found.place)
+    available = queue.available(committed=queues.committed)
+    kafkas = records(found.kafkas_answer.get(f"{found.subject} acquired"))
+    is_same = kafkas == (available[: len(kafkas)] if found.step.max_records < PLENTY else available)
+    has_reason = queue.log.markers or any(count > 1 for _, count in available)
+    if is_same and has_reason and f"{found.subject} acquired" in found.kafkas_answer:
+        yield from _deliveries(found, queues, found.subject)
+
+
+def _refusals(found: Difference, queues: Queues, place: str) -> list[str]:
+    """The codes for an acknowledgement of records that the member does not hold."""
+    step, queue = found.step, queues.get(place)
+    is_unannounced = "renew" in step.types and not step.renews
+    offsets = queues.acknowledged(step, place)
+    if step.which in ("backwards", "extra type", "no type") or "unknown" in offsets.values():
+        return ["INVALID_REQUEST"]
+    if is_unannounced and "renew" in offsets.values():
+        return ["INVALID_REQUEST"]
+    if place in queues.voided:  # the leader may still have the state from before the deletion
+        return [*_NOT_HELD, "NOT_LEADER_OR_FOLLOWER"]
+    if place not in queues.loaded or queue is None:
+        return ["INVALID_RECORD_STATE" if place in queues.loaded else "UNKNOWN_TOPIC_OR_PARTITION"]
+    is_undelivered = max(offsets, default=-1) >= queue.next
+    is_overlap = step.which == "twice" and len(offsets) > 1
+    return [
+        "INVALID_REQUEST" if is_overlap or (is_undelivered and start < queue.next) else "INVALID_RECORD_STATE"
+        for start in queue.starts()
+    ]
+
+
+@predicts(*_SESSIONS)
+def offset_is_renewed_twice(found: Difference) -> Predictions:
+    is_repeated = found.step.which == "twice" and (found.field, found.kafkas) == ("ack_error", "NONE")
+    if is_repeated and list(_before(found).acknowledged(found.step, found.place).values()) == ["renew"]:
+        yield {found.key: "INVALID_RECORD_STATE"}
+
+
+def _fetch_refusal(queues: Queues, labeled: str) -> str | None:
+    if not queues.logs.has_topic(labeled):
+        return "UNKNOWN_TOPIC_ID"
+    return None if queues.logs.exists(labeled) and topic_of(labeled) in queues.topics else "UNKNOWN_TOPIC_OR_PARTITION"
+
+
+@predicts(*_SESSIONS)
+def refusal_has_other_code(found: Difference) -> Predictions:
+    if found.field == "ack_error" and found.kafkas in _NOT_HELD:
+        yield from ({found.key: code} for code in _refusals(found, _before(found), found.place))
+    elif found.field == "fetch_error":
+        queues = _after(found)
+        if code := _fetch_refusal(queues, found.subject):
+            if found.kafkas in ("NONE", "UNKNOWN_SERVER_ERROR", "UNKNOWN_TOPIC_OR_PARTITION"):
+                yield about(found.subject, {"fetch_error": code, "acquired": []})
+        elif found.kafkas in ("OFFSET_NOT_AVAILABLE", "UNKNOWN_SERVER_ERROR") and queues.reset == "by_duration":
+            yield about(found.subject, {"fetch_error": "NONE", "acquired": []})
+
+
+@predicts(*_SESSIONS)
+def kafka_fails_inside(found: Difference) -> Predictions:
+    """Kafka fails the request if we refuse an acknowledgement, and all partitions if one starts in an aborted batch."""
+    if found.kafkas_answer.get("error") == "UNKNOWN_SERVER_ERROR":
+        yield from _beside_refusal(found)
+    elif found.kafkas_answer.get(f"{found.subject} fetch_error") == "UNKNOWN_SERVER_ERROR":
+        queues = _at_fetch(found)
+        failed = [key.partition(" ")[0] for key, code in found.kafkas_answer.items() if code == "UNKNOWN_SERVER_ERROR"]
+        read = [
+            queues.opened(each.replace("'", "")) for each in failed if queues is not None and queues.logs.exists(each)
+        ]
+        if any(each.begins_in_aborted_batch for each in read) and queues.committed:
+            yield from _deliveries(found, queues, found.subject)
+
+
+def _beside_refusal(found: Difference) -> Predictions:
+    step, before = found.step, _before(found)
+    places = [place for place in before.logs if before.acknowledged(step, place)]
+    head = {"error": "NONE", "lock_ms": _LOCK_MS if step.api == "ShareFetch" or step.version >= 2 else 0}
+    for place in places:
+        key, codes = f"{before.logs.labeled(place)} ack_error", _refusals(found, before, place)
+        head[key] = found.our_answer[key] if found.our_answer.get(key) in codes else codes[0]
+    if not places or not (step.which[0].isdigit() or step.which == "beyond"):
+        return
+    yield head
+    if step.api == "ShareFetch" and (queues := _at_fetch(found)) is not None:
+        yield from _deliveries(found, queues, found.subject)
+    elif step.api == "ShareFetch" and (code := _fetch_refusal(_after(found), found.subject)):
+        yield about(found.subject, {"fetch_error": code, "acquired": [], "markers": []})
+
+
+@predicts("AlterShareGroupOffsets")
+def hidden_topic_has_no_id(found: Difference) -> Predictions:
+    if found.kafkas_answer.get(f"{found.place} reset_error") == "TOPIC_AUTHORIZATION_FAILED":
+        yield {f"{found.place} reset_id": None}
+
+
+@predicts(*_WITH_OFFSETS)
+def letters_have_more_headers(found: Difference) -> Predictions:
+    """Every record of a history has the header `size`."""
+    if found.key == "other_headers" and found.kafkas == [] and found.kafkas_answer["letters"]:
+        copies = _before(found).configs.get("errors.deadletterqueue.copy.record.enable") == "true"
+        yield {found.key: sorted(["size", dead_letters.TOPIC_ID, *([] if copies else [dead_letters.OMITTED])])}
