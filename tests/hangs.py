@@ -12,6 +12,7 @@ from collections.abc import Iterator
 from types import FrameType
 
 import pytest
+import uvloop
 
 
 @pytest.hookimpl(wrapper=True, optionalhook=True)
@@ -24,6 +25,9 @@ def pytest_timeout_set_timer(item: pytest.Item, settings):
         item.add_report_section("timeout", "waiting tasks at", _waiting_tasks())
         # If the signal interrupts a callback, the event loop swallows the failure and the test still hangs.
         signal.setitimer(signal.ITIMER_REAL, settings.timeout)
+        # uvloop handles every signal in a callback, so only its end can end the test.
+        if isinstance(loop := asyncio._get_running_loop(), uvloop.Loop):
+            loop.stop()
         fail(number, frame)
 
     if settings.method == "signal":
