@@ -32,10 +32,13 @@ def main() -> int:
     names = parser.parse_args().upgrade
     options = ["--upgrade"] if "all" in names else [f"--upgrade-package={name}" for name in names]
     try:
-        LOCK.write_text(_renewed(read_project(), options), encoding="utf-8")
+        text = _renewed(read_project(), options)
     except subprocess.CalledProcessError:
         print(f"make lock: uv could not resolve the requirements, so {LOCK.name} is unchanged", file=sys.stderr)
         return 1
+    # A new modification time makes every target install again.
+    if not LOCK.exists() or LOCK.read_text(encoding="utf-8") != text:
+        LOCK.write_text(text, encoding="utf-8")
     return 0
 
 
