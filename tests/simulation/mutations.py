@@ -77,8 +77,12 @@ def acknowledge_before_the_sync() -> Bug:
 
             return on_replica_fetch
 
+        def written(original: Any) -> Any:
+            return lambda self, log_end_offset, counted_offset: original(self, log_end_offset, log_end_offset)
+
         with (
             _replaced(Partition, "_counted", lambda _: lambda self: self.log.log_end_offset),
+            _replaced(LeaderState, "on_local", written),
             _replaced(Partition, "on_replica_fetch", fetched),
             _replaced(LeaderFetcher, "_synced", lambda _: _do_not_wait),
         ):
@@ -148,7 +152,11 @@ def forget_the_proposed_isr() -> Bug:
 def count_nobody_missing() -> Bug:
     """Commit although the ISR is smaller than min.insync.replicas."""
 
-    return _replaced(LeaderState, "can_commit", lambda _: property(lambda self: True, lambda self, value: None))
+    def make(slot: Any) -> property:
+        """The compiled append reads the slot itself."""
+        return property(slot.__get__, lambda self, _: slot.__set__(self, True))
+
+    return _replaced(LeaderState, "can_commit", make)
 
 
 def elect_anybody() -> Bug:
@@ -493,7 +501,7 @@ def renew_leases_unconfirmed() -> Bug:
 HUNTS = Hunts(
     SCENARIO,
     skip_the_fsync,
-    acknowledge_before_the_sync,
+    Hunt(acknowledge_before_the_sync, faults=("blackout", "slow_disks")),
     acknowledge_before_the_isr,
     truncate_to_the_watermark,
     ignore_the_leader_epoch,
