@@ -8,6 +8,7 @@ from functools import partial
 from typing import NamedTuple
 
 from tests.simulation.run import Scenario
+from tests.simulation.task_failures import CONTAINED
 
 Bug = AbstractContextManager[None]
 """A deliberate bug, which is present while the context is open."""
@@ -61,6 +62,7 @@ class Hunts:
                 found = simulate((first + count) * hunt.seed_step).violations
             if misfits := [each for each in found if "TypeError(" in each or "AttributeError(" in each]:
                 raise MutationOutOfDateError(f"{name}: {misfits[0]}")
+            found = [each for each in found if CONTAINED not in each]  # a checker must see the effect of the bug
             invariants = tuple(dict.fromkeys(each.split(":")[0] for each in found))
             if hunt.invariant in invariants or (found and not hunt.invariant):
                 return Detection(name, count + 1, invariants)

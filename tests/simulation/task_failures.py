@@ -31,6 +31,7 @@ if TYPE_CHECKING:
     from tests.simulation.world import SimNode, World
 
 TASK_FAILURE: Final = "task_failure"
+CONTAINED: Final = "logs the exception"
 STEPS: Final = (
     (TaskKind.REPLICA_LOG, LogDirs, "open"),
     (TaskKind.REPLICA_LOG, LogDirs, "_delete_directory"),
@@ -150,7 +151,9 @@ def noting_contained(world: World) -> AbstractContextManager[object]:
     def noting(logger: logging.Logger, text: str, *values: object, exc_info: Any = None, **named: Any) -> None:
         owner, error = OWNER.get(), sys.exception() if exc_info is True else exc_info
         if owner is not None and owner.alive and isinstance(error, Exception) and not isinstance(error, InjectedError):
-            world.history.unexpected.append(f"{owner.host} logs {error!r} at {world.loop.now:.3f}: {text % values}")
+            world.history.unexpected.append(
+                f"{owner.host} {CONTAINED} {error!r} at {world.loop.now:.3f}: {text % values}"
+            )
         log(logger, text, *values, exc_info=exc_info, **named)
 
     return patch.object(logging.Logger, "error", noting)

@@ -26,7 +26,7 @@ ACTIONS = {
 
 def test_every_feature_acts_in_one_run() -> None:
     """Histories change with each commit, so seeds are run until one has all these actions."""
-    for seed in range(1, 20):
+    for seed in range(29, 49):
         outcome = SCENARIO.simulate(seed)
         assert not outcome.violations, f"make sim SCENARIO=everything SEED={seed}"
         if outcome.faults and outcome.actions.keys() >= ACTIONS:

@@ -46,7 +46,7 @@ def test_every_bug_still_fits_the_code(scenario: str) -> None:
     ("invariant", "status", "row"), [("", 0, "2 | I1"), ("I2", 0, "3 | I2"), ("I3", 1, "not found")]
 )
 def test_the_table_counts_the_seeds_until_the_bugs_own_invariant_fails(monkeypatch, capfd, invariant, status, row):
-    found = {1: [], 2: ["I1: lost"], 3: ["I2: two leaders"]}
+    found = {1: ["I17: node1 logs the exception KeyError()"], 2: ["I1: lost"], 3: ["I2: two leaders"]}
     scenario = SimpleNamespace(simulate=lambda seed, **_: SimpleNamespace(violations=found[seed]))
     monkeypatch.setitem(scenarios.HUNTS, "links", Hunts(scenario, Hunt(contextlib.nullcontext, invariant), seeds_max=3))
     assert mutation_table.main(["--scenario", "links"]) == status

@@ -62,4 +62,4 @@ def test_an_exception_that_only_closes_a_connection_is_a_violation() -> None:
                 await self.world.as_client(links.coordinator("any", KEY_TYPE_GROUP))
 
     [violation] = simulate(Asking)
-    assert violation.startswith("I17: node1 logs KeyError('row')")
+    assert violation.startswith("I17: node1 logs the exception KeyError('row')")
