@@ -17,7 +17,7 @@ import traceback
 from collections import Counter
 from collections.abc import Iterator
 from contextlib import contextmanager
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import partial
 from pathlib import Path
 
@@ -125,12 +125,11 @@ def report(outcome: Outcome, replay: str) -> None:
 
 
 def simulate(plan: Plan, seed: int, *, readable: bool = False) -> Outcome:
-    def once() -> Outcome:
-        return SCENARIOS[plan.scenario].simulate(
-            seed, readable=readable, faults_s=plan.faults_s, faults=plan.faults, without=plan.without
-        )
-
-    return both_ways(once) if plan.both_appends else once()
+    scenario = SCENARIOS[plan.scenario]
+    once = partial(
+        scenario.simulate, seed, readable=readable, faults_s=plan.faults_s, faults=plan.faults, without=plan.without
+    )
+    return both_ways(once) if plan.both_appends and scenario.writes_records else once()
 
 
 def _outcomes(plan: Plan) -> Iterator[Outcome]:
@@ -144,7 +143,7 @@ def _guarded(plan: Plan, seed: int) -> Outcome:
     began = time.process_time()
     try:
         with _at_most(PROCESSOR_S_MAX):
-            return simulate(plan, seed)
+            return replace(simulate(plan, seed), real_s=time.process_time() - began)
     except (Exception, TooLongError) as error:  # noqa: BLE001 - the report names it
         where = "".join(traceback.format_exception(error)[-4:])
         return Outcome(

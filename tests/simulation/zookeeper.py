@@ -406,7 +406,13 @@ class ZooKeeper(Feature):
             await asyncio.sleep(0.1)
 
 
-SCENARIO = Scenario(shape=lambda seed, _: World(seed=seed), features=(ZooKeeper,), faults_s=20.0, invariants=("I17",))
+SCENARIO = Scenario(
+    shape=lambda seed, _: World(seed=seed),
+    features=(ZooKeeper,),
+    faults_s=20.0,
+    writes_records=False,
+    invariants=("I17",),
+)
 
 if __name__ == "__main__":
     from tests.simulation.__main__ import main
