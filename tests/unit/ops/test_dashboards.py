@@ -76,6 +76,7 @@ def test_queries_look_at_what_is_chosen_and_nothing_else(query: PanelQuery) -> N
     assert all("cluster=" in braces for name, braces in selectors if name in names)
 
 
+@pytest.mark.long
 def test_promtool_finds_the_queries_sound(tmp_path: Path) -> None:
     rules = [{"record": f"query:{number}", "expr": each.filled(EXAMPLES)} for number, each in enumerate(QUERIES)]
     path = tmp_path / "queries.yml"
