@@ -7,6 +7,7 @@ from collections import Counter
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
+from fnmatch import fnmatch
 from itertools import zip_longest
 from typing import Any, TypeVar
 from unittest.mock import patch
@@ -15,6 +16,9 @@ from raftkafka.record.compiled import COMPILED
 from tests.simulation import loop
 from tests.simulation.disk import SimFile
 from tests.simulation.world import World
+
+FEW_APPENDS = 10
+"""Python writes the first batches of a segment, an epoch and a producer, so a run with so few may have no others."""
 
 _Outcome = TypeVar("_Outcome", bound=Any)
 
@@ -40,7 +44,7 @@ def both_ways(simulate: Callable[[], _Outcome]) -> _Outcome:
         with _recording() as python, in_python():
             twin = simulate()
     found = [f"only in Python: {each}" for each in twin.violations if each not in outcome.violations]
-    if not compiled.writes:
+    if not compiled.writes and compiled.most_appends() > FEW_APPENDS:
         found.append("compiled code has written nothing; are the C modules built?")
     if python.writes:
         found.append(f"the run in Python has {dict(python.writes)}")
@@ -61,6 +65,11 @@ class _Recording:
 
     events: list[tuple[object, ...]] = field(default_factory=list)
     writes: Counter[str] = field(default_factory=Counter)
+
+    def most_appends(self) -> int:
+        """The largest number of writes to one segment of a partition."""
+        files = Counter(each[2:4] for each in self.events if each[1] == "write")
+        return max([count for (_, path), count in files.items() if fnmatch(str(path), "/data/*.log")], default=0)
 
 
 @contextmanager
