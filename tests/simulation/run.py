@@ -110,7 +110,6 @@ class Scenario:
     features: tuple[Callable[[Run], Feature], ...]
     faults_s: float
     salt: int = 0
-    writes_records: bool = True
     invariants: tuple[str, ...] = tuple(catalogue.CHECKERS)
     """Those of logs and metadata that are checked besides the features' own."""
 

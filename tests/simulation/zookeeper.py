@@ -410,7 +410,6 @@ SCENARIO = Scenario(
     shape=lambda seed, _: World(seed=seed),
     features=(ZooKeeper,),
     faults_s=20.0,
-    writes_records=False,
     invariants=("I17",),
 )
 
