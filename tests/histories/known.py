@@ -174,6 +174,14 @@ KNOWN: Final = (
         "Kafka's choice depends on the order in a hash table, and it may describe another assignor than it uses.",
     ),
     Known(
+        "consumer protocol: assignor of a replaced member",
+        "A classic member that replaces a member with the consumer protocol does not inherit its choice of assignor. In "
+        "Kafka it does.",
+        "No running client asks for that assignor, and a classic member cannot withdraw the choice.",
+        consumers.classic_member_names_no_assignor,
+        diverges=True,
+    ),
+    Known(
         "consumer protocol: refused JoinGroup",
         "A JoinGroup with an unknown member id leaves an empty group as it is. Kafka drops the group from memory, or makes it a classic one.",
         "A refused request changes nothing, and the group may have offsets.",

@@ -7,7 +7,7 @@ from typing import Final
 from tests.histories.client import Answer, about
 from tests.histories.difference import Difference
 from tests.histories.expected.predicting import Predictions, only, part, predicts
-from tests.histories.expected.rosters import Roster, with_row
+from tests.histories.expected.rosters import Roster, instances, with_row
 from tests.histories.expected.targets import with_new_targets
 from tests.histories.steps.regexes import CLOSED, INVALID_REGEXES
 
@@ -156,29 +156,34 @@ def topic_change_shares_an_epoch(found: Difference) -> Predictions:
             yield from with_new_targets(found, roster, at_epoch(kafkas, before["group epoch"]))
 
 
-def _instances(roster: Roster) -> dict[str, str | None]:
-    if "group epoch" in roster.last:
-        return {name: details[1] for name, details in roster.last["group members"]}
-    return {name: instance for name, instance, *_ in map(str.split, roster.last.get("group members", ()))}
+@predicts("JoinGroup")
+def classic_member_names_no_assignor(found: Difference) -> Predictions:
+    """The join replaces a member with the consumer protocol, and the group returns to the default assignor."""
+    kafkas = found.kafkas_answer
+    if kafkas.get("group assignor") == "uniform" and "group epoch" in (roster := roster_of(found)).last:
+        consumers = [{name for name, details in each["group members"] if details[0]} for each in (roster.last, kafkas)]
+        if roster.voters & consumers[0] and not roster.voters & consumers[1]:
+            frame = at_epoch(kafkas, roster.last["group epoch"] + 1) | {"group assignor": "range"}
+            yield from with_new_targets(found, roster, frame)
 
 
 @predicts(BEAT)
 def repeated_static_join(found: Difference) -> Predictions:
     if is_beat(found, "join", "UNRELEASED_INSTANCE_ID"):
         roster = roster_of(found)
-        if _instances(roster).get(roster.sender(found.step)) == found.step.instance:
+        if instances(roster.last).get(roster.sender(found.step)) == found.step.instance:
             yield from _accepted(found, roster)
 
 
 def _joins_with_other_instance(found: Difference, roster: Roster) -> bool:
     instance = found.step.instance
-    return instance is not None and _instances(roster).get(found.kafkas_answer["member"], instance) != instance
+    return instance is not None and instances(roster.last).get(found.kafkas_answer["member"], instance) != instance
 
 
 @predicts(BEAT)
 def member_becomes_static(found: Difference) -> Predictions:
     if is_beat(found, "join") and _joins_with_other_instance(found, roster := roster_of(found)):
-        is_free = found.step.instance not in _instances(roster).values()
+        is_free = found.step.instance not in instances(roster.last).values()
         yield from [_as_in_kafkas_group(found, roster)] if is_free else []
 
 
@@ -186,7 +191,7 @@ def member_becomes_static(found: Difference) -> Predictions:
 def join_as_two_members(found: Difference) -> Predictions:
     if is_beat(found, "join") and _joins_with_other_instance(found, roster := roster_of(found)):
         unchanged = part(roster.last, "group ", "waiting", "unreported")
-        if found.step.instance in _instances(roster).values():
+        if found.step.instance in instances(roster.last).values():
             yield only(found, unchanged | {"error": "UNRELEASED_INSTANCE_ID"})
 
 

@@ -18,13 +18,14 @@ from tests.histories.expected.logs import Logs, topic_of
 
 @dataclass
 class Holding:
-    """What the coordinator knows of one member's partitions."""
+    """What the coordinator knows of one member."""
 
     epoch: int = 0
     assigned: set[str] = field(default_factory=set)
     revoking: set[str] = field(default_factory=set)
     unreported: set[str] = field(default_factory=set)
     previous: int = 0
+    assignor: str | None = None
 
 
 def places_in(assignment: str) -> list[str]:
@@ -35,6 +36,14 @@ def places_in(assignment: str) -> list[str]:
 def unique(name: str, instance: str | None) -> str:
     """All members whose id no client has learned have the label `?`."""
     return f"{name} {instance}" if name == "?" else name
+
+
+def instances(answer: Answer) -> dict[str, str | None]:
+    """The instance id of each member, in either kind of group."""
+    if "group epoch" in answer:
+        return {name: details[1] for name, details in answer["group members"]}
+    rows = map(str.split, answer.get("group members", ()))
+    return {name: None if instance == "None" else instance for name, instance, *_ in rows}
 
 
 def with_row(frame: Answer, key: str, name: str, value: Any) -> Answer:
@@ -57,6 +66,8 @@ class Roster:
         self.holdings: dict[str, Holding] = defaultdict(Holding)
         self.joins: dict[str, tuple[Any, list[str]]] = {}
         """The last JoinGroup of each member that was not refused, and the partitions that it has listed as owned."""
+        self._first_joins: dict[tuple[str, str], tuple[Any, list[str]]] = {}
+        """Those that had to wait for their member ids, by symbol and instance id."""
         self.generation = 0
         """The generation of the group while it is classic."""
         self.changed_topics: set[str] = set()
@@ -71,6 +82,11 @@ class Roster:
     @property
     def has_changed_topic(self) -> bool:
         return any(self.changed_topics & set(topics) for _, topics in self.last["group topics"])
+
+    @property
+    def voters(self) -> set[str]:
+        """The members that have named an assignor."""
+        return {name for name, each in self.holdings.items() if each.assignor}
 
     def sender(self, step: Any) -> str:
         ids = self.clients[step.member].ids
@@ -100,15 +116,17 @@ class Roster:
             self._note_join(step, answer)
         if "group epoch" in answer:
             self.generation = answer["group epoch"]
-        for key, code in answer.items():
+        for key in answer:
             if found := re.fullmatch(r"(\d+:(\w):\w+) error", key):
-                self._learn(step.group, found[2], code, lambda name, found=found: answer.get(f"{found[1]} {name}"))
+                self._learn(step.group, found[2], found[1], answer)
         epochs = dict(answer.get("group epochs", ()))
         for name in self.holdings.keys() - epochs.keys():
             del self.holdings[name]
         for name, places in answer.get("group assignments", ()):
             if self.holdings[name].epoch != epochs[name]:  # it has come with an upgrade, or has left for a restart
-                self.holdings[name] = Holding(epochs[name], set(places), previous=epochs[name])
+                self.holdings[name] = Holding(
+                    epochs[name], set(places), previous=epochs[name], assignor=self.holdings[name].assignor
+                )
         if answer.get("group epoch") != self.last.get("group epoch"):
             self.changed_topics = set()
         self.last = answer
@@ -120,21 +138,25 @@ class Roster:
         joined = step, client.places if step.keeps else []
         code = answer.get(f"{join} error", "NONE")
         if code == "NONE" or (is_new and code == "FENCED_INSTANCE_ID"):  # that code is for the join that it replaces
-            self.joins[step.member] = joined
-            self.joins[unique(name, step.instance if step.version >= 5 else None)] = joined
+            instance = step.instance if step.version >= 5 else None
+            self.joins[unique(name, instance)] = joined
+            if name == "?" and is_new:
+                self._first_joins[step.member, str(instance)] = joined
 
-    def _learn(self, group: str, symbol: str, code: str, read: Any) -> None:
+    def _learn(self, group: str, symbol: str, subject: str, answer: Answer) -> None:
         """Follow the response to a JoinGroup or SyncGroup."""
-        client = self.clients[symbol]
-        name = group + symbol + "'" * (len(client.ids) - 1) if code == "MEMBER_ID_REQUIRED" else read("member")
+        client, name = self.clients[symbol], answer.get(f"{subject} member")
+        if answer[f"{subject} error"] == "MEMBER_ID_REQUIRED":
+            name = group + symbol + "'" * (len(client.ids) - 1)
         if name is not None and name not in client.ids:
             client.ids.append(name)
-        if read("generation") is not None:
-            client.advance(read("generation"))
-            self.generation = max(self.generation, read("generation")) if read("leader") == "" else read("generation")
-            self.joins.setdefault(name, self.joins.get(symbol))
-        if read("assignment") is not None:
-            client.places = places_in(read("assignment"))
+        if (generation := answer.get(f"{subject} generation")) is not None:
+            client.advance(generation)
+            self.generation = generation if answer[f"{subject} leader"] else max(self.generation, generation)
+            if first := self._first_joins.get((symbol, str(instances(answer).get(name)))):
+                self.joins.setdefault(name, first)
+        if (assignment := answer.get(f"{subject} assignment")) is not None:
+            client.places = places_in(assignment)
 
     def answer(self, step: Any, frame: Answer) -> Answer:
         """Apply the step, and complete the frame to the whole answer."""
@@ -171,6 +193,7 @@ class Roster:
     def _beat(self, step: Any, frame: Answer) -> Answer:
         name, client, owned, is_join = frame["member"], self.clients[step.member], self.owned(step), step.move == "join"
         holding = self._inherit(name, step.instance)
+        holding.assignor = step.assignor or holding.assignor
         before, is_current = holding.assigned, is_join or self.sent_epoch(step) == holding.epoch
         holding.unreported = set() if is_join else holding.unreported - (owned or set())
         if is_current:
