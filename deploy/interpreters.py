@@ -123,16 +123,24 @@ def create_environment(interpreter: Path, directory: Path) -> Path:
 
 def pip_install(python: Path, *arguments: str | Path) -> None:
     """Install the locked versions. Dependencies must come as wheels: building them needs Rust and C libraries."""
-    pip = [python, "-m", "pip", "--disable-pip-version-check", "--quiet", "install", "--no-compile", "--use-pep517"]
+    pip = [python, "-m", "pip", "--disable-pip-version-check", "install", "--no-compile", "--use-pep517"]
     wheels_only = ["--only-binary", ":all:", "--no-binary", "pysyncobj"]  # pure Python, published without a wheel
     done = subprocess.run(
-        [*pip, *wheels_only, *arguments], env={**os.environ, **LOCKED}, stderr=subprocess.PIPE, text=True, check=False
+        [*pip, *wheels_only, *arguments],
+        env={**os.environ, **LOCKED},
+        stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT,
+        text=True,
+        check=False,
     )
     if done.returncode == 0:
         return
-    if missing := re.search(r"No matching distribution found for (\S+)", done.stderr):
+    # The pins agree with each other, so pip reports a conflict with one only if it finds no file for it.
+    if missing := re.search(
+        r"(?:No matching distribution found for|The user requested \(constraint\)) (\S+)", done.stdout
+    ):
         raise UnavailableError(f"pip found no wheel of {missing[1]}")
-    sys.stderr.write(done.stderr)
+    sys.stderr.write(done.stdout)
     raise StepError("pip install (see above)")
 
 

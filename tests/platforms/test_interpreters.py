@@ -2,12 +2,19 @@
 
 from __future__ import annotations
 
+import sys
 from pathlib import Path
 
 import pytest
 
 from deploy import interpreters
 from tests.platforms.pythons import CORE, ROOT
+
+
+def test_a_locked_package_without_a_wheel_is_unavailable(monkeypatch, tmp_path):
+    monkeypatch.setenv("PIP_FIND_LINKS", str(tmp_path))
+    with pytest.raises(interpreters.UnavailableError, match="no wheel of google-re2"):
+        interpreters.pip_install(Path(sys.executable), "--dry-run", "--ignore-installed", "--no-index", "google-re2")
 
 
 @pytest.mark.parametrize(
