@@ -12,6 +12,11 @@ import pytest
 pytest_plugins = ["tests.hangs", "tests.levels", "tests.seeds", "tests.skips"]
 
 
+def pytest_configure(config: pytest.Config) -> None:
+    """`gc.freeze` below hides the dict that holds Hypothesis's own generator, so Hypothesis takes it for garbage."""
+    config.addinivalue_line("filterwarnings", "ignore:It looks like `register_random` was passed an object")
+
+
 @pytest.hookimpl(wrapper=True)
 def pytest_collection():
     """Modules and test items live until the end, so scanning them again and again would free nothing."""

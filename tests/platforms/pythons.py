@@ -35,8 +35,8 @@ CORE: Final = (
 
 _NEEDED: Final = re.compile(r"pytest|hypothesis|setuptools|kafka-python")
 """Clients with compiled code are left out: their wheels for a new interpreter appear late."""
-_REFERENCE_CODEC: Final = "lz4"
-"""test_packed.py compares the compiled module with it. Without a wheel, it builds with a C compiler alone."""
+_REFERENCE_CODEC: Final = ("--no-binary", "lz4", "lz4")
+"""test_packed.py compares the compiled module with it. It has no wheel for new interpreters, but needs only a compiler."""
 
 
 def main() -> int:
@@ -53,7 +53,7 @@ def run_core(name: str, interpreter: Path, *, short: bool = False) -> str:
         source = Path(directory, "source")
         copy_sources(source, (*SOURCES, "tests", "benchmarks"))
         python = create_environment(interpreter, Path(directory, "environment"))
-        pip_install(python, "--editable", f"{source}[otel,zookeeper]", *_requirements(), _REFERENCE_CODEC)
+        pip_install(python, "--editable", f"{source}[otel,zookeeper]", *_requirements(), *_REFERENCE_CODEC)
         unit = [each for each in CORE if each.startswith("tests/unit/")]
         others = [each for each in CORE if each not in unit]
         for levels, tests in (("core" if short else "core,long", unit), ("core,long", others)):
