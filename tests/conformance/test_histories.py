@@ -30,13 +30,15 @@ async def test_random_histories_show_only_known_differences(apache, with_rights,
             connected(node.address, is_kafka=False, with_rights=with_rights) as ours,
             connected(apache, is_kafka=True, with_rights=with_rights) as kafka,
         ):
-            judge = Judge(ours, kafka)
+            judge = Judge(ours, kafka, is_repeatable=True)
             await judge.search(range(1, 31 if with_rights else 61))
         assert node.trouble() is None
     finally:
         node.close()
     seeds = {kind: sorted(each) for kind, each in judge.found.items()}
-    assert not seeds, f"to shrink one, run: python -m tests.histories{' --rights' * with_rights} --count 1 --first SEED"
+    assert not seeds, (
+        f"to shrink one, run: python -m tests.histories{' --rights' * with_rights} --repeatable --count 1 --first SEED"
+    )
     assert not judge.tally.neglected
 
 

@@ -34,6 +34,7 @@ def _arguments() -> argparse.Namespace:
     parser.add_argument("--allow-everyone", action="store_true", help="--rights with allow.everyone.if.no.acl.found")
     parser.add_argument("--first", type=int, default=1, help="the first seed")
     parser.add_argument("--count", type=int, default=200, help="the number of histories")
+    parser.add_argument("--repeatable", action="store_true", help="restart the groups that depend on random ids")
     parser.add_argument("--shrink", default="", metavar="REGEX", help="shrink only the kinds of differences that match")
     parser.add_argument("--save", type=Path, metavar="DIRECTORY", help="write the shrunk histories there")
     parser.add_argument("--rk", metavar="PROGRAM", help="the rk to test, instead of this checkout")
@@ -45,7 +46,7 @@ def _arguments() -> argparse.Namespace:
 
 
 async def _search(ours: Broker, kafka: Broker, turns: Turns, arguments: argparse.Namespace) -> bool:
-    judge, started = Judge(ours, kafka, turns), time.monotonic()
+    judge, started = Judge(ours, kafka, turns, is_repeatable=arguments.repeatable), time.monotonic()
     await judge.search(range(arguments.first, arguments.first + arguments.count))
     kinds = sorted(judge.found, key=lambda kind: -len(judge.found[kind]))
     print(f"{arguments.count} histories, {judge.tally.generated.total()} steps, {time.monotonic() - started:.0f} s")

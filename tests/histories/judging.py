@@ -14,7 +14,7 @@ from tests.histories.difference import Difference
 from tests.histories.generator import history_of
 from tests.histories.link import Broker
 from tests.histories.playing import Player, play
-from tests.histories.resuming import unaffected
+from tests.histories.resuming import is_left_to_chance, unaffected
 from tests.histories.step import Step
 from tests.histories.steps.membership import WaitingStep
 from tests.histories.storing import load
@@ -58,7 +58,10 @@ async def replayed(paths: list[Path], broker: Broker, turns: Turns | None = None
 
 
 class Judge:
-    def __init__(self, ours: Broker, kafka: Broker, turns: Turns | None = None) -> None:
+    """With `is_repeatable`, a group also starts again where the brokers agree by luck, so each run plays the same steps."""
+
+    def __init__(self, ours: Broker, kafka: Broker, turns: Turns | None = None, *, is_repeatable: bool = False) -> None:
+        self._is_repeatable = is_repeatable
         self._ours = ours
         self._kafka = kafka
         self.found: dict[str, dict[int, Difference]] = defaultdict(dict)
@@ -77,7 +80,7 @@ class Judge:
             for at, step in enumerate(history):
                 await asyncio.gather(ours.play(step), kafka.play(step))
                 results.append(comparison_at(at, history, ours.answers, kafka.answers))
-                if results[-1].is_last:
+                if results[-1].is_last or (self._is_repeatable and is_left_to_chance(kafka.answers[-1])):
                     break
             await asyncio.gather(ours.end(), kafka.end())
             return results

@@ -6,7 +6,14 @@ The result is an ordinary history, so matchers, shrinking and files need to know
 
 from __future__ import annotations
 
+from tests.histories.client import Answer
 from tests.histories.step import Step
+
+
+def is_left_to_chance(answer: Answer) -> bool:
+    """Whether Kafka's random ids decide the targets of the consumer group, so that the brokers agree only by luck."""
+    is_uniform = answer.get("group assignor") == "uniform" and len(answer["group members"]) > 1
+    return is_uniform or answer.get("group unordered", 0) > 1
 
 
 def unaffected(earlier: list[Step], diverging: Step) -> list[Step]:

@@ -29,6 +29,8 @@ class Ask(Step):
         value = next(client.broker.script.get(self.name, iter(())), "same")
         if value == "hangs":
             raise NoResponseError(value)
+        if value == "lucky":
+            return {"group unordered": 2}
         if self.group == "s":
             return {"t/0 start": value, "t/0 lag": 0}
         return {"skipped" if value == "skipped" else "value": value}
@@ -41,13 +43,13 @@ def two_known_differences(monkeypatch):
     monkeypatch.setattr(comparing, "KNOWN", (harmless, parting))
 
 
-async def judged(names, ours, kafkas=None):
+async def judged(names, ours, kafkas=None, **options):
     """A step's group is the first letter of its name. A script has the successive answers to some steps."""
     brokers = [
         SimpleNamespace(ask=None, has_rights=False, played=[], script={name: iter(each[name]) for name in each})
         for each in (ours, kafkas or {})
     ]
-    judge = Judge(*brokers)
+    judge = Judge(*brokers, **options)
     await judge.judge(1, [Ask(name=name, group=name[0]) for name in names.split()])
     return judge, " ".join(brokers[0].played)
 
@@ -71,6 +73,12 @@ async def test_a_difference_after_a_divergence_is_found():
 async def test_a_divergence_among_repeated_steps_loses_no_step_and_counts_none_twice():
     judge, played = await judged("h1 k1 g1 g2", {"h1": ["same", "parting"], "g1": ["parting"]})
     assert (played, counts(judge)) == ("h1 k1 g1 h1 k1 g2", [4, 3, 0, 1])
+
+
+@pytest.mark.parametrize(("is_repeatable", "steps"), [(False, "h1 g1 g2"), (True, "h1 g1 h1 g2")])
+async def test_a_repeatable_run_does_not_build_on_luck(is_repeatable, steps):
+    judge, played = await judged("h1 g1 g2", {"g1": ["lucky"]}, {"g1": ["lucky"]}, is_repeatable=is_repeatable)
+    assert (played, counts(judge)) == (steps, [3, 3, 0, 0])
 
 
 async def test_a_skipped_step_is_not_compared():
