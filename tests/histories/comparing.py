@@ -10,6 +10,7 @@ from tests.histories.client import Answer
 from tests.histories.difference import Difference
 from tests.histories.known import KNOWN, Known
 from tests.histories.step import Step
+from tests.histories.steps.groups import RANDOM_LEADER
 from tests.histories.verdicts import refusals
 
 
@@ -27,7 +28,7 @@ class Comparison:
 
     @property
     def is_last(self) -> bool:
-        return self.diverges or self.unlisted is not None
+        return self.diverges or self.unlisted is not None or RANDOM_LEADER in self.kafkas
 
 
 def _differences_at(at: int, history: list[Step], ours: list[Answer], kafkas: list[Answer]) -> Iterator[Difference]:

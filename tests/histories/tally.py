@@ -41,7 +41,7 @@ class Tally:
         api, answer = result.step.api, result.kafkas
         self.known.update(set(result.excuses))
         self.diverged[api] += result.diverges
-        if result.is_last or "skipped" in answer:
+        if result.diverges or result.unlisted:
             return
         self.compared[api] += 1
         self.excused[api] += bool(result.excuses)

@@ -13,6 +13,7 @@ from tests.histories.known import Known
 from tests.histories.link import NoResponseError
 from tests.histories.resuming import unaffected
 from tests.histories.step import Step, step
+from tests.histories.steps.groups import RANDOM_LEADER
 from tests.histories.steps.topics import CreateTopics
 from tests.histories.steps.transactions import EndTxn, InitProducerId
 from tests.histories.tally import Tally
@@ -33,7 +34,7 @@ class Ask(Step):
             return {"group unordered": 2}
         if self.group == "s":
             return {"t/0 start": value, "t/0 lag": 0}
-        return {"skipped" if value == "skipped" else "value": value}
+        return {RANDOM_LEADER if value == "leaves" else "value": value}
 
 
 @pytest.fixture(autouse=True)
@@ -81,9 +82,9 @@ async def test_a_repeatable_run_does_not_build_on_luck(is_repeatable, steps):
     assert (played, counts(judge)) == (steps, [3, 3, 0, 0])
 
 
-async def test_a_skipped_step_is_not_compared():
-    judge, _ = await judged("g1 g2", {"g1": ["skipped"]}, {"g1": ["skipped"]})
-    assert counts(judge) == [2, 1, 0, 0]
+async def test_a_group_starts_again_once_its_leader_is_left_to_chance():
+    judge, played = await judged("h1 g1 g2", {"g1": ["leaves"]}, {"g1": ["leaves"]})
+    assert (played, counts(judge)) == ("h1 g1 h1 g2", [3, 3, 0, 0])
 
 
 @pytest.mark.parametrize("slip", ["late", "hangs"])

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import struct
-from typing import Any
+from typing import Any, Final
 
 from raftkafka.model.errors import ErrorCode
 from tests.histories.client import Answer, Client, error
@@ -13,6 +13,9 @@ from tests.histories.steps.consumer_views import assigned_places, encoded_places
 from tests.histories.steps.membership import NEVER_MS, MemberStep, WaitingStep, described, group_at_rest
 from tests.histories.steps.share_rest import records_at_rest, stop_workers
 from tests.histories.verdicts import operations
+
+RANDOM_LEADER: Final = "random_leader"
+"""An answer has this key if Kafka picks the next leader by chance. The group must then start again."""
 
 
 @step
@@ -151,15 +154,19 @@ class LeaveGroup(MemberStep):
             or group.leader == leaving["member_id"]
             or (self.instance is not None and self.instance == group.present[group.leader])
         )
-        if may_lead and not group.is_consumer_group and len(group.present) > 2:
-            return {"skipped": "Kafka would choose the next leader by chance"}
+        size = len(group.present)
+        has_successors = may_lead and not group.is_consumer_group and size > 2
         for member_id, instance in group.present.items():
             # A client that leaves has given up its SyncGroup. Kafka never responds to it.
             if member_id == leaving["member_id"] or (instance is not None and instance == self.instance):
                 group.abandon("SyncGroup", member_id)
         found = await self.ask(client, group_id=values["group_id"], member_id=values["member_id"], members=[leaving])
         errors = [error(each.error_code) for each in found.members or ()]
-        return {"error": error(found.error_code), "member_errors": errors} | await group_at_rest(client, self.group)
+        answer = {"error": error(found.error_code), "member_errors": errors} | await group_at_rest(client, self.group)
+        if has_successors and len(group.present) < size:
+            by_chance = ("JoinGroup leader", "JoinGroup members")
+            return {key: each for key, each in answer.items() if not key.endswith(by_chance)} | {RANDOM_LEADER: True}
+        return answer
 
 
 @step
