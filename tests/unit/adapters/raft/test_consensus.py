@@ -11,7 +11,7 @@ import socket
 import struct
 from contextlib import asynccontextmanager, suppress
 from dataclasses import replace
-from random import Random
+from random import Random, randbytes, random
 
 import pytest
 
@@ -73,7 +73,7 @@ class Cluster:
             disk=self.disk,
             machine=self.machines[node_id],
             probe=NullProbe(),
-            random=Random(),
+            random=Random(random()),
             cluster_id=lambda: cluster_id,
             on_fatal=self.fatal.append,
         )
@@ -151,7 +151,7 @@ async def test_three_nodes_replicate_and_outlive_their_leader(tmp_path):
 async def test_commands_of_the_largest_size_pass(tmp_path):
     async with cluster_of(tmp_path, 3) as cluster:
         leader = await cluster.leader()
-        largest = os.urandom(1 << 20)
+        largest = randbytes(1 << 20)
         await asyncio.gather(*(leader.propose(largest, timeout_s=20) for _ in range(6)))
         await until(lambda: all(machine.log == [largest] * 6 for machine in cluster.machines.values()))
         with pytest.raises(ValueError, match="exceeds the limit"):
@@ -352,7 +352,7 @@ class Hostile:
         return await self.reader.readexactly(length)
 
     async def authenticate(self, *, node_id, secret=SECRET):
-        client = NodeAuthClient(secret=secret, node_id=NodeId(node_id), nonce=os.urandom(16))
+        client = NodeAuthClient(secret=secret, node_id=NodeId(node_id), nonce=randbytes(16))
         self.send(client.first())
         _, proof = client.on_challenge(await self.receive())
         self.send(proof)
