@@ -1,0 +1,100 @@
+"""Runs the parts of `.ci/run` or of `make release-check`, and prints one table."""
+
+from __future__ import annotations
+
+import argparse
+import os
+import secrets
+import signal
+import sys
+from collections.abc import Sequence
+from contextlib import closing, suppress
+from pathlib import Path
+
+from tests.checks import ci, release
+from tests.checks.part import ROOT, Part
+from tests.checks.record import Record, source_of
+from tests.checks.runner import Runner
+
+LEVELS = {"ci": ci, "release": release}
+SHOWN_LINES = 150
+"""How much of a failed part's log is printed."""
+
+
+def main(arguments: Sequence[str], root: Path = ROOT) -> int:
+    given = _parse(arguments)
+    level, source = LEVELS[given.level], source_of(root)
+    names = [part.name for part in level.PARTS]
+    chosen = [level.PARTS[names.index(name)] for name in dict.fromkeys(given.parts or names)]
+    if given.list:
+        print(*map(_described, chosen), sep="\n")
+        return 0
+
+    saved = root / "build" / "checks" / given.level / "record.json"
+    counted = None if given.keep else source
+    record = Record(ci.SEED) if level is ci else _resumed(saved, names, counted, afresh=given.fresh)
+    record.save(saved)
+    seeds = dict.fromkeys(("RAFTKAFKA_SEED", "PYTHONHASHSEED"), str(record.seed))
+    environment = {**_environment(root), **level.ENVIRONMENT, **seeds}
+    runner = Runner(logs=saved.parent, environment=environment, jobs=given.jobs, limit_s=level.LIMIT_S, root=root)
+    due = [part for part in chosen if record.verdict(part.name, counted) != "passed"]
+    print(f"{len(due)} of {len(names)} parts run with RAFTKAFKA_SEED={record.seed}. Logs: {saved.parent}", flush=True)
+    with suppress(KeyboardInterrupt), closing(runner.run(due)) as outcomes:
+        for outcome in outcomes:
+            record.add(outcome, source)
+            record.save(saved)
+            print(f"{outcome.name}: {record.verdict(outcome.name, counted)} in {outcome.seconds:.0f} s", flush=True)
+
+    verdicts = [record.verdict(part.name, counted) for part in chosen]
+    for part, verdict in zip(chosen, verdicts, strict=True):
+        if verdict == "FAILED" and (log := runner.log_of(part.name)).exists():
+            print(f"\nThe end of {log}:", *log.read_text(errors="replace").splitlines()[-SHOWN_LINES:], sep="\n")
+    print(f"\n{record.table(names, counted)}\n")
+    print(f"parts: {verdicts.count('passed')} passed, {verdicts.count('FAILED')} failed")
+    return 0 if set(verdicts) == {"passed"} else 1
+
+
+def _parse(arguments: Sequence[str]) -> argparse.Namespace:
+    parser = argparse.ArgumentParser(prog="python -m tests.checks", description=__doc__)
+    parser.add_argument("level", choices=LEVELS)
+    parser.add_argument("parts", nargs="*", default=[], help="run only these parts")
+    parser.add_argument("--list", action="store_true", help="print the commands and run nothing")
+    parser.add_argument("--jobs", type=int, default=os.cpu_count() or 1, help="parts at a time")
+    parser.add_argument("--fresh", action="store_true", help="forget an unfinished release check, and draw new seeds")
+    parser.add_argument("--keep", action="store_true", help="also count the parts that passed on earlier commits")
+    given = parser.parse_intermixed_args(arguments)
+    names = [part.name for part in LEVELS[given.level].PARTS]
+    if unknown := [name for name in given.parts if name not in names]:
+        parser.error(f"there is no part {unknown[0]!r}. The parts are: {' '.join(names)}")
+    if given.jobs < 1:
+        parser.error("--jobs must be at least 1")
+    return given
+
+
+def _resumed(saved: Path, names: Sequence[str], source: str | None, *, afresh: bool) -> Record:
+    """The seeds stay until every part has passed with them, so that a second run cannot dodge a failure."""
+    if saved.exists() and not afresh:
+        record = Record.load(saved)
+        if any(record.verdict(name, source) != "outdated" for name in names):
+            return record
+    return Record(seed=10_000_000 + secrets.randbelow(100_000) * 10_000)
+
+
+def _environment(root: Path) -> dict[str, str]:
+    """The caller's environment, without the variables that would change what is checked."""
+    dropped = ("RAFTKAFKA_", "PYTEST_", "MAKEFLAGS", "MFLAGS", "MAKELEVEL", "PYTHONDONTWRITEBYTECODE")
+    kept = {name: value for name, value in os.environ.items() if not name.startswith(dropped)}
+    tools = [root / ".tools" / name / "bin" for name in ("compose", "kubernetes")]
+    path = os.pathsep.join(map(str, [Path(sys.executable).parent, os.environ["PATH"], *tools]))
+    return {**kept, "PATH": path, "RAFTKAFKA_SKIPS": "refused", "RAFTKAFKA_STRICT_BUILD": "1"}
+
+
+def _described(part: Part) -> str:
+    return "\n  ".join([part.name, *([f"make {part.needs}"] if part.needs else []), *part.commands])
+
+
+if __name__ == "__main__":
+    # A shell's background job inherits an ignored SIGINT, and would pass it on to the tests.
+    for number in (signal.SIGINT, signal.SIGTERM):
+        signal.signal(number, signal.default_int_handler)
+    sys.exit(main(sys.argv[1:]))

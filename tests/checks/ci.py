@@ -1,0 +1,50 @@
+"""What `.ci/run` runs after `make test`: the linters, every test of the level `long`, and fixed seeds.
+
+Long parts come first, so that the short ones fill the end of a run.
+"""
+
+from tests.checks.part import Part, with_pytest
+
+SEED = 1
+LIMIT_S = 45 * 60
+ENVIRONMENT = {"RAFTKAFKA_EXAMPLES": "0.1", "RAFTKAFKA_RAFT_SEEDS": "2"}
+
+_CLIENTS = ("client_releases", "kafka_clients", "kcat", "consumer_protocol", "share_groups", "security")
+
+PARTS = with_pytest(
+    [
+        Part("integration", tests="integration"),
+        Part("image-and-chart", tests="containers chart", needs=".tools/compose .tools/kubernetes"),
+        Part("long", tests="."),
+        Part("clients", tests=" ".join(f"conformance/test_{each}.py" for each in _CLIENTS), needs="clients-ci"),
+        Part(
+            "histories",
+            commands=(
+                "python -m tests.histories --first 1 --count 100",
+                "python -m tests.histories --first 1 --count 30 --rights",
+            ),
+            needs="jars-kafka-4.4",
+        ),
+        Part("systemd", commands=("python -m tests.systemd --short",)),
+        Part("kafka", tests="conformance", needs="jars-kafka-4.4"),
+        Part("newest-python", commands=("python -m tests.platforms.pythons --short 3.15",)),
+        Part("upgrade", tests="compatibility/test_upgrade.py"),
+        Part("runbooks", tests="runbooks", commands=("python -m tests.alerts.run RaftKafkaNodeDown",)),
+        Part("flink", tests="conformance/programs", needs="jars-flink"),
+        Part("console", tests="console"),
+        Part("rights", tests="rights"),
+        Part("lint", commands=("make lint",), needs="linters", is_patient=True),
+        Part("simulator", tests="simulation extremes", is_patient=True),
+        Part("seeds", commands=("python -m tests.simulation --scenario all --seeds 3 --both-appends",), is_patient=True),
+        Part(
+            "fuzz",
+            commands=(
+                "python -m tests.fuzz.kafka --frames 20000",
+                "python -m tests.fuzz.records --sections 10000",
+                "python -m tests.fuzz.sifting --logs 2000",
+                "python -m tests.fuzz.zookeeper --frames 20000",
+            ),
+        ),
+    ],
+    "--level long --durations 10",
+)

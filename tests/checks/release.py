@@ -1,0 +1,93 @@
+"""What `make release-check` runs: every test with all its examples, every version, and fresh seeds.
+
+An interrupted run repeats its unfinished parts, so split a part that takes much more than 20 minutes.
+"""
+
+from tests.checks.part import Part, with_pytest
+
+LIMIT_S = 8 * 3600
+"""A patient part may wait for most of the run."""
+ENVIRONMENT: dict[str, str] = {}
+
+PYTHONS = ("3.11", "3.12", "3.13", "3.14", "3.15")
+SEEDS = {
+    "cluster": "--seeds 150",
+    "transactions": "--seeds 100 --seconds 5",
+    "upkeep": "--seeds 100",
+    "containment": "--seeds 100",
+    "groups": "--seeds 100",
+    "shares": "--seeds 100 --seconds 5",
+    "links": "--seeds 50",
+    "zookeeper": "--seeds 100",
+    "everything": "--seeds 50",
+}
+_FRESH = "--first $RAFTKAFKA_SEED"
+_KAFKAS = "jars-kafka-4.4 jars-kafka-2.8 jars-kafka-2.4"
+
+
+def _conformance(name: str, files: str, needs: str) -> Part:
+    return Part(name, tests=" ".join(f"conformance/{each}" for each in files.split()), needs=needs)
+
+
+def _client_tests(name: str, files: str, jars: str = "") -> Part:
+    """All clients are built before any of them runs, because a build replaces their files."""
+    return _conformance(name, files, f"jars-kafka-4.4 {jars} conformance-clients")
+
+
+PARTS = with_pytest(
+    [
+        Part("unit", tests="unit"),
+        Part("integration-1", tests="integration/test_[a-f]*.py"),
+        Part("integration-2", tests="integration/test_[g-q]*.py"),
+        Part("integration-3", tests="integration"),
+        Part("other-tests", tests="."),
+        Part("demo", commands=("make demo",)),
+        Part("pages", tests="pages", needs="jars-kafka-4.4"),
+        Part("examples", tests="examples platforms"),
+        Part("console", tests="console"),
+        Part("rights", tests="rights", commands=(f"python -m tests.rights {_FRESH} --count 40",)),
+        Part("upgrade", tests="compatibility/test_upgrade*.py"),
+        Part("histories", commands=(f"python -m tests.histories {_FRESH} --count 1000",), needs="jars-kafka-4.4"),
+        Part(
+            "histories-with-rights",
+            commands=(
+                f"python -m tests.histories {_FRESH} --count 200 --rights",
+                f"python -m tests.histories {_FRESH} --count 50 --allow-everyone",
+            ),
+            needs="jars-kafka-4.4",
+        ),
+        _client_tests("releases", "test_client_releases.py"),
+        _client_tests("clients", "test_kafka_clients.py test_franz_go_suite.py test_kcat.py"),
+        _client_tests("groups", "test_consumer_protocol.py"),
+        _client_tests("shares", "test_share_groups.py"),
+        _client_tests("logins", "test_security.py"),
+        _client_tests("exactly-once", "test_transactions.py", "jars-streams-3.9"),
+        _conformance("links", "links", _KAFKAS),
+        _conformance("programs", "programs", "conformance-programs"),
+        _conformance("tools", "test_scripts*.py test_quickstart.py zookeeper", _KAFKAS),
+        _conformance("conformance", ".", f"{_KAFKAS} jars-mirror-4.3"),
+        Part("kazoo", commands=("make conformance-kazoo",), needs=".venv/.installed-kazoo"),
+        Part("runbooks", tests="runbooks", needs="jars-kafka-4.4 jars-mirror-4.3"),
+        Part("alerts", commands=("python -m tests.alerts.run",)),
+        Part("systemd", commands=("python -m tests.systemd",)),
+        Part(
+            "containers", tests="containers", commands=("python -m tests.containers.start_time",), needs=".tools/compose"
+        ),
+        Part("chart", tests="chart", needs=".tools/kubernetes"),
+        Part("chaos", commands=(f"python -m tests.chaos.run {_FRESH} --rounds 1",)),
+        Part("pythons", commands=(f"python -m tests.platforms.pythons {' '.join(PYTHONS)}",)),
+        Part("fuzz", commands=("make fuzz SEED=$RAFTKAFKA_SEED",)),
+        Part("fuzz-compiled", commands=("make fuzz-compiled SECONDS=120 SEED=$RAFTKAFKA_SEED",)),
+        Part("sim-raft", commands=("make sim-raft SEEDS=200 FIRST=$RAFTKAFKA_SEED",)),
+        Part("wheels", commands=(f"make wheels PYTHONS='{' '.join(PYTHONS)}'",), needs=".venv/.installed-wheels"),
+        Part("lint", commands=("make lint",), needs="linters", is_patient=True),
+        Part("simulator", tests="simulation extremes", is_patient=True),
+        Part("bugs", commands=("make sim-bugs-broker",), is_patient=True),
+        Part("other-bugs", commands=("make sim-bugs-others",), is_patient=True),
+        *[
+            Part(f"seeds-{name}", commands=(f"python -m tests.simulation --scenario {name} {_FRESH} {how}",), is_patient=True)
+            for name, how in SEEDS.items()
+        ],
+    ],
+    "--durations 10",
+)
