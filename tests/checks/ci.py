@@ -35,7 +35,9 @@ PARTS = with_pytest(
         Part("rights", tests="rights"),
         Part("lint", commands=("make lint",), needs="linters", is_patient=True),
         Part("simulator", tests="simulation extremes", is_patient=True),
-        Part("seeds", commands=("python -m tests.simulation --scenario all --seeds 3 --both-appends",), is_patient=True),
+        Part(
+            "seeds", commands=("python -m tests.simulation --scenario all --seeds 3 --both-appends",), is_patient=True
+        ),
         Part(
             "fuzz",
             commands=(

@@ -71,7 +71,10 @@ PARTS = with_pytest(
         Part("alerts", commands=("python -m tests.alerts.run",)),
         Part("systemd", commands=("python -m tests.systemd",)),
         Part(
-            "containers", tests="containers", commands=("python -m tests.containers.start_time",), needs=".tools/compose"
+            "containers",
+            tests="containers",
+            commands=("python -m tests.containers.start_time",),
+            needs=".tools/compose",
         ),
         Part("chart", tests="chart", needs=".tools/kubernetes"),
         Part("chaos", commands=(f"python -m tests.chaos.run {_FRESH} --rounds 1",)),
@@ -85,7 +88,11 @@ PARTS = with_pytest(
         Part("bugs", commands=("make sim-bugs-broker",), is_patient=True),
         Part("other-bugs", commands=("make sim-bugs-others",), is_patient=True),
         *[
-            Part(f"seeds-{name}", commands=(f"python -m tests.simulation --scenario {name} {_FRESH} {how}",), is_patient=True)
+            Part(
+                f"seeds-{name}",
+                commands=(f"python -m tests.simulation --scenario {name} {_FRESH} {how}",),
+                is_patient=True,
+            )
             for name, how in SEEDS.items()
         ],
     ],
