@@ -165,7 +165,7 @@ async def _replicate(admin: Admin, names: Sequence[str], *, dry_run: bool) -> Ad
     chosen = {each.name for each in topics} - plan.refused.keys()
     if moving := chosen & {key.topic for key in (*plan.targets, *survey.moves)}:
         say("waiting for the copies; `rk reassign list` shows them")
-        await until_copied(admin, moving)
+        await until_copied(admin, moving, (lambda cause: say(f"waiting for {cause}")) if survey.upkeep else None)
         for topic in await admin.known_topics(moving):
             if min(len(each.replica_nodes) for each in topic.partitions) <= survey.min_insync_replicas[topic.name]:
                 plan.refused[topic.name] = "another move or a cancellation came between; run the command again"

@@ -17,6 +17,8 @@ if TYPE_CHECKING:
 
 MARGIN_SHARE: Final = 20
 MARGIN_MAX_BYTES: Final = 1 << 30
+ALIKE_SHARE: Final = 100
+"""Two reports of one file system differ by at most 1 / ALIKE_SHARE of it."""
 
 
 def margin_bytes(capacity_bytes: int) -> int:
@@ -58,6 +60,15 @@ class DiskRoom(NamedTuple):
     def room_bytes(self) -> int:
         """What new replicas may take; may be negative. The gap to the reserve keeps moves from flapping."""
         return self.free_bytes - self.reserve_bytes * 3 // 2
+
+    def may_share(self, other: DiskRoom) -> bool:
+        """Whether both directories may be on one file system. Reports do not name it, and containers hide it."""
+        slack = self.capacity_bytes // ALIKE_SHARE
+        return (
+            other.capacity_bytes == self.capacity_bytes
+            and abs(other.free_bytes - self.free_bytes) <= slack
+            and self.usable_bytes + other.log_bytes <= self.capacity_bytes + slack
+        )
 
 
 def roomiest(disks: Sequence[DiskRoom]) -> list[int]:

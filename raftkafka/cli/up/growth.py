@@ -16,9 +16,10 @@ _TIMEOUT_MS: Final = 60_000
 
 
 def grow(places: Sequence[NodePlace], options: Mapping[str, Any] = MappingProxyType({})) -> int:
-    """Make every node a voter and give each partition up to three replicas. Returns the number of partitions to copy.
+    """Make every node a voter and give each partition up to three replicas, if the disk has room for them.
 
-    The call is idempotent. Copying continues in the background. `options` configure the client. Raises ApiError.
+    Returns the number of partitions to copy. The call is idempotent. Copying continues in the background.
+    `options` configure the client. Raises ApiError.
     """
     from raftkafka.cli.session import run
 
@@ -55,14 +56,30 @@ async def _guard_transactions(admin: Admin) -> None:
 
 
 async def _copy(admin: Admin, nodes: Sequence[int]) -> int:
+    """Start the copies of the topics that fit. All nodes share the file system of the data directory."""
+    from raftkafka.cli.output import say
     from raftkafka.client.admin.replica_placement import spread
+    from raftkafka.client.types import TopicPartition
+    from raftkafka.model.disk_room import size_text
 
     factor = min(REPLICAS, len(nodes))
-    topics = await admin.known_topics(await admin.list_topics(include_internal=True))
-    few = [topic for topic in topics if any(len(each.replica_nodes) < factor for each in topic.partitions)]
-    if few:
-        brokers = (await admin.describe_cluster()).brokers
-        await admin.alter_partition_reassignments(
-            spread(few, brokers, nodes, rack_aware=False, replication_factor=factor)
-        )
-    return sum(len(topic.partitions) for topic in few)
+    survey = await admin.survey()
+    few = [topic for topic in survey.topics if any(len(each.replica_nodes) < factor for each in topic.partitions)]
+    targets = spread(few, survey.cluster.brokers, nodes, rack_aware=False, replication_factor=factor)
+    sizes = survey.sizes()
+    room = max(0, min((disk.room_bytes for disk in survey.roomiest_disks().values()), default=0))
+    # Every group and transaction depends on the internal topics, so they get the room first.
+    for topic in sorted(few, key=lambda each: not each.is_internal):
+        held = {TopicPartition(topic.name, each.partition): each.replica_nodes for each in topic.partitions}
+        needed = sum(sizes[key] * len(set(targets[key]).difference(replicas)) for key, replicas in held.items())
+        if needed <= room:
+            room -= needed
+        else:
+            say(
+                f"{topic.name} gets no more replicas: its copies need {size_text(needed)}, and the disk has room for "
+                f"{size_text(room)}. Free some space, and run `rk cluster replicate`"
+            )
+            targets = {key: replicas for key, replicas in targets.items() if key not in held}
+    if targets:
+        await admin.alter_partition_reassignments(targets)
+    return len(targets)

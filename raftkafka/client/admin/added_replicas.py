@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from asyncio.tasks import sleep
 from collections import Counter
-from collections.abc import Collection, Iterable
+from collections.abc import Callable, Collection, Iterable
 from typing import TYPE_CHECKING, Final
 
 from raftkafka.client.admin.configs import ConfigResource
@@ -15,7 +15,7 @@ from raftkafka.client.admin.risks import MIN_INSYNC, Survey
 from raftkafka.client.types import TopicPartition
 from raftkafka.model.api.cluster import PartitionMetadata, TopicMetadata
 from raftkafka.model.api.configs import AlterableConfig, ResourceType
-from raftkafka.model.disk_room import DiskRoom, size_text
+from raftkafka.model.disk_room import size_text
 from raftkafka.model.ids import NO_NODE, NodeId
 from raftkafka.model.topics import TRANSACTIONS_TOPIC
 
@@ -41,20 +41,16 @@ class AddedReplicas:
     def __init__(self, survey: Survey, topics: Iterable[TopicMetadata]) -> None:
         self._survey = survey
         self._racks = {each.node_id: each.rack for each in survey.cluster.brokers}
-        self._machines = {each.node_id: each.machine for each in survey.upkeep.machines} if survey.upkeep else {}
-        self._sizes: Counter[TopicPartition] = Counter()
-        self._room: dict[NodeId, int] = {}
-        for node, directories in survey.log_dirs.items():
-            for log in (log for each in directories for log in each.partitions):
-                key = TopicPartition(log.topic, log.partition)
-                self._sizes[key] = max(self._sizes[key], log.size_bytes)
-            rooms = [room.room_bytes for room in map(DiskRoom.of, directories) if room is not None]
-            if rooms and node not in survey.leaving:
-                self._room[node] = max(rooms)
+        self._machines = {each.node_id: each.host for each in survey.cluster.brokers}
+        if survey.upkeep:
+            self._machines |= {each.node_id: each.machine for each in survey.upkeep.machines if each.machine}
+        self._sizes = survey.sizes()
+        self._disks = survey.roomiest_disks()
+        self._room = {node: disk.room_bytes for node, disk in self._disks.items() if node not in survey.leaving}
         self._moves = survey.moves or {}
         for key, move in self._moves.items():
-            for node in self._room.keys() & move.adding_replicas:
-                self._room[node] -= self._sizes[key]
+            for node in self._disks.keys() & move.adding_replicas:
+                self._charge(node, self._sizes[key])
         self._counts = Counter(n for topic in survey.topics for each in topic.partitions for n in each.replica_nodes)
         self.copy_bytes = 0
         self.targets: dict[TopicPartition, list[NodeId]] = {}
@@ -67,6 +63,13 @@ class AddedReplicas:
             except _RefusedError as error:
                 self._room, self._counts, self.copy_bytes = before
                 self.refused[topic.name] = str(error)
+
+    def _charge(self, node: NodeId, size: int) -> None:
+        """A copy also takes room from the brokers of its machine that seem to use the same file system."""
+        for other in self._room:
+            is_near = self._machines.get(other) == self._machines.get(node)
+            if other == node or (is_near and self._disks[node].may_share(self._disks[other])):
+                self._room[other] -= size
 
     def _of_topic(self, topic: TopicMetadata) -> dict[TopicPartition, list[NodeId]]:
         least = self._survey.min_insync_replicas.get(topic.name)
@@ -102,7 +105,7 @@ class AddedReplicas:
                 break
             chosen = min(free, key=crowding)
             replicas.append(chosen)
-            self._room[chosen] -= size
+            self._charge(chosen, size)
             self._counts[chosen] += 1
             self.copy_bytes += size
         if len(replicas) <= least:
@@ -111,11 +114,19 @@ class AddedReplicas:
         return replicas
 
 
-async def until_copied(admin: Admin, topics: Collection[str]) -> None:
-    """Wait until no partition of these topics is moving. Raises ApiError."""
+async def until_copied(admin: Admin, topics: Collection[str], on_obstacle: Callable[[str], None] | None = None) -> None:
+    """Wait until no partition of these topics is moving. Raises ApiError.
+
+    `on_obstacle` is told what the controller waits for, whenever a wait begins.
+    """
+    obstacle = None
     while True:
         if not any(each.topic in topics for each in await admin.list_partition_reassignments()):
             return
+        if on_obstacle is not None:
+            earlier, obstacle = obstacle, (await admin.describe_upkeep()).waiting_for
+            if obstacle and not earlier:
+                on_obstacle(obstacle)
         await sleep(_POLL_S)
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from collections import Counter
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from typing import Final, Protocol, TypeVar
 
@@ -41,6 +42,19 @@ class Survey:
     @property
     def leaving(self) -> set[NodeId]:
         return {each.node_id for each in (*self.upkeep.draining, *self.upkeep.removing)} if self.upkeep else set()
+
+    def sizes(self) -> Counter[TopicPartition]:
+        """The bytes of each partition's largest replica."""
+        sizes: Counter[TopicPartition] = Counter()
+        for log in (log for directories in self.log_dirs.values() for each in directories for log in each.partitions):
+            key = TopicPartition(log.topic, log.partition)
+            sizes[key] = max(sizes[key], log.size_bytes)
+        return sizes
+
+    def roomiest_disks(self) -> dict[NodeId, DiskRoom]:
+        """The log directory with the most room, for each broker that has one online."""
+        online = {node: list(filter(None, map(DiskRoom.of, each))) for node, each in self.log_dirs.items()}
+        return {node: max(disks, key=lambda each: each.room_bytes) for node, disks in online.items() if disks}
 
     def assessment(self) -> Assessment:
         return assess(

@@ -22,8 +22,6 @@ PLAN_AHEAD_S: Final = 60
 """A new move must leave room for the writes of this time. Retention makes a longer forecast too pessimistic."""
 WITHDRAW_AHEAD_S: Final = 5
 """Enough to notice a filling disk, withdraw a move and delete its copy."""
-ALIKE_SHARE: Final = 100
-"""Two reports of one file system differ by at most 1 / ALIKE_SHARE of it."""
 
 _Place = tuple[NodeId, int]
 """A broker, and the position of a directory in its report."""
@@ -113,21 +111,10 @@ class Forecast:
         return True
 
     def _sharing(self, place: _Place) -> list[_Place]:
-        """The other directories that may be on the same file system.
-
-        Reports do not name file systems, and containers hide them. A wrong guess only makes moves wait for each other.
-        """
+        """The other directories that may be on the same file system. A wrong guess only makes moves wait in turn."""
         if place not in self._alike:
             disk = self._disks[place]
-            slack = disk.capacity_bytes // ALIKE_SHARE
-            self._alike[place] = [
-                at
-                for at, other in self._disks.items()
-                if at != place
-                and other.capacity_bytes == disk.capacity_bytes
-                and abs(other.free_bytes - disk.free_bytes) <= slack
-                and disk.usable_bytes + other.log_bytes <= disk.capacity_bytes + slack
-            ]
+            self._alike[place] = [at for at, other in self._disks.items() if at != place and disk.may_share(other)]
         return self._alike[place]
 
     def overfilling(self, among: Container[TopicIdPartition]) -> list[Copy]:

@@ -2,10 +2,14 @@
 
 from __future__ import annotations
 
+from unittest.mock import AsyncMock
+
 import pytest
 
-from raftkafka.client.admin.added_replicas import AddedReplicas
+from raftkafka.cli.up.growth import _copy
+from raftkafka.client.admin.added_replicas import AddedReplicas, until_copied
 from raftkafka.client.admin.risks import Survey
+from raftkafka.client.types import TopicPartition
 from raftkafka.model.api.cluster import (
     DescribeClusterResponse,
     DescribedBroker,
@@ -19,7 +23,9 @@ from raftkafka.model.api.upkeep import DescribeUpkeepResponse, LeavingBroker
 GIB = 1 << 30
 
 
-def planned(*, racks="aaa", replicas=(0,), least=1, size=0, full=(), draining=(), leader=0, partitions=1):
+def surveyed(
+    *, racks="aaa", replicas=(0,), least=1, size=0, full=(), draining=(), leader=0, partitions=1, hosts="hijkl"
+):
     numbers = range(partitions)
     topic = TopicMetadata(
         name="t",
@@ -28,13 +34,15 @@ def planned(*, racks="aaa", replicas=(0,), least=1, size=0, full=(), draining=()
         ),
     )
     logs = tuple(LogDirPartition(topic="t", partition=each, size_bytes=size, offset_lag=0) for each in numbers)
-    brokers = tuple(DescribedBroker(node_id=node, host="h", port=1, rack=rack) for node, rack in enumerate(racks))
+    brokers = tuple(
+        DescribedBroker(node_id=node, host=hosts[node], port=1, rack=rack) for node, rack in enumerate(racks)
+    )
 
     def disk(node):
         held, free = logs if node in replicas else (), 0 if node in full else 100 * GIB
         return DescribedLogDir(log_dir="/d", partitions=held, total_bytes=200 * GIB, usable_bytes=free)
 
-    survey = Survey(
+    return Survey(
         cluster=DescribeClusterResponse(cluster_id="c", controller_id=0, brokers=brokers),
         quorum=DescribeQuorumResponse(),
         upkeep=DescribeUpkeepResponse(draining=tuple(LeavingBroker(node_id=each, replicas=0) for each in draining)),
@@ -44,7 +52,11 @@ def planned(*, racks="aaa", replicas=(0,), least=1, size=0, full=(), draining=()
         min_insync_replicas={"t": least},
         has_all_topics=True,
     )
-    return AddedReplicas(survey, [topic])
+
+
+def planned(**given):
+    survey = surveyed(**given)
+    return AddedReplicas(survey, survey.topics)
 
 
 @pytest.mark.parametrize(
@@ -55,6 +67,8 @@ def planned(*, racks="aaa", replicas=(0,), least=1, size=0, full=(), draining=()
         ({"racks": "aabbc"}, [[0, 2, 4]]),
         ({"racks": "aaaaa", "partitions": 2}, [[0, 1, 2], [0, 3, 4]]),
         ({"racks": "aaaa", "least": 3}, [[0, 1, 2, 3]]),
+        ({"size": 50 * GIB}, [[0, 1, 2]]),
+        ({"size": 50 * GIB, "hosts": "hhh"}, [[0, 1]]),
         ({"full": [1]}, [[0, 2]]),
         ({"draining": [1]}, [[0, 2]]),
         ({"replicas": (1, 0), "least": 2, "size": GIB}, [[1, 0, 2]]),
@@ -70,6 +84,7 @@ def test_replicas_are_only_added(given, targets):
     [
         ({"racks": "aa", "least": 2}, "needs 3 replicas, but too few brokers run"),
         ({"size": 50 * GIB, "partitions": 2}, "have room for 50.0 GiB"),
+        ({"size": 50 * GIB, "least": 2, "hosts": "hhh"}, "have room for 50.0 GiB"),
         ({"leader": -1}, "no leader"),
         ({"least": 2, "size": GIB}, "rk config set min.insync.replicas=1 --topic=t"),
     ],
@@ -78,3 +93,19 @@ def test_a_topic_that_would_be_no_better_off_is_left_alone(given, reason):
     plan = planned(**given)
     assert (plan.targets, plan.copy_bytes) == ({}, 0)
     assert reason in plan.refused["t"]
+
+
+@pytest.mark.parametrize(("size", "copied"), [(0, 1), (30 * GIB, 1), (50 * GIB, 0)])
+async def test_rk_up_starts_only_the_copies_that_fit_on_its_one_disk(size, copied, capsys):
+    admin = AsyncMock(**{"survey.return_value": surveyed(size=size)})
+    assert await _copy(admin, [0, 1, 2]) == copied == admin.alter_partition_reassignments.await_count
+    assert ("t gets no more replicas: its copies need 100.0 GiB" in capsys.readouterr().err) == (not copied)
+
+
+async def test_the_cause_of_a_paused_copy_is_told_once(monkeypatch):
+    monkeypatch.setattr("raftkafka.client.admin.added_replicas._POLL_S", 0)
+    admin, told = AsyncMock(), []
+    admin.list_partition_reassignments.side_effect = [[TopicPartition("t", 0)]] * 3 + [[]]
+    admin.describe_upkeep.side_effect = [DescribeUpkeepResponse(waiting_for=each) for each in (None, "space", "space")]
+    await until_copied(admin, ["t"], told.append)
+    assert told == ["space"]
