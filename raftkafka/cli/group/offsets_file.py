@@ -54,7 +54,7 @@ def read_offsets(file: Path, group_id: str) -> dict[TopicPartition, int]:
     A header may name the columns, in any order and among others, as in the output of `rk group describe`.
 
     Raises:
-        BadParameter: a line cannot be read, or the file holds none for this group.
+        BadParameter: a line cannot be read or contradicts another, or the file holds none for this group.
     """
     try:
         text = decode(file.read_bytes()).text
@@ -74,8 +74,8 @@ def read_offsets(file: Path, group_id: str) -> dict[TopicPartition, int]:
             raise _unreadable(f"{file}:{line}: {shown!r} is not in UTF-8: save the file as 'CSV UTF-8'")
         if (illegal := why_illegal(topic)) is not None:
             raise _unreadable(f"{file}:{line}: {illegal}")
-        if group == group_id:
-            found[TopicPartition(topic, partition)] = offset
+        if group == group_id and (earlier := found.setdefault(TopicPartition(topic, partition), offset)) != offset:
+            raise _unreadable(f"{file}:{line}: {topic}-{partition} has two offsets, {earlier} and {offset}")
     if not found:
         raise _unreadable(f"{file} holds no offsets of group {group_id!r}")
     return found

@@ -97,6 +97,7 @@ def test_a_number_that_may_be_another_is_refused_with_its_line(tmp_path, offset)
         (b"t,0\n", "1: not topic,partition,offset"),
         (b"t,0,1\n\nt,zero,1\n", "3: not topic"),
         (b"t,0,-1\n", "not topic"),
+        (b"t,0,1\nt,0,1\nt,0,3\n", "3: t-0 has two offsets, 1 and 3"),
         (b"other,t,0,1\n", "holds no offsets of group 'g'"),
         (b"", "holds no offsets"),
         ("é,t,0,1\n".encode("cp1252"), ":1: 'é,t,0,1' is not in UTF-8"),
