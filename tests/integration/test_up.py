@@ -108,6 +108,7 @@ def test_a_node_grows_into_a_cluster_with_its_topics(tmp_path):
         deadline = time.monotonic() + PATIENCE_S
         while any(len(each["isr"]) < 3 for each in partitions()):
             assert time.monotonic() < deadline
+            time.sleep(0.5)
         others = {node: process for node, process in up.nodes().items() if node != 1}
         os.kill(up.nodes()[1], signal.SIGKILL)
         rk("produce", "orders", data=b"four\n")
