@@ -155,6 +155,14 @@ class Answers:
             self._followed.back_off(partition, ErrorCode.NOT_LEADER_OR_FOLLOWER)  # asks again soon, then less often
             return
         _log.info("%s: diverges from the leader, truncating from offset %d to %d", partition, log.log_end_offset, cut)
+        if cut < partition.high_watermark:
+            _log.warning(
+                "%s: the leader lacks committed records, so offsets %d to %d are lost. This follows an unclean "
+                "election, a power loss without syncs, or a start from an older copy of a disk",
+                partition,
+                cut,
+                partition.high_watermark - 1,
+            )
         if cut < log.log_start_offset:
             log.truncate_fully_and_start_at(cut)
         else:

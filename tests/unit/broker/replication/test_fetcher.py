@@ -140,10 +140,12 @@ async def test_a_large_answer_is_followed_by_the_next_question_before_its_sync(w
     await world.until(lambda: leader.asked[-1].partitions[0].flushed_offset == 1)
 
 
-async def test_it_truncates_where_the_leader_says_and_nowhere_else(world, leader, orders):
+@pytest.mark.parametrize("committed", [1, 3])
+async def test_it_truncates_where_the_leader_says_and_nowhere_else(world, leader, orders, committed, caplog):
+    leader.watermark = committed
     for _ in range(3):
         leader.append(orders, epoch=0)
-    await world.until(lambda: orders.log.log_end_offset == 3)
+    await world.until(lambda: (orders.log.log_end_offset, orders.high_watermark) == (3, committed))
     leader.rows[orders.topic_partition.topic_id] = lambda wanted: (
         {"diverging_epoch": EpochEndOffset(epoch=0, end_offset=1)} if wanted.fetch_offset == 3 else None
     )
@@ -152,6 +154,7 @@ async def test_it_truncates_where_the_leader_says_and_nowhere_else(world, leader
     leader.append(orders, epoch=0)
     await world.until(lambda: orders.log.log_end_offset == 2)
     assert orders.offline is None
+    assert ("offsets 1 to 2 are lost" in caplog.text) == (committed == 3)
 
 
 async def test_a_deep_truncation_is_prepared_in_the_background(world, leader, orders, monkeypatch):
