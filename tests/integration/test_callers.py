@@ -60,7 +60,6 @@ def as_user(user: str, password: str = PASSWORD) -> dict[str, str]:
     return {"Authorization": f"Basic {b64encode(f'{user}:{password}'.encode()).decode()}"}
 
 
-@pytest.mark.core
 async def test_the_http_api_answers_each_user_by_his_rights(secured: SecureCluster) -> None:
     browser = await asyncio.to_thread(Browser, secured, 1)
     assert browser.session["has_users"]

@@ -163,7 +163,6 @@ async def test_a_wrong_password_is_told_at_once(secured: SecureCluster) -> None:
     assert PASSWORD not in log
 
 
-@pytest.mark.core
 async def test_an_unknown_user_looks_like_a_wrong_password(secured: SecureCluster) -> None:
     said = set()
     for user in (SUPER, "nobody"):

@@ -26,6 +26,7 @@ def test_every_row_is_there_in_order() -> None:
 
 
 @pytest.mark.parametrize("row", ROWS)
+@pytest.mark.long
 def test_a_row_names_tests_that_exist_or_says_why_it_has_none(row: str) -> None:
     _, shown = ROWS[row]
     named = re.findall(r"`(tests/[^`]+\.py)::(test_\w+)`", shown)

@@ -32,6 +32,7 @@ def test_the_table_is_found() -> None:
 
 
 @pytest.mark.parametrize("row", ROWS, ids=lambda row: row[0][:40])
+@pytest.mark.long
 def test_a_threat_names_its_tests(row: list[str]) -> None:
     named = re.findall(r"`(tests/[^`]+\.py)::([Tt]est\w+)`", row[2])
     assert named, "the threat has no test"

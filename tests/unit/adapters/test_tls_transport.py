@@ -335,6 +335,7 @@ async def test_jobs_send_and_receive_at_once(version, seed):
 
 @with_workers
 @pytest.mark.parametrize("is_truncated", [False, True])
+@pytest.mark.long
 async def test_a_job_encrypts_regions_unless_their_file_shrinks(tmp_path, is_truncated):
     (tmp_path / "log").write_bytes(CONTENT)
     with contextlib.closing(OsDisk()) as disk, contextlib.closing(disk.open(str(tmp_path / "log"))) as file:

@@ -283,6 +283,7 @@ async def test_a_bug_closes_only_its_own_connection(caplog):
 
 
 @pytest.mark.parametrize("end", ["period", "eof", "close", "lost"])
+@pytest.mark.long
 async def test_every_end_releases_the_descriptors(until, end, monkeypatch):
     loop, timers = asyncio.get_running_loop(), {}
     call_at = loop.call_at

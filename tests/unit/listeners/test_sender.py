@@ -182,6 +182,7 @@ async def test_a_slow_reader_keeps_its_memory_and_counts_as_moving(serve, scene,
 
 
 @pytest.mark.parametrize("end", ["reset", "abort", "stop"])
+@pytest.mark.long
 async def test_an_end_in_the_middle_of_a_region_releases_everything(serve, scene, until, end):
     server = await serve(scene.dispatch)
     workers()

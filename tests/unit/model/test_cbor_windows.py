@@ -32,6 +32,7 @@ def outcome(decode, encoded: bytes, window_bytes: int = 16) -> str:
 
 @settings(max_examples=examples(500))
 @given(VALUES, st.integers(9, 100), st.data())
+@pytest.mark.long
 def test_whole_and_cut_values_are_decoded_as_at_once(value, window_bytes, draws):
     encoded = cbor.encode(value)
     for each in (encoded, encoded + b"\xff" * 9, encoded[: draws.draw(st.integers(0, len(encoded)))]):

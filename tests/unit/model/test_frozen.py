@@ -178,6 +178,7 @@ def test_what_derives_from_a_named_tuple_makes_itself() -> None:
 
 
 @needs_compiler
+@pytest.mark.long
 def test_a_class_that_lost_its_layout_is_made_in_the_general_way() -> None:
     class Taker:
         """Takes the layout away while an object is being made, where a collection may run then."""

@@ -6,7 +6,10 @@ import subprocess
 import sys
 from pathlib import Path
 
+import pytest
 
+
+@pytest.mark.long
 def test_a_node_without_traces_loads_nothing_of_them() -> None:
     program = "import sys, raftkafka.node.main; print(*sorted(sys.modules))"
     done = subprocess.run(

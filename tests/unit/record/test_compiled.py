@@ -110,6 +110,7 @@ def test_records_are_read_alike(records: list[RecordFields], append_time: int | 
     st.integers(0, 3),
 )
 @settings(max_examples=examples(300))
+@pytest.mark.long
 def test_damaged_records_are_read_alike(records: list[RecordFields], damage: list[tuple[int, int]], cut: int) -> None:
     section = encode_records(records)[HEADER_BYTES:]
     for at, value in damage:

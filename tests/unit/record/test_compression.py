@@ -80,6 +80,7 @@ def test_lz4_blocks_are_independent() -> None:
 
 
 @pytest.mark.parametrize("codec", ALL)
+@pytest.mark.long
 def test_a_bomb_ends_early_and_in_bounded_memory(codec: int) -> None:
     """Data of a hundred times the limit, and data one byte over the limit."""
     bomb = bytes(codecs.compress(codec, bytes(100 << 20)))

@@ -76,6 +76,7 @@ def test_what_a_library_writes_is_read_if_it_fits(plain, writer, spare):
 
 @settings(max_examples=examples(1_000), deadline=None)
 @given(contents(repeats=(1, 2, 5, 30)), writers, st.integers(0, 1 << 32))
+@pytest.mark.long
 def test_damaged_bytes_are_read_only_as_the_library_reads_them(plain, writer, seed):
     codec, write = writer
     chance, whole = Random(seed), write(plain)

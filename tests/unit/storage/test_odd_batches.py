@@ -65,6 +65,7 @@ async def test_an_odd_batch_survives_recovery_lookups_compaction_and_retention(l
         pytest.param(lambda number, first_ms: first_ms + 10 if number < 300 else -1, id="from a new client on"),
     ],
 )
+@pytest.mark.long
 async def test_records_are_found_by_time_whatever_the_headers_state(logs, disk, stated, codec):
     log = await logs.open(disk, segment_bytes=30_000 if codec else 140_000)
     for number in range(700):

@@ -160,6 +160,7 @@ async def test_time_goes_where_the_test_moves_it() -> None:
             assert (await consumer.beginning_offsets([partition]))[partition] == 1
 
 
+@pytest.mark.long
 async def test_nothing_is_left(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(tempfile, "tempdir", str(tmp_path))
     for nodes in (1, 3):
@@ -220,6 +221,7 @@ async def test_what_cannot_be_is_told_in_one_line() -> None:
         ({"listeners": "PLAINTEXT://:9092"}, ClusterError),
     ],
 )
+@pytest.mark.long
 async def test_a_start_that_fails_leaves_nothing(
     properties: dict[str, str], error: type[Exception], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

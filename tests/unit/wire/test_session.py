@@ -324,6 +324,7 @@ def test_a_response_out_of_turn_is_refused():
     ],
     ids=["strings", "numbers deep inside", "structures"],
 )
+@pytest.mark.long
 def test_a_client_asks_for_so_many_things_and_no_more(request_of):
     """Hundreds of thousands of items fit into a header, and each one costs time on the event loop."""
     frames = [view(frame_of(request_of(count))) for count in (ROWS_MAX - 8, ROWS_MAX + 1)]

@@ -359,6 +359,7 @@ async def test_reads_see_the_tree(port):
     assert many.results[1] == refused(ZkErrorCode.NONODE)
 
 
+@pytest.mark.long
 async def test_an_answer_to_many_reads_is_bounded(port):
     here = await port()
     link = await here.connect()

@@ -304,6 +304,7 @@ async def test_offsets_by_time_and_ends(cluster):
         assert await asyncio.wait_for(waiting, 60) == {T0: 2, T1: 0}
 
 
+@pytest.mark.long
 async def test_a_consumer_that_was_given_nothing_to_read_says_so(cluster):
     async with consumer_of(cluster) as consumer:
         with pytest.raises(NothingToReadError, match="has nothing to read"):
