@@ -53,10 +53,11 @@ endef
 PARALLEL := -n $(shell expr $$(getconf _NPROCESSORS_ONLN) + 1) --dist worksteal --durations=15 --durations-min=3
 
 # `make test` runs a fraction of the seeds and examples of `make test-all`.
+# Rewriting assertions doubles the first collection. The second run explains a failed one.
 test: export RAFTKAFKA_RAFT_SEEDS ?= 2
 test: export RAFTKAFKA_EXAMPLES ?= 0.1
 test: $(VENV)/.installed-test ## the core tests, in random order; needs only Python and a compiler
-	$(call pytest,--level core,$(PARALLEL))
+	$(call pytest,--level core,$(PARALLEL) --assert plain)
 
 test-all: $(VENV)/.installed-browser lint-python ## lint the Python code and run the tests of all levels; skips those whose programs are missing
 	$(call pytest,,$(PARALLEL))

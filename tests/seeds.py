@@ -34,18 +34,18 @@ settings.load_profile("raftkafka")
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_configure(config: pytest.Config) -> None:
+    patch = pytest.MonkeyPatch()
+    config.add_cleanup(patch.undo)
+    # Hypothesis also draws literals from all imported modules. Parsing them is slow, and examples would depend on the
+    # tests that ran earlier. It has no setting for this.
+    patch.setattr(providers, "is_local_module_file", lambda _: False)
     if not IS_FIXED:
         return
     if config.getoption("randomly_seed", None) == "default":
         config.option.randomly_seed = SEED
     if config.getoption("hypothesis_seed", None) is None:
         config.option.hypothesis_seed = str(SEED)
-    patch = pytest.MonkeyPatch()
-    config.add_cleanup(patch.undo)
     patch.setenv("PYTHONHASHSEED", str(SEED % 2**32))
-    # Hypothesis also draws literals from all imported modules, so examples would depend on the tests that ran earlier.
-    # It has no setting for this.
-    patch.setattr(providers, "is_local_module_file", lambda _: False)
 
 
 def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter, config: pytest.Config) -> None:

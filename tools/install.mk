@@ -38,11 +38,13 @@ $(VENV)/.installed: pyproject.toml setup.py raftkafka/__init__.py $(PACKAGE_C) |
 	@$(PIP_INSTALL) --no-build-isolation --editable .
 	@touch $@
 
+# pip uses one core, so another compiles the modules that the tests will import.
+$(VENV)/.installed-test: MEANWHILE := $(BIN)/python -m compileall -qq raftkafka tests/unit &
 $(ADDITIONS): | $(VENV)/.installed
 $(addprefix $(VENV)/.installed-,dev browser coverage kazoo): | $(VENV)/.installed-test
 $(ADDITIONS) $(VENV)/.installed-lock: $(VENV)/.installed-%: requirements.lock | $(BIN)/pip
 	@echo "installing the set '$*' of requirements.lock into $(VENV)"
-	@$(call install_set,$*)
+	@$(MEANWHILE) $(call install_set,$*) && wait
 	@touch $@
 endif
 
