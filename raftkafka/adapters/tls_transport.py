@@ -60,8 +60,9 @@ class TlsTransport(asyncio.Transport):
         super().__init__({**extra, "ssl_object": stream.tls, "sslcontext": stream.tls.context})
         connection.cipher = stream.cipher
         self._socket, self._fd = connection, int(connection.fileno())
-        self._failures = select.poll()
-        self._failures.register(self._fd, select.POLLERR | select.POLLHUP)
+        self._failures = select.poll() if hasattr(select, "poll") else None  # some builds for macOS lack it
+        if self._failures is not None:
+            self._failures.register(self._fd, select.POLLERR | select.POLLHUP)
         self._stream, self._shared = stream, shared
         self._loop = asyncio.get_running_loop()
         self.set_protocol(asyncio.Protocol())
@@ -122,7 +123,7 @@ class TlsTransport(asyncio.Transport):
     def _on_readable(self) -> None:
         self._read()
         # After a reset, uvloop calls this once and silently stops watching, although bytes may precede the reset.
-        if self._is_watching and self._failures.poll(0):
+        if self._is_watching and self._failures is not None and self._failures.poll(0):
             self._unwatch()
             self._loop.call_soon(self._watch)
 

@@ -52,7 +52,6 @@ def test_a_large_file_is_read_and_removed(tmp_path):
     python("-m", "tests.platforms.scenarios", "large_file", tmp_path)
 
 
-@pytest.mark.release
 def test_rk_up_with_tls_keeps_records_when_a_node_is_killed(tmp_path, monkeypatch):
     with Up(tmp_path, "--nodes", "3", "--secure") as up:
         up.hears("export RK_COMMAND_CONFIG=")
