@@ -157,13 +157,18 @@ class Scene:
     async def _join(self, group):
         protocols = (group_members.JoinGroupProtocol(name="range", metadata=b""),)
         same = {"group_id": group, "group_instance_id": self._secret("member", group)}
-        joined = await self._operator.one(
-            group_members.JoinGroup(
-                **same, session_timeout_ms=LONG_MS, rebalance_timeout_ms=20, protocol_type="work", protocols=protocols
-            )
+        join = group_members.JoinGroup(
+            **same, session_timeout_ms=LONG_MS, rebalance_timeout_ms=20, protocol_type="work", protocols=protocols
         )
-        self.members[group] = member = {"member_id": joined.member_id, "generation_id": joined.generation_id}
-        await self._operator.one(group_members.SyncGroup(**same, **member, assignments=()))
+
+        async def has_synced():
+            """On a busy machine, the short rebalance timeout may remove the member before its SyncGroup arrives."""
+            joined = await self._operator.one(join)
+            self.members[group] = member = {"member_id": joined.member_id, "generation_id": joined.generation_id}
+            answers = await self._operator.every(group_members.SyncGroup(**same, **member, assignments=()))
+            return any(not each.error_code for each in answers)
+
+        await eventually(has_synced, f"a member of {group} has its assignment")
 
     async def _join_by_regex(self, group, regex):
         """The group's description names topics only because they are assigned."""
