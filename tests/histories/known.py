@@ -221,6 +221,7 @@ KNOWN: Final = (
         "INVALID_REGULAR_EXPRESSION. Kafka accepts it.",
         "Compiling and matching it would delay all other requests.",
         consumers.regex_is_refused,
+        is_about_rights=True,  # Kafka's member goes on, and may later be refused a topic
     ),
     Known(
         "share groups: assignment",
