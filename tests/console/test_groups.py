@@ -74,6 +74,11 @@ async def test_offsets_are_reset_after_a_preview(visitor: Visitor) -> None:
     assert (await preview.inner_text()).split() == ["rewound", "1", "8", "6"]
     assert await committed(visitor, "rewinders", "rewound") == [7, 8]
     await visitor.screenshot("reset")
+    for label, text in (("Partitions", "0, 1"), ("Topic", "rewound "), ("Records (negative: back)", "-02")):
+        await visitor.page.locator("dialog").get_by_label(label, exact=True).fill(text)
+        assert not await apply.is_visible(), f"an edit of {label} keeps the old preview"
+        await visitor.dialog_button("Preview").click()
+        await apply.wait_for()
     await apply.click()
     await visitor.says("Offsets of rewinders were reset")
     assert await committed(visitor, "rewinders", "rewound") == [5, 6]

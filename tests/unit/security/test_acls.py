@@ -44,6 +44,8 @@ def test_without_acls_the_setting_decides():
         (acl(ALLOW, Operation.ALL, "orders"), True),
         (acl(ALLOW, Operation.READ, "*"), True),
         (acl(ALLOW, Operation.READ, "ord", prefixed=True), True),
+        (acl(ALLOW, Operation.READ, "orders", prefixed=True), True),
+        (acl(ALLOW, Operation.READ, "orders-", prefixed=True), False),
         (acl(ALLOW, Operation.READ, "ord"), False),
         (acl(ALLOW, Operation.READ, "ordinary", prefixed=True), False),
         (acl(ALLOW, Operation.READ, "*", prefixed=True), False),

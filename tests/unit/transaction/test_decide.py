@@ -190,7 +190,8 @@ def test_an_abort_waits_for_the_previous_commit() -> None:
 
 
 def test_time_outs() -> None:
-    ongoing = replace(KNOWN, state=S.ONGOING, started_ms=100, updated_ms=100)  # type: ignore[arg-type]
+    """A partition that is added later does not extend the timeout."""
+    ongoing = replace(KNOWN, state=S.ONGOING, started_ms=100, updated_ms=700)  # type: ignore[arg-type]
     left = [(1_100, 59_000), (60_100, 0), (99_000, 0), (50, 60_000)]
     assert [(now_ms, decide.left_ms(ongoing, now_ms=now_ms)) for now_ms, _ in left] == left  # type: ignore[arg-type]
     assert not decide.is_expired(ongoing, now_ms=1 << 40, expiration_ms=5)  # type: ignore[arg-type]

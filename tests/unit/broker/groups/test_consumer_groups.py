@@ -8,7 +8,15 @@ import pytest
 
 from raftkafka.group.consumer import membership
 from raftkafka.metadata.commands import DeleteTopic
-from raftkafka.model.api.committed_offsets import OffsetDelete, OffsetDeleteTopic, OffsetFetch, OffsetFetchGroup
+from raftkafka.model.api.committed_offsets import (
+    OffsetCommit,
+    OffsetCommitPartition,
+    OffsetCommitTopic,
+    OffsetDelete,
+    OffsetDeleteTopic,
+    OffsetFetch,
+    OffsetFetchGroup,
+)
 from raftkafka.model.api.groups import DeleteGroups, ListGroups
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.settings.values import ConsumerGroupSettings
@@ -152,6 +160,12 @@ async def test_a_commit_needs_an_epoch_since_the_partitions_last_grant(node):
     await a.beat()
     assert await a.commit(kept, before) is E.NONE
     assert await a.commit(gained, before) is E.STALE_MEMBER_EPOCH
+    rows = tuple(OffsetCommitPartition(partition=each, committed_offset=9) for each in (kept, gained))
+    both = OffsetCommit(
+        group_id="g", member_id="a", generation_id=before, topics=(OffsetCommitTopic(name="foo", partitions=rows),)
+    )
+    [refused] = node.offsets.commit(CONTEXT, both).topics
+    assert [each.error_code for each in refused.partitions] == [E.STALE_MEMBER_EPOCH] * 2
     assert await a.commit(gained) is E.NONE
     assert await a.commit(kept, a.epoch + 1) is E.STALE_MEMBER_EPOCH
     assert await b.commit(gained, before) is E.UNKNOWN_MEMBER_ID
