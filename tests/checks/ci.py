@@ -20,8 +20,8 @@ PARTS = with_pytest(
         Part(
             "histories",
             commands=(
-                "python -m tests.histories --first 1 --count 100",
-                "python -m tests.histories --first 1 --count 30 --rights",
+                "python -m tests.histories --first 1 --count 100 --repeatable",
+                "python -m tests.histories --first 1 --count 30 --rights --repeatable",
             ),
             needs="jars-kafka-4.4",
         ),

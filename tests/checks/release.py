@@ -48,6 +48,7 @@ PARTS = with_pytest(
         Part("rights", tests="rights", commands=(f"python -m tests.rights {_FRESH} --count 40",)),
         Part("upgrade", tests="compatibility/test_upgrade*.py"),
         Part("histories", commands=(f"python -m tests.histories {_FRESH} --count 1000",), needs="jars-kafka-4.4"),
+        Part("wrong-answers", commands=("python -m tests.histories.falsifying",), needs="jars-kafka-4.4"),
         Part(
             "histories-with-rights",
             commands=(
