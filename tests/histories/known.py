@@ -290,7 +290,8 @@ KNOWN: Final = (
     Known(
         "share groups: codes of refusals",
         "An acknowledgement of a record that the member does not hold may get another of INVALID_RECORD_STATE, "
-        "INVALID_REQUEST and UNKNOWN_TOPIC_OR_PARTITION, or NOT_LEADER_OR_FOLLOWER after the offsets were deleted. A fetch fails with UNKNOWN_TOPIC_ID for a deleted topic, and with "
+        "INVALID_REQUEST and UNKNOWN_TOPIC_OR_PARTITION, or NOT_LEADER_OR_FOLLOWER after the offsets were deleted. "
+        "One below the start offset is always ignored. A fetch fails with UNKNOWN_TOPIC_ID for a deleted topic, and with "
         "UNKNOWN_TOPIC_OR_PARTITION for one that the group has not subscribed to. With `by_duration` and no such record, "
         "it starts at the end, where Kafka fails with OFFSET_NOT_AVAILABLE.",
         "Kafka's code depends on what it has in memory. For a refused fetch it may send UNKNOWN_SERVER_ERROR, or no error.",

@@ -176,8 +176,8 @@ def repeated_static_join(found: Difference) -> Predictions:
 
 
 def _joins_with_other_instance(found: Difference, roster: Roster) -> bool:
-    instance = found.step.instance
-    return instance is not None and instances(roster.last).get(found.kafkas_answer["member"], instance) != instance
+    instance, member = found.step.instance, found.kafkas_answer.get("member") or roster.sender(found.step)
+    return instance is not None and instances(roster.last).get(member, instance) != instance
 
 
 @predicts(BEAT)
@@ -189,7 +189,9 @@ def member_becomes_static(found: Difference) -> Predictions:
 
 @predicts(BEAT)
 def join_as_two_members(found: Difference) -> Predictions:
-    if is_beat(found, "join") and _joins_with_other_instance(found, roster := roster_of(found)):
+    """Kafka accepts the join, unless it then finds an invalid regex."""
+    is_join = is_beat(found, "join") or is_beat(found, "join", "INVALID_REGULAR_EXPRESSION")
+    if is_join and _joins_with_other_instance(found, roster := roster_of(found)):
         unchanged = part(roster.last, "group ", "waiting", "unreported")
         if found.step.instance in instances(roster.last).values():
             yield only(found, unchanged | {"error": "UNRELEASED_INSTANCE_ID"})

@@ -89,9 +89,26 @@ def refused_upgrade_releases_nothing(found: Difference) -> Predictions:
         yield dict.fromkeys(released) | part(roster_of(found).last, "group ", "waiting")
 
 
-@predicts("JoinGroup")
+def _was_refused_while_empty(found: Difference) -> bool:
+    """Whether a JoinGroup with an unknown member id has reached the group since it last had members."""
+    for step, answer in reversed([*found.our_past]):
+        if "group state" in answer and step.group == found.step.group:
+            if answer["group state"] != "Empty" or "group epoch" not in answer:
+                return False
+            if step.api == "JoinGroup" and answer.get(f"{own_join(step, answer)} error") == "UNKNOWN_MEMBER_ID":
+                return True
+    return False
+
+
+@predicts("JoinGroup", BEAT)
 def refused_join_keeps_empty_group(found: Difference) -> Predictions:
     before, kafkas = roster_of(found).last, found.kafkas_answer
+    if found.step.api == BEAT:
+        # Kafka may go on describing the group that it has dropped. Its next member then gets a new group's epoch.
+        if is_beat(found, "join") and kafkas["epoch"] == 2 and _was_refused_while_empty(found):
+            epoch = before["group epoch"] + 1
+            yield at_epoch(kafkas, epoch) | {"epoch": epoch, "group epochs": [[kafkas["member"], epoch]]}
+        return
     is_refused = kafkas.get(f"{own_join(found.step, kafkas)} error") == "UNKNOWN_MEMBER_ID"
     if is_refused and "group epoch" in before and before["group state"] == "Empty" and "group epoch" not in kafkas:
         yield dict.fromkeys(part(kafkas, "group ")) | part(before, "group ", "unreported")

@@ -205,7 +205,13 @@ def _fetch_refusal(queues: Queues, labeled: str) -> str | None:
 @predicts(*_SESSIONS)
 def refusal_has_other_code(found: Difference) -> Predictions:
     if found.field == "ack_error" and found.kafkas in _NOT_HELD:
-        yield from ({found.key: code} for code in _refusals(found, _before(found), found.place))
+        queues = _before(found)
+        codes, queue = _refusals(found, queues, found.place), queues.get(found.place)
+        if found.kafkas == "UNKNOWN_TOPIC_OR_PARTITION" and queue and set(codes) == {"INVALID_RECORD_STATE"}:
+            offsets = queues.acknowledged(found.step, found.place)
+            if offsets and max(offsets) < min(queue.starts()):
+                codes = ["NONE"]  # Kafka ignores such offsets too, while it has the partition in memory
+        yield from ({found.key: code} for code in codes)
     elif found.field == "fetch_error":
         queues = _after(found)
         if code := _fetch_refusal(queues, found.subject):

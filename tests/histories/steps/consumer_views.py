@@ -23,7 +23,8 @@ def described_consumers(client: Client, found: Any) -> Answer:
     def order(member: Any) -> tuple[Any, ...]:
         """Members that were never told their ids have the same label."""
         topics, target = client.own(member.subscribed_topic_names), member.target_assignment.topic_partitions
-        return client.label(member.member_id), member.instance_id or "", topics, places_of(client, target)
+        shown = topics, places_of(client, target), places_of(client, member.assignment.topic_partitions)
+        return client.label(member.member_id), member.instance_id or "", *shown, member.member_epoch
 
     members = sorted(found.members, key=order)
 
