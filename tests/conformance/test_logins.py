@@ -74,7 +74,7 @@ def outcomes(address, dialogue):
             return "error", link.ask("SaslHandshake", 1, mechanism=step).error_code
         answer = link.ask("SaslAuthenticate", 1, auth_bytes=messages[step])
         # For a session that has ended, Kafka reports 0 ms and we report 1 ms.
-        return "error", answer.error_code, answer.auth_bytes, answer.session_lifetime_ms // 1000
+        return "error", answer.error_code, answer.auth_bytes, round(answer.session_lifetime_ms / 1000)
 
     found = []
     with Link(address) as link:
