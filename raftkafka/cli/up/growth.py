@@ -59,6 +59,7 @@ async def _copy(admin: Admin, nodes: Sequence[int]) -> int:
     """Start the copies of the topics that fit. All nodes share the file system of the data directory."""
     from raftkafka.cli.output import say
     from raftkafka.client.admin.replica_placement import spread
+    from raftkafka.client.admin.risks import partition_sizes, roomiest_disks
     from raftkafka.client.types import TopicPartition
     from raftkafka.model.disk_room import size_text
 
@@ -66,8 +67,8 @@ async def _copy(admin: Admin, nodes: Sequence[int]) -> int:
     survey = await admin.survey()
     few = [topic for topic in survey.topics if any(len(each.replica_nodes) < factor for each in topic.partitions)]
     targets = spread(few, survey.cluster.brokers, nodes, rack_aware=False, replication_factor=factor)
-    sizes = survey.sizes()
-    room = max(0, min((disk.room_bytes for disk in survey.roomiest_disks().values()), default=0))
+    sizes = partition_sizes(survey)
+    room = max(0, min((disk.room_bytes for disk in roomiest_disks(survey).values()), default=0))
     # Every group and transaction depends on the internal topics, so they get the room first.
     for topic in sorted(few, key=lambda each: not each.is_internal):
         held = {TopicPartition(topic.name, each.partition): each.replica_nodes for each in topic.partitions}

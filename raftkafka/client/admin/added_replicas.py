@@ -11,7 +11,7 @@ from collections.abc import Callable, Collection, Iterable
 from typing import TYPE_CHECKING, Final
 
 from raftkafka.client.admin.configs import ConfigResource
-from raftkafka.client.admin.risks import MIN_INSYNC, Survey
+from raftkafka.client.admin.risks import MIN_INSYNC, Survey, partition_sizes, roomiest_disks
 from raftkafka.client.types import TopicPartition
 from raftkafka.model.api.cluster import PartitionMetadata, TopicMetadata
 from raftkafka.model.api.configs import AlterableConfig, ResourceType
@@ -44,8 +44,8 @@ class AddedReplicas:
         self._machines = {each.node_id: each.host for each in survey.cluster.brokers}
         if survey.upkeep:
             self._machines |= {each.node_id: each.machine for each in survey.upkeep.machines if each.machine}
-        self._sizes = survey.sizes()
-        self._disks = survey.roomiest_disks()
+        self._sizes = partition_sizes(survey)
+        self._disks = roomiest_disks(survey)
         self._room = {node: disk.room_bytes for node, disk in self._disks.items() if node not in survey.leaving}
         self._moves = survey.moves or {}
         for key, move in self._moves.items():

@@ -43,19 +43,6 @@ class Survey:
     def leaving(self) -> set[NodeId]:
         return {each.node_id for each in (*self.upkeep.draining, *self.upkeep.removing)} if self.upkeep else set()
 
-    def sizes(self) -> Counter[TopicPartition]:
-        """The bytes of each partition's largest replica."""
-        sizes: Counter[TopicPartition] = Counter()
-        for log in (log for directories in self.log_dirs.values() for each in directories for log in each.partitions):
-            key = TopicPartition(log.topic, log.partition)
-            sizes[key] = max(sizes[key], log.size_bytes)
-        return sizes
-
-    def roomiest_disks(self) -> dict[NodeId, DiskRoom]:
-        """The log directory with the most room, for each broker that has one online."""
-        online = {node: list(filter(None, map(DiskRoom.of, each))) for node, each in self.log_dirs.items()}
-        return {node: max(disks, key=lambda each: each.room_bytes) for node, disks in online.items() if disks}
-
     def assessment(self) -> Assessment:
         return assess(
             ClusterFacts(
@@ -78,6 +65,21 @@ class Survey:
                 facts = facts._replace(adding=move.adding_replicas, removing=move.removing_replicas)
             partitions.append(facts)
         return TopicFacts(topic.name, self.min_insync_replicas.get(topic.name, 1), partitions)
+
+
+def partition_sizes(survey: Survey) -> Counter[TopicPartition]:
+    """The bytes of each partition's largest replica."""
+    sizes: Counter[TopicPartition] = Counter()
+    for log in (log for directories in survey.log_dirs.values() for each in directories for log in each.partitions):
+        key = TopicPartition(log.topic, log.partition)
+        sizes[key] = max(sizes[key], log.size_bytes)
+    return sizes
+
+
+def roomiest_disks(survey: Survey) -> dict[NodeId, DiskRoom]:
+    """The log directory with the most room, for each broker that has one online."""
+    online = {node: list(filter(None, map(DiskRoom.of, each))) for node, each in survey.log_dirs.items()}
+    return {node: max(disks, key=lambda each: each.room_bytes) for node, disks in online.items() if disks}
 
 
 class _Describes(Protocol):
