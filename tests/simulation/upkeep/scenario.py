@@ -17,7 +17,7 @@ from tests.simulation.upkeep.observers import Observer
 from tests.simulation.upkeep.operator import Operator
 
 REST_S = 60.0
-"""U8: the controller finishes its work within this time after the faults."""
+"""U8: the controller finishes its work within this time after the faults, apart from what a throttle adds."""
 
 
 class Upkeep(Feature):
@@ -128,7 +128,7 @@ async def _comes_to_rest(cluster: Cluster, storm: UpkeepFaults, operator: Operat
 async def _stays_at_rest(cluster: Cluster) -> bool:
     """Wait until no work is left and nothing has moved for longer than the controller waits before it acts."""
     calm_s = SESSION_S + 1 + (cluster.upkeep.absence_s if _is_counting_absence(cluster) else 0)
-    deadline = cluster.loop.now + REST_S
+    deadline = cluster.loop.now + _rest_s(cluster)
     while cluster.loop.now < deadline:
         if not await _done(cluster, lambda: rest.work_left(cluster), "after the faults"):
             return False
@@ -145,10 +145,17 @@ def _is_counting_absence(cluster: Cluster) -> bool:
 
 
 async def _done(cluster: Cluster, left: Callable[[], Iterable[str]], when: str) -> bool:
-    if await cluster.until(lambda: not any(left()), timeout_s=REST_S):
+    rest_s = _rest_s(cluster)
+    if await cluster.until(lambda: not any(left()), timeout_s=rest_s):
         return True
-    cluster.upkeep.unfinished += [f"{REST_S:g} s {when}, {each}" for each in left()]
+    cluster.upkeep.unfinished += [f"{rest_s:.0f} s {when}, {each}" for each in left()]
     return False
+
+
+def _rest_s(cluster: Cluster) -> float:
+    """At worst, one broker has to copy as much as the fullest disk holds."""
+    rate = cluster.newest_image.upkeep.throttled_rate
+    return REST_S + (max(node.disk.used_bytes for node in cluster.nodes.values()) / rate if rate > 0 else 0)
 
 
 SCENARIO = Scenario(shape=Cluster, features=(Upkeep,), faults_s=12.0, salt=0xBA1A)
