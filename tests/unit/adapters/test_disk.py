@@ -109,6 +109,7 @@ def test_a_file_keeps_its_time_when_it_gives_back_reserved_space(disk, root):
     file.close()
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("how", ["fork", "multiprocessing"])
 async def test_a_forked_child_uses_the_disk_and_closes_it(disk, root, how):
     file = disk.open(f"{root}/f", create=True)

@@ -153,6 +153,7 @@ def test_a_large_record_goes_as_a_sealed_file(journal: Journal, log: logging.Log
     assert journal.entry()["MESSAGE"] == "x" * size
 
 
+@pytest.mark.long
 def test_a_journal_that_does_not_read_costs_records_and_no_time(journal: Journal, log: logging.Logger) -> None:
     for number in range(3_000):
         log.info("record %d", number)

@@ -75,6 +75,7 @@ def issuer(monkeypatch):
     server.server_close()
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("kind", KINDS)
 async def test_a_key_without_alg_verifies_every_algorithm_that_fits_it(with_file, kind):
     node = with_file(key_set({"kty": "new"}, published(kind, use="enc"), published(kind, kid="one")))

@@ -147,6 +147,7 @@ async def test_what_somebody_else_removed_is_not_synced(syncs, files, tmp_path):
     await syncs.sync(files, lambda _: None, None)
 
 
+@pytest.mark.long
 async def test_a_failure_that_then_hears_is_nobody_elses_to_retrieve(syncs):
     told: list[BaseException | None] = []
     ended = asyncio.Event()
@@ -195,6 +196,7 @@ def test_another_loop_may_take_over(syncs, files):
     assert ended == [None, None]
 
 
+@pytest.mark.long
 @needs_compiler
 async def test_nothing_is_kept_of_a_sync_that_has_ended(files):
     threads = SyncThreads(1)
@@ -291,6 +293,7 @@ async def test_a_forked_child_ends_and_the_parent_goes_on(syncs, files, forking)
         await syncs.run(lambda: None, lambda _: None)
 
 
+@pytest.mark.long
 async def test_a_forked_child_syncs_with_threads_of_its_own(syncs, files):
     free = threading.Event()
     under_way = [syncs.run(lambda: free.wait(30), lambda _: None) for _ in range(2)]  # all of the parent's threads

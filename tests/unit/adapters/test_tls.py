@@ -82,6 +82,7 @@ def test_a_chain_that_begins_with_the_root():
     assert peer_of(connect(TlsSettings(keystore=keystore))[0]) == "bob"
 
 
+@pytest.mark.long
 def test_a_listener_offers_a_key_of_each_type_and_none_that_has_expired():
     expired, other = certify("expired", ROOT, days=-1), certify("rsa", ROOT, with_rsa=True)
     keystore = inline(*[each.key_pem + each.pem for each in (expired, NODE, other)])

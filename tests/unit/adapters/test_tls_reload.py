@@ -61,6 +61,7 @@ async def visit(settings):
     await server.wait_closed()
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("version", "options"), [("TLSv1.3", 0), ("TLSv1.2", 0), ("TLSv1.2", ssl.OP_NO_TICKET)], ids=["1.3", "ticket", "id"]
 )

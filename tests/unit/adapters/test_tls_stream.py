@@ -121,6 +121,7 @@ def test_a_client_may_close_right_after_its_handshake(context, opener):
         assert buffer[: stream.receive(buffer)] == b"last words"
 
 
+@pytest.mark.long
 @settings(max_examples=examples(200), deadline=None)
 @given(
     VERSIONS, SIZES, st.sampled_from([999, 16_384, 1 << 20]), st.sampled_from(["flip", "cut", "none"]), st.floats(0, 1)

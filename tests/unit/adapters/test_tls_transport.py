@@ -122,6 +122,7 @@ def shrink(server):
     server.transport.get_extra_info("socket").setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, 32 << 10)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("version", [ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3])
 @pytest.mark.parametrize("seed", range(3))
 async def test_bytes_of_any_size_pass_in_both_directions_at_once(version, seed):
@@ -311,6 +312,7 @@ async def test_no_job_takes_a_socket_whose_cipher_is_not_compiled():
             await group_rest(server, b"secret")
 
 
+@pytest.mark.long
 @with_workers
 @pytest.mark.parametrize("version", [ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3])
 @pytest.mark.parametrize("seed", range(2))

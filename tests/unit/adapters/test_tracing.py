@@ -100,6 +100,7 @@ async def test_of_many_requests_the_asked_for_share_is_kept():
         assert 100 < len(collecting.spans) < 320
 
 
+@pytest.mark.long
 async def test_a_dead_collector_costs_spans_and_nothing_else(monkeypatch, caplog):
     monkeypatch.setenv("OTEL_BSP_MAX_QUEUE_SIZE", "600")
     listener = socket.create_server(("127.0.0.1", 0))  # takes connections and never answers

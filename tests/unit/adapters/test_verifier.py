@@ -67,6 +67,7 @@ def run_program(log, text):
     return subprocess.run(command, capture_output=True, text=True, timeout=60, check=False, cwd=Path(log.name).parent)
 
 
+@pytest.mark.long
 @settings(max_examples=examples(1000), deadline=None)
 @given(logs(), st.integers(0, 1500) | st.integers(0, 300_000))
 def test_the_twins_agree_wherever_a_window_ends(drawn, before_end):
@@ -99,6 +100,7 @@ def test_a_read_that_needs_the_device_is_refused(log):
     assert isinstance(_verifier.read_cached(((-1, 0, len(LARGE), RULES, False),))[0], BlockingIOError)
 
 
+@pytest.mark.long
 async def test_windows_are_limited_and_do_not_last(log):
     positions, most = range(0, (WINDOWS_MAX + 20) * WINDOW_BYTES, WINDOW_BYTES), 0
     for position in positions:
@@ -137,6 +139,7 @@ map_it()
     assert (ended.returncode, ended.stderr) == (0, "")
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("setup", ["", "faulthandler.enable()"])
 def test_a_fault_of_the_program_still_ends_it(log, setup):
     text = f"""{setup}
@@ -153,6 +156,7 @@ mapping[0]
     assert (ended.returncode, "Bus error" in ended.stderr) == (-signal.SIGBUS, bool(setup))
 
 
+@pytest.mark.long
 def test_the_handlers_of_the_program_get_their_signals_and_a_child_has_no_windows(log):
     text = """
 signal.signal(signal.SIGBUS, lambda *_: print("earlier", flush=True))

@@ -27,6 +27,7 @@ async def sent(content):
         return other.recv(100)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("new_loop", [asyncio.new_event_loop, uvloop.new_event_loop])
 def test_closing_the_loop_stops_the_threads_and_drops_the_jobs_that_wait(new_loop):
     one, other = socket.socketpair()

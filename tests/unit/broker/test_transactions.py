@@ -102,6 +102,7 @@ async def shop(os_world):
     os_world.transactions.stop()
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("adds", [True, False])
 @pytest.mark.parametrize("version", [0, 2])
 @pytest.mark.parametrize("commits", [True, False])
@@ -217,6 +218,7 @@ async def test_a_leader_without_a_lease_sends_a_new_transaction_elsewhere(shop):
     assert await shop.write() is E.NOT_LEADER_OR_FOLLOWER
 
 
+@pytest.mark.long
 async def test_transactions_that_time_out_together_are_aborted_in_slices(shop):
     many = [await Shop(shop.world, shop.orders, f"shop-{each}").init() for each in range(150)]
     await asyncio.gather(*[each.add() for each in many])

@@ -101,6 +101,7 @@ def test_a_backslash_in_a_password_of_librdkafka_is_kept_unless_java_wrote_it(wr
     assert ("c:2: sasl.password: the backslashes are read as Java's escapes" in capsys.readouterr().err) == warns
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "identity",
     [
@@ -118,6 +119,7 @@ def test_the_certificate_and_its_key_may_be_files_or_text(identity):
     assert name_after_handshake(TRUSTING + identity.format(crt=inline("ann.crt"), key=inline("ann.key"))) == "ann"
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "trust",
     [
@@ -186,6 +188,7 @@ def test_the_jaas_file_of_kafka_opts_serves_if_the_properties_name_no_user(monke
     assert credentials(LOGIN) == ("bob", "kite")
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("text", "message"),
     [

@@ -32,6 +32,7 @@ def rk(capsys, monkeypatch, tmp_path):
     return lambda line: (main(shlex.split(line)), capsys.readouterr().err)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("path", COMMANDS, ids=" ".join)
 def test_a_second_value_is_kept_or_refused(path):
     options = [each for each in COMMANDS[path].params if isinstance(each, click.Option)]

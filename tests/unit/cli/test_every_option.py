@@ -49,6 +49,7 @@ def test_the_walk_sees_what_there_is() -> None:
     assert len(SERVERS) > 20
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("words", TYPED, ids=" ".join)
 def test_a_value_of_another_type_is_refused(words: tuple[str, ...], capsys: pytest.CaptureFixture[str]) -> None:
     assert main([*words, HOSTILE]) == 2
@@ -61,6 +62,7 @@ def test_a_value_of_another_type_is_refused(words: tuple[str, ...], capsys: pyte
     assert line.isprintable(), "what was typed may not reach the terminal as a command"
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("words", SERVERS, ids=" ".join)
 def test_what_is_no_address_is_refused_before_anything_is_asked(
     words: tuple[str, ...], capsys: pytest.CaptureFixture[str]

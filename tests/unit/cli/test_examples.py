@@ -17,6 +17,7 @@ def test_every_command_has_one():
     assert set(EXAMPLES) == {"rk", *(" ".join(("rk", *path)) for path, command in commands(root) if not command.hidden)}
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("path", "example"), [(path, each) for path, some in EXAMPLES.items() for each in some])
 def test_it_is_a_command_line(path, example):
     words = shlex.split(example.partition("$(")[2].partition(")")[0] or example)

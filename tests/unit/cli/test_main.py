@@ -126,6 +126,7 @@ def test_a_group_alone_shows_its_help(group: list[str], capsys: pytest.CaptureFi
     assert "Commands:" in capsys.readouterr().err
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "arguments",
     [
@@ -175,6 +176,7 @@ def test_check_reports_what_is_wrong(tmp_path: Path, capsys: pytest.CaptureFixtu
     assert "No such file" in capsys.readouterr().err
 
 
+@pytest.mark.long
 def test_a_reader_who_leaves_is_no_failure() -> None:
     read_end, write_end = os.pipe()
     os.close(read_end)
@@ -203,6 +205,7 @@ def test_closed_streams_harm_nobody(closed: str) -> None:
     assert b"Traceback" not in done.stderr
 
 
+@pytest.mark.long
 def test_client_commands_never_load_what_only_a_broker_needs() -> None:
     program = (
         "import json, sys; from raftkafka.cli.main import main;"

@@ -47,6 +47,7 @@ def test_a_pipe_gets_every_byte():
     assert run(EVERY_WAY, subprocess.PIPE) == TEXT.encode() * 3 + b"\x9b"
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("code", "shown"),
     [

@@ -27,6 +27,7 @@ def test_every_route_is_there_once(written: dict[str, Any]) -> None:
     assert len(set(names)) == len(names)
 
 
+@pytest.mark.long
 def test_schemas_are_schemas_and_references_lead_somewhere(written: dict[str, Any]) -> None:
     for schema in written["components"]["schemas"].values():
         jsonschema.Draft202012Validator.check_schema(schema)

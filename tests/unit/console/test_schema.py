@@ -162,6 +162,7 @@ ANYTHING = st.recursive(
 )
 
 
+@pytest.mark.long
 @given(
     ANYTHING | st.fixed_dictionaries({"from": ANYTHING}, optional={name: ANYTHING for name in WHOLE if name != "from"})
 )

@@ -117,6 +117,7 @@ async def test_frames_of_all_sizes_pass_the_ring(serve):
     await connection.close()
 
 
+@pytest.mark.long
 async def test_more_requests_than_one_turn_takes_are_all_answered(serve):
     connection = await connect(await serve(lambda context, request: metadata()))
     answers = await asyncio.gather(*[connection.request(Metadata()) for _ in range(2000)])
@@ -192,6 +193,7 @@ async def connect_again(connection: Connection) -> Connection:
     return await Connection.open(host, port, client_id="other")
 
 
+@pytest.mark.long
 @pytest.mark.usefixtures("backpressure")
 async def test_who_does_not_read_is_not_answered_without_end(serve, until):
     asked = 0
@@ -342,6 +344,7 @@ async def test_who_says_nothing_is_closed(serve, until):
     await until(lambda: server.connections == 0)
 
 
+@pytest.mark.long
 async def test_idle_connections_are_closed_but_waiting_ones_are_not(serve, until):
     waiting = []
 
@@ -472,6 +475,7 @@ async def test_a_throttle_that_comes_with_a_late_answer_counts_from_then_on(serv
     await connection.close()
 
 
+@pytest.mark.long
 async def test_a_throttle_outlasts_the_idle_time_and_ends_with_the_connection(serve):
     def dispatch(context, request):
         context.throttled_s = 0.5

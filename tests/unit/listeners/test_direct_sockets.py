@@ -116,6 +116,7 @@ def long_periods(monkeypatch):
     monkeypatch.setattr(direct_sockets, "PERIOD_S", 3_600)
 
 
+@pytest.mark.long
 @settings(max_examples=examples(100), deadline=None)
 @given(st.integers(0, 1 << 30), st.sampled_from([FlushPolicy.OS, FlushPolicy.GROUP]), st.just({}) | CONFIGS)
 def test_direct_sockets_answer_store_and_count_as_the_dispatch_does(seed, policy, config):
@@ -124,6 +125,7 @@ def test_direct_sockets_answer_store_and_count_as_the_dispatch_does(seed, policy
         assert one == other
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("seed", range(examples(30)))
 async def test_each_of_many_concurrent_batches_is_stored_at_the_offset_that_is_acknowledged(seed):
     chance, acknowledged = Random(seed), {}

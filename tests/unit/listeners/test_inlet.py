@@ -57,6 +57,7 @@ def frame(records, acks=1):
     return b"".join(ClientSession(response_max_bytes=1).encode_request(1, "test", produce(records, acks)))
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("is_refusing", [False, True])
 @pytest.mark.parametrize("seed", range(examples(20)))
 async def test_frames_of_all_sizes_arrive_in_order_before_the_stream_ends(serve, scene, seed, is_refusing):
@@ -78,6 +79,7 @@ async def test_frames_of_all_sizes_arrive_in_order_before_the_stream_ends(serve,
     assert scene.arrived == sent
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("end", ["eof", "reset", "abort", "stop"])
 async def test_an_end_in_the_middle_of_a_frame_releases_everything(serve, scene, until, end):
     workers(is_quick=True)

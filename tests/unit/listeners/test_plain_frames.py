@@ -192,6 +192,7 @@ async def history(seed, policy, config, *, is_compiled, client_class=Client):
     return states
 
 
+@pytest.mark.long
 @settings(max_examples=examples(100), deadline=None)
 @given(st.integers(0, 1 << 30), st.sampled_from([FlushPolicy.OS, FlushPolicy.GROUP]), st.just({}) | CONFIGS)
 def test_both_paths_answer_store_and_count_the_same(seed, policy, config):
@@ -222,6 +223,7 @@ async def test_a_stalled_partition_delays_no_earlier_response():
         assert client.dispatched == 0
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("takes_frames", [True, False])
 async def test_a_batch_that_waits_does_not_keep_the_buffer_of_a_lost_connection(takes_frames):
     async with running(1, FlushPolicy.GROUP) as node:
@@ -294,6 +296,7 @@ async def test_no_more_frames_wait_than_the_limit_allows():
         assert node.partitions[0].log.log_end_offset == 5
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("written_bytes", [0, 10])
 @pytest.mark.parametrize(("version", "acks"), [(3, 1), (8, -1), (12, -1), (9, 0)])
 async def test_a_failed_write_refuses_only_its_row_and_later_ones_of_its_log(version, acks, written_bytes):

@@ -134,6 +134,7 @@ async def test_a_connection_that_stopped_for_its_unsent_bytes_goes_on(serve, unt
     await crowd.check()
 
 
+@pytest.mark.long
 async def test_a_response_never_reaches_the_next_owner_of_its_descriptor(serve, until, crowd):
     server = await serve(crowd.dispatch, new_group=crowd.new_group)
     workers(is_quick=True)

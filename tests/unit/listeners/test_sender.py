@@ -114,6 +114,7 @@ def descriptors():
     return len(os.listdir("/proc/self/fd"))
 
 
+@pytest.mark.long
 @both_ways
 @pytest.mark.parametrize("seed", range(examples(20)))
 async def test_mixed_responses_arrive_whole_and_in_order(serve, scene, until, sender, seed):
@@ -255,6 +256,7 @@ async def test_a_file_that_another_process_has_shortened_ends_the_connection(ser
         await frame_of(reader)
 
 
+@pytest.mark.long
 async def test_the_sender_refuses_what_is_neither_a_buffer_nor_a_region():
     one, other = socket.socketpair()
     with one, other:

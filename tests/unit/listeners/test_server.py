@@ -88,6 +88,7 @@ def _resident_bytes() -> int:
     return int(Path("/proc/self/statm").read_text().split()[1]) * resource.getpagesize()
 
 
+@pytest.mark.long
 async def test_five_hundred_idle_connections_cost_less_than_five_mebibytes_of_rings(serve, until):
     server = await serve(answer)
     host = ("127.0.0.1", server.port)

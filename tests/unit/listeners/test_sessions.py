@@ -390,6 +390,7 @@ def test_the_size_limit_of_the_listener_holds_in_every_login(connect):
     assert [is_closed_by(size, renews=each) for size in (200, 300) for each in (False, True)] == [0, 0, 1, 1]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("message", "code"),
     [

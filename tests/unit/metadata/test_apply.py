@@ -420,6 +420,7 @@ def test_ten_thousand_changes_are_one_small_entry(cluster):
     assert cluster.partition("a", 9_999).leader_epoch == LeaderEpoch(1)
 
 
+@pytest.mark.long
 @given(data=st.data())
 def test_no_command_breaks_an_image(any_command, check_image, data):
     image = Image.empty()

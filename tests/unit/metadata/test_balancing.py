@@ -148,6 +148,7 @@ def clusters(draw):
     return brokers, draw(st.lists(rows, max_size=30)), draw(st.sets(st.integers(0, count - 1), max_size=2))
 
 
+@pytest.mark.long
 @settings(max_examples=examples(500), deadline=None)
 @given(clusters(), st.booleans())
 def test_any_plan_keeps_the_rules_and_repeated_plans_end(cluster, balance):
@@ -179,6 +180,7 @@ def with_disks(brokers, placed, capacities):
     ]
 
 
+@pytest.mark.long
 @settings(max_examples=examples(1_000))
 @given(st.integers(0, 1 << 32))
 def test_plans_on_unequal_disks_keep_within_the_room_and_come_to_an_end(seed):

@@ -144,6 +144,7 @@ def test_a_follower_that_leaves_moves_no_leader():
     assert (state(after), after.leader_epoch, after.partition_epoch) == ((1, (1,), ()), 0, 1)
 
 
+@pytest.mark.long
 @hypothesis.given(data=st.data())
 def test_leaving_many_partitions_is_leaving_each_of_them(data):
     nodes = st.integers(1, 4)

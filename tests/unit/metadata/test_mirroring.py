@@ -144,6 +144,7 @@ def _current(command, image):
     return command
 
 
+@pytest.mark.long
 @settings(max_examples=examples(200))
 @given(data=st.data())
 def test_no_command_breaks_an_image_with_links(any_command, data):

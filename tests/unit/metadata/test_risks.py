@@ -93,6 +93,7 @@ def test_each_state_has_its_risks_remedies_and_verdicts(given, cluster, risks, v
     assert all(each.summary.endswith(".") and each.remedy.endswith(".") for each in found.risks)
 
 
+@pytest.mark.long
 def test_a_node_may_stop_exactly_if_nothing_has_stopped_afterwards():
     def works(found):
         return all(each.kind.severity != "stopped" for each in found.risks)

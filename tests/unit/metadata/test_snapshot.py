@@ -29,6 +29,7 @@ def test_an_empty_image_has_a_snapshot():
     assert snapshot.decode(snapshot.encode(Image.empty())) == Image.empty()
 
 
+@pytest.mark.long
 def test_a_partition_takes_few_bytes(cluster):
     cluster.create("a", *[(1, 2, 3)] * 10_000)
     assert len(snapshot.encode(cluster.image)) < 10_000 * 32

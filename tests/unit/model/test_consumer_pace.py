@@ -34,6 +34,7 @@ def test_a_fast_application_idles_far_less(speed, record_bytes):
     assert longest_s <= DELAY_MAX_S + 1e-9
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("record_bytes", [100, 10_000])
 @pytest.mark.parametrize("speed", [0.2, 0.9, 1.1, 1.5, 14, 50])
 def test_no_application_gets_slower(speed, record_bytes):

@@ -34,6 +34,7 @@ def built(monkeypatch: pytest.MonkeyPatch) -> list[str]:
     return found
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("minor", [11, 12, 13, 14, 15])
 def test_the_versions_that_are_supported_have_all(monkeypatch: pytest.MonkeyPatch, minor: int) -> None:
     monkeypatch.setattr(sys, "version_info", (3, minor, 0, "final", 0))

@@ -31,6 +31,7 @@ def run(program):
     assert (ended.returncode, ended.stderr) == (0, "")
 
 
+@pytest.mark.long
 def test_dead_cycles_go_and_no_collection_sees_many_objects():
     run("""
 live = [Ring() for _ in range(10_000)]
@@ -56,6 +57,7 @@ assert gc.get_threshold() == thresholds
 """)
 
 
+@pytest.mark.long
 def test_what_only_paused_work_holds_stays_usable():
     run("""
 async def main():

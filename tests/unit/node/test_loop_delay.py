@@ -5,6 +5,8 @@ from __future__ import annotations
 import asyncio
 import time
 
+import pytest
+
 from raftkafka.node.loop_delay import INTERVAL_S, LoopDelayMeter
 from raftkafka.ports.probe import NullProbe
 
@@ -17,6 +19,7 @@ class Delays(NullProbe):
         self.seen.append(seconds)
 
 
+@pytest.mark.long
 async def test_a_step_that_holds_the_loop_up_is_measured():
     probe = Delays()
     meter = LoopDelayMeter(probe)

@@ -44,6 +44,7 @@ async def test_a_voter_waits_until_its_name_has_an_address_of_this_machine(name_
     ]
 
 
+@pytest.mark.long
 async def test_the_wait_ends(name_server, monkeypatch):
     monkeypatch.setattr(own_names, "PATIENCE_S", 0.05)
     name_server.answers = [UNKNOWN]

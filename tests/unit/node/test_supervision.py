@@ -6,6 +6,8 @@ import asyncio
 import time
 from typing import cast
 
+import pytest
+
 from raftkafka.adapters.service_manager import ServiceManager
 from raftkafka.node import supervision
 from raftkafka.node.supervision import Supervision
@@ -49,6 +51,7 @@ async def test_a_life_in_order():
     ]
 
 
+@pytest.mark.long
 async def test_signs_of_life_come_at_half_of_the_time_also_while_the_node_stops():
     heard = Heard(watchdog_s=0.2)
     with told(heard) as node:
@@ -67,6 +70,7 @@ async def test_signs_of_life_come_at_half_of_the_time_also_while_the_node_stops(
     assert heard.count("WATCHDOG") == seen
 
 
+@pytest.mark.long
 async def test_a_loop_that_is_stuck_gives_none():
     heard = Heard(watchdog_s=0.1)
     with told(heard) as node:

@@ -126,6 +126,7 @@ def seen_in_kafka(kafka: Path, topic: str, isolation: str) -> list[str]:
     return [line.removeprefix(prefix) for line in lines if line.startswith(prefix) and " end " not in line]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("clean", [True, False], ids=["after an orderly stop", "read again"])
 @pytest.mark.parametrize("topic", ["orders", "stock"])
 async def test_consumers_see_what_they_saw_in_kafka(node: Node, topic: str, clean: bool) -> None:
@@ -164,6 +165,7 @@ async def test_indexes_and_producers_are_those_of_kafka_under_other_ids(node: No
         }
 
 
+@pytest.mark.long
 async def test_the_coordinators_of_this_cluster_may_end_what_is_open(node: Node, tmp_path: Path) -> None:
     """Kafka's coordinator epoch may be higher than ours."""
     shutil.copytree(node.kafka, tmp_path / "kafka")
@@ -186,6 +188,7 @@ def with_coordinator_epoch(segment: bytes, epoch: int) -> bytes:
     return bytes(changed)
 
 
+@pytest.mark.long
 async def test_the_states_of_transactions_name_the_same_producers(node: Node) -> None:
     await node.adopt("orders-0")
     loaded = LoadedTransactions()
@@ -233,6 +236,7 @@ async def test_coordinators_must_find_their_records(node: Node, name: str, monke
         await node.adopt(name)
 
 
+@pytest.mark.long
 async def test_what_has_ended_is_not_open_without_its_marker(node: Node, tmp_path: Path) -> None:
     """Kafka's snapshot and indexes show what the log does not: producer `slow` committed once and aborted once."""
     slow = 2

@@ -64,6 +64,7 @@ async def refusal(node: Node, *sources):
     return str(only.error)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("contents", "configs", "named"),
     [
@@ -92,6 +93,7 @@ async def test_a_loss_is_refused_with_a_remedy_that_works(node, kafka, configure
     assert adopted.records
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("contents", "configs"),
     [

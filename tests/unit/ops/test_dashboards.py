@@ -49,6 +49,7 @@ def test_the_files_are_what_the_generator_writes() -> None:
     assert written == files(), "run: python -m ops.grafana.generator"
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("query", QUERIES, ids=by_id)
 def test_queries_are_about_metrics_and_labels_that_exist(query: PanelQuery) -> None:
     expr = query.filled(EXAMPLES)
@@ -61,6 +62,7 @@ def test_queries_are_about_metrics_and_labels_that_exist(query: PanelQuery) -> N
     assert set(re.findall(r"\{\{(\w+)\}\}", query.legend)) <= known
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("query", QUERIES, ids=by_id)
 def test_queries_look_at_what_is_chosen_and_nothing_else(query: PanelQuery) -> None:
     variables = {each.name: each for each in query.dashboard.variables}

@@ -44,6 +44,7 @@ def test_the_tests_of_the_rules_pass() -> None:
     assert "FAILED" not in promtool("test", "rules", *sorted((PROMETHEUS / "tests").glob("*.yml")))
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("alert", ALERTS)
 def test_every_alert_is_seen_firing_and_silent(alert: str) -> None:
     runbook = Path(ALERTS[alert]["annotations"]["runbook_url"])

@@ -54,6 +54,7 @@ def test_equal_values_are_written_as_by_the_loop(count: int, size: int) -> None:
     assert lay_out_equal(values, size) == lay_out_one_by_one([(None, value, NOW, ()) for value in values], NOW)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("count", [8191, 8192, 8193])
 def test_offset_deltas_of_three_bytes(count: int) -> None:
     values = [b"ab"] * count

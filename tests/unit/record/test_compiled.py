@@ -208,6 +208,7 @@ def test_wrong_arguments_are_refused() -> None:
         compiled.read_records(b"", 0, 0, 0, 0, 0, 0, None, dict)  # type: ignore[type-var]
 
 
+@pytest.mark.long
 def test_nothing_is_kept() -> None:
     """No memory leaks, neither from results nor from objects built before a section turned out to be malformed."""
     records: list[RecordFields] = [(b"k%d" % at, b"v" * 50, NOW + at, (("h", b"c"),)) for at in range(50)]

@@ -25,6 +25,7 @@ def plain_of(number: int) -> bytes:
     return bytes(ord("a") + (number * 7 + at) % 26 for at in range(number % 300))
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("name", ["gzip", "snappy", "lz4", "zstd"])
 def test_what_the_java_client_wrote_is_read(name: str) -> None:
     """tests/conformance/GoldenFiles.java defines how these records are generated."""
@@ -49,6 +50,7 @@ def test_bytes_come_back(codec: int, some: bytes, times: int) -> None:
     assert codecs.decompress(codec, memoryview(bytes(packed)), max_bytes=1 << 20) == plain
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("size", [65_535, 65_536, 65_537, 200_000])
 @pytest.mark.parametrize("codec", ALL)
 def test_sections_of_several_blocks_come_back(codec: int, size: int) -> None:

@@ -66,6 +66,7 @@ def unfolded(codec, section, room_bytes):
     return size if size < 0 else bytes(memory[:size])
 
 
+@pytest.mark.long
 @settings(max_examples=examples(500), deadline=None)
 @given(contents(), writers, st.sampled_from([0, 1, 15, 100, 1 << 17]))
 def test_what_a_library_writes_is_read_if_it_fits(plain, writer, spare):
@@ -108,6 +109,7 @@ def test_no_odd_batch_passes_unless_it_is_stored_unchanged(codec):
             assert is_stored_unchanged(content, config), kind
 
 
+@pytest.mark.long
 @settings(max_examples=examples(1_000), deadline=None)
 @given(
     codec=st.sampled_from(CODECS),

@@ -29,6 +29,7 @@ def codec():
     """These tests choose the implementation themselves."""
 
 
+@pytest.mark.long
 @needs_compiler
 @given(st.lists(records, max_size=6), st.lists(st.tuples(st.integers(0), st.integers(0, 255)), max_size=2), st.data())
 @settings(max_examples=examples(400))
@@ -41,6 +42,7 @@ def test_both_implementations_agree(sent, damage, data):
     compare(bytes(section), count, *rules)
 
 
+@pytest.mark.long
 @needs_compiler
 def test_both_implementations_agree_on_mutated_sections():
     assert set(run(sections=1_000, seed=1)) == {SOUND, MISNUMBERED, KEYLESS, UNTIMELY, MALFORMED}

@@ -21,6 +21,7 @@ def batch_of(base_offset, keys):
     return fuzz.header(base_offset, len(keys)), b"".join(record(at, key=key) for at, key in enumerate(keys))
 
 
+@pytest.mark.long
 def test_both_agree_on_mutated_batches():
     assert set(fuzz.run(logs=200, seed=1)) == {"unreadable", "kept", "dropped", "reduced", "retimed"}
 

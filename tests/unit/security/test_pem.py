@@ -50,6 +50,7 @@ SAVED = {
 }
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("form", SAVED)
 def test_every_form_gives_the_same_store(form):
     for key in KEYS.values():

@@ -110,6 +110,7 @@ async def test_the_last_committed_values_stay(logs, disk, seed: int) -> None:
         world.now_ms += random.choice([1_000, 2 * DAY_MS])
 
 
+@pytest.mark.long
 async def test_markers_go_once_nothing_needs_them(logs, disk) -> None:
     world = World(Random(5))
     log = await logs.open(disk, **OPTIONS)

@@ -411,6 +411,7 @@ async def test_a_full_disk_changes_nothing(logs, disk):
     assert (await clean(log)).bytes_after < 2_000
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("how", ["truncate", "start anew", "close", "offline"])
 @pytest.mark.parametrize("eighths", range(9))
 async def test_a_cleaning_gives_way_to_a_cut_at_any_time(logs, disk, how, eighths):

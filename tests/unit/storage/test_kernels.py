@@ -133,6 +133,7 @@ def outcome(rng, log):
     return result, state(log)
 
 
+@pytest.mark.long
 @settings(max_examples=examples(300))
 @given(CONFIGS, st.integers(0, 1 << 30))
 def test_both_logs_answer_and_store_the_same(logs, config, seed):

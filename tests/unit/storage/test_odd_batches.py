@@ -28,6 +28,7 @@ def pair(first_ms, largest_ms, **odd):
     return batch(section, 2, first_ms=first_ms, largest_ms=largest_ms, **odd)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("kind", KINDS)
 async def test_an_odd_batch_survives_recovery_lookups_compaction_and_retention(logs, disk, kind):
     config = {"segment_bytes": 300, "cleanup_policy": "compact,delete", "retention_ms": 10_000}

@@ -48,6 +48,7 @@ def logs(draw):
     return bytes(content), size, rules_of(first, end, gaps_below, EPOCHS)
 
 
+@pytest.mark.long
 @settings(max_examples=examples(2000), deadline=None)
 @given(logs())
 def test_the_twins_agree(log):

@@ -49,6 +49,7 @@ async def eventually(condition) -> None:
             await asyncio.sleep(0.01)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("nodes", [1, 3])
 async def test_it_is_ready_when_it_is_handed_out(nodes: int) -> None:
     async with Cluster(nodes=nodes, topics={"t": 4, "u": 1}) as cluster:
@@ -259,6 +260,7 @@ async def test_a_node_that_ends_of_its_own_is_told_at_the_end() -> None:
 # A cluster in its own thread
 
 
+@pytest.mark.long
 def test_a_blocking_cluster_serves_a_test_without_a_loop() -> None:
     threads = threading.enumerate()
     with BlockingCluster(nodes=3, topics=["t"]) as cluster:

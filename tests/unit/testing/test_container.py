@@ -122,6 +122,7 @@ def test_a_wrong_variable_is_named(variables, said):
         KafkaContainer(env=variables).start()
 
 
+@pytest.mark.long
 def test_stores_by_file_name_need_no_truststore_and_no_name_for_loopback(tmp_path):
     pem = stranger(tmp_path, "node", hosts=("kafka.example",)).read_bytes()
     key, certificate = load_pem_private_key(pem, None), x509.load_pem_x509_certificate(pem)

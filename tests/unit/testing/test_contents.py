@@ -27,6 +27,7 @@ def test_records_are_plain_values(rk_cluster, processes):
     ]
 
 
+@pytest.mark.long
 def test_waiting_reads_each_record_once(broker, produce):
     produce("t", *[b"x" * 1000] * 3000)
     with pytest.raises(WaitTimeoutError, match=r"did not get 3001 records in 0.2 s: it has 3000$"):
@@ -41,6 +42,7 @@ def test_looking_creates_no_topic(broker):
         broker.leader("t")
 
 
+@pytest.mark.long
 def test_a_timeout_says_how_far_the_group_is(broker, produce):
     produce("t", b"a", b"b")
     with pytest.raises(TimeoutError, match="t-0 has no commit"):
@@ -53,6 +55,7 @@ def test_a_timeout_says_how_far_the_group_is(broker, produce):
     assert broker.committed("g") == {("t", 0): 2}
 
 
+@pytest.mark.long
 def test_markers_and_aborted_records_need_no_commit(broker):
     producer = Producer({"bootstrap.servers": broker.bootstrap, "transactional.id": "x"})
     producer.init_transactions()
@@ -67,6 +70,7 @@ def test_markers_and_aborted_records_need_no_commit(broker):
     broker.wait_until_consumed("t", "g")
 
 
+@pytest.mark.long
 def test_records_are_read_after_the_leader_is_killed(rk_cluster):
     cluster = rk_cluster(nodes=3)
     producer = Producer({"bootstrap.servers": cluster.bootstrap})
@@ -76,6 +80,7 @@ def test_records_are_read_after_the_leader_is_killed(rk_cluster):
     assert [each.value for each in cluster.records("t")] == [b"a"]
 
 
+@pytest.mark.long
 def test_a_record_with_one_acknowledgement_is_seen_once_it_is_replicated(rk_cluster):
     cluster = rk_cluster(nodes=2, topics=["t"])
     producer = Producer({"bootstrap.servers": cluster.bootstrap, "acks": 1})

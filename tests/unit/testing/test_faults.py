@@ -22,12 +22,14 @@ def values(cluster, topic):
     return [each.value for each in cluster.records(topic)]
 
 
+@pytest.mark.long
 def test_a_producer_retries_until_the_failures_are_used_up(broker, any_client):
     fault = broker.fail("Produce", "NOT_ENOUGH_REPLICAS", times=2)
     any_client.produce(broker.bootstrap, "t", [b"a", b"b"])
     assert (fault.hits, values(broker, "t")) == (2, [b"a", b"b"])
 
 
+@pytest.mark.long
 def test_a_final_error_reaches_the_application_and_writes_nothing(broker, any_client):
     with broker.fail("Produce", "TOPIC_AUTHORIZATION_FAILED", times=None, topic="t"):
         any_client.produce(broker.bootstrap, "other", [b"passes"])
@@ -37,6 +39,7 @@ def test_a_final_error_reaches_the_application_and_writes_nothing(broker, any_cl
     assert (values(broker, "t"), values(broker, "other")) == ([b"later"], [b"passes"])
 
 
+@pytest.mark.long
 def test_batches_in_flight_do_not_overtake_a_failed_first_one(broker):
     broker.create_topic("t")
     broker.fail("Produce", "NOT_ENOUGH_REPLICAS")
@@ -85,6 +88,7 @@ def test_a_consumer_recovers_from_a_failure_at_each_step(broker, produce, consum
     assert (seen, fault.hits) == ([b"a"], 1)
 
 
+@pytest.mark.long
 def test_a_fetch_that_is_already_waiting_fails_too(broker, produce, consuming, until):
     produce("t", b"a")
     seen = consuming("t")
@@ -96,6 +100,7 @@ def test_a_fetch_that_is_already_waiting_fails_too(broker, produce, consuming, u
     until(lambda: seen == [b"a", b"b"])
 
 
+@pytest.mark.long
 def test_a_held_topic_waits_while_another_is_delivered(broker, produce, consuming, until):
     broker.create_topic("free")
     produce("held", b"before")
@@ -111,6 +116,7 @@ def test_a_held_topic_waits_while_another_is_delivered(broker, produce, consumin
     until(lambda: seen == [b"before", b"passes", b"waits"])
 
 
+@pytest.mark.long
 def test_a_delay_holds_back_the_response(broker, any_client):
     fault = broker.delay("Produce", 200)
     began = time.monotonic()
@@ -143,6 +149,7 @@ async def test_metadata_still_creates_the_topics_that_do_not_fail(broker):
     assert {each.name: each.error_code.name for each in told.topics} == {"a": "LEADER_NOT_AVAILABLE", "b": "NONE"}
 
 
+@pytest.mark.long
 def test_times_counts_across_nodes(rk_cluster):
     cluster = rk_cluster(nodes=3, topics={"t": 3})
     cluster.fail("Produce", "INVALID_RECORD", times=2)
@@ -168,6 +175,7 @@ def one_of_everything(fields, version, topic_id):
     return values
 
 
+@pytest.mark.long
 def test_every_api_carries_the_error_in_every_version(broker):
     host, port = broker.bootstrap.split(":")
     broker.create_topic("t")

@@ -14,6 +14,7 @@ def test_frozen_time_does_not_reach_the_nodes(broker, produce):
     assert "writes to t" in broker.story()
 
 
+@pytest.mark.long
 def test_a_mocked_sleep_does_not_reach_the_nodes(rk_cluster):
     with patch("asyncio.sleep", side_effect=AssertionError) as sleep:
         assert rk_cluster(nodes=3, topics="orders").records("orders") == []

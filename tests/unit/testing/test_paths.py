@@ -83,6 +83,7 @@ def test_writes_skip_the_dispatch_and_the_story_counts_each(broker, link, ways):
     assert len(broker.records("orders")) == count
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("is_direct", [False, True])
 @pytest.mark.parametrize("ending", ["times", "cancel", "heal"])
 def test_a_fault_hits_an_open_connection_and_leaves_no_trace(broker, link, ways, ending, is_direct):

@@ -60,6 +60,7 @@ def test_where_a_node_lives_is_not_for_the_test_to_say(ports, key: str) -> None:
         properties(ports, given={key: "1"})
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("processes", [False, True])
 def test_a_wrong_key_is_told_before_anything_starts(ports, tmp_path: Path, processes: bool) -> None:
     with pytest.raises(ConfigurationError, match=r"unknown key 'log.retention.huors'; did you mean"):

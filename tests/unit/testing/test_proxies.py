@@ -167,6 +167,7 @@ async def test_a_new_connection_of_one_who_is_cut_off_is_taken_and_not_answered(
     writer.close()
 
 
+@pytest.mark.long
 async def test_a_slow_reader_holds_up_the_sender(gate: Proxy, door: Door, behind: Behind) -> None:
     """The gate must not become an unbounded buffer."""
     _, writer = await connect(door)

@@ -44,6 +44,7 @@ async def one(member):
     return record
 
 
+@pytest.mark.long
 async def test_advance_takes_a_record_through_its_lock_and_back_off_to_a_dead_letter(cluster, member):
     configs = {"share.retry.backoff.ms": "60000", "share.delivery.count.limit": "2"}
     await cluster.configure_group("g", {**configs, "errors.deadletterqueue.topic.name": "dlq.t"})

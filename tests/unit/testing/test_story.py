@@ -8,6 +8,7 @@ import pytest
 from raftkafka.testing.story import LINES_MAX, Story
 
 
+@pytest.mark.long
 def test_it_follows_a_record_from_producer_to_consumer(broker, any_client, consuming, until):
     broker.fail("Produce", "NOT_ENOUGH_REPLICAS")
     any_client.produce(broker.bootstrap, "t", [b"a"])
@@ -30,6 +31,7 @@ def test_it_follows_a_record_from_producer_to_consumer(broker, any_client, consu
     assert "raftkafka-testing" not in story
 
 
+@pytest.mark.long
 def test_a_new_topic_is_served_at_the_first_attempt(broker, produce):
     for number in range(10):
         produce(f"t{number}", b"a")

@@ -74,6 +74,7 @@ def general_response(header: memoryview, records: memoryview):
     return correlation_id, decode_fetch_response(body, records)
 
 
+@pytest.mark.long
 @given(CORRELATION, st.text(max_size=9), REQUESTS)
 def test_both_codecs_read_the_same_request(correlation_id, client_id, request):
     header, _ = split(pack_fetch(correlation_id, client_id, request))

@@ -284,6 +284,7 @@ def test_arbitrary_headers_in_sound_frames_raise_nothing_but_protocol_errors(hea
             receive()
 
 
+@pytest.mark.long
 @settings(QUICK, max_examples=examples(300))
 @given(data=st.data())
 def test_mutated_and_truncated_frames_raise_nothing_but_protocol_errors(exchanges, data):

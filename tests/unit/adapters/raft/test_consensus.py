@@ -131,6 +131,7 @@ async def test_a_single_node_needs_no_listener_and_keeps_its_state(tmp_path):
     cluster.disk.close()
 
 
+@pytest.mark.long
 async def test_three_nodes_replicate_and_outlive_their_leader(tmp_path):
     async with cluster_of(tmp_path, 3) as cluster:
         leader = await cluster.leader()
@@ -169,6 +170,7 @@ async def test_a_port_in_use_is_named(tmp_path):
         await cluster.start(1)
 
 
+@pytest.mark.long
 async def test_an_observer_follows_without_a_vote_and_returns_with_what_it_had(tmp_path):
     async with cluster_of(tmp_path, 3) as cluster:
         leader = await cluster.leader()
@@ -233,6 +235,7 @@ async def test_a_disk_that_refuses_the_first_write_refuses_to_start(tmp_path, mo
     cluster.disk.close()
 
 
+@pytest.mark.long
 async def test_a_leader_with_a_full_disk_leads_no_longer_and_follows_when_there_is_space(tmp_path, monkeypatch):
     full_node = 0
     append = OsFile.append
@@ -259,6 +262,7 @@ async def test_a_leader_with_a_full_disk_leads_no_longer_and_follows_when_there_
         await until(lambda: all(each.match_index == after.last_index for each in after.voters()))
 
 
+@pytest.mark.long
 async def test_a_node_alone_refuses_proposals_while_its_disk_is_full_and_then_goes_on(tmp_path, monkeypatch):
     def full(self, buffers):
         raise DiskFullError("no space left on device")
@@ -390,6 +394,7 @@ FRAMES = [
 ]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("frame", FRAMES)
 async def test_garbage_closes_that_connection_only(tmp_path, as_voter, frame, caplog):
     caplog.set_level(logging.WARNING, "raftkafka.raft")
@@ -570,6 +575,7 @@ async def test_only_a_node_that_is_there_and_up_to_date_is_added(tmp_path):
         assert voter_ids(leader) == [1, 2, 3]
 
 
+@pytest.mark.long
 async def test_a_voter_with_an_empty_disk_has_no_vote_until_it_is_removed_and_added(tmp_path, caplog):
     caplog.set_level(logging.ERROR, "raftkafka.raft")
     async with cluster_of(tmp_path, 3) as cluster:

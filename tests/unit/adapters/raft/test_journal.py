@@ -157,6 +157,7 @@ async def filled(disk):
     return journal
 
 
+@pytest.mark.long
 async def test_a_tail_torn_at_any_byte_leaves_a_prefix_and_goes_on(disk):
     await filled(disk)
     (path,) = [name for name in disk.paths() if name.endswith(".seg")]
@@ -218,6 +219,7 @@ async def compact_and_crash(disk, step_number):
     return False
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("seed", range(12))
 async def test_a_crash_at_any_step_of_a_compaction_loses_nothing(seed):
     step = 0

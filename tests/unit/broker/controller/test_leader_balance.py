@@ -82,6 +82,7 @@ async def test_it_can_be_switched_off(start):
     assert leaders(world, keys) == {1}
 
 
+@pytest.mark.long
 async def test_who_is_not_in_office_moves_nobody(start):
     world = await start(leader_imbalance_check_interval_s=10)
     keys = displaced(world, 1)

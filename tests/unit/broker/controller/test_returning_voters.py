@@ -132,6 +132,7 @@ async def test_nothing_is_removed_without_a_majority_of_working_votes(start):
     assert await cluster.settled() == ("-3 +3", [])
 
 
+@pytest.mark.long
 async def test_the_next_controller_finishes_the_job(start):
     cluster = await start()
     await cluster.halfway(3)
@@ -147,6 +148,7 @@ async def test_the_next_controller_finishes_the_job(start):
     assert await cluster.settled() == ("-3 +3", [])
 
 
+@pytest.mark.long
 async def test_a_node_that_vanishes_halfway_blocks_no_other_and_may_return_with_yet_another_disk(start):
     cluster = await start(5)
     await cluster.halfway(5)
@@ -159,6 +161,7 @@ async def test_a_node_that_vanishes_halfway_blocks_no_other_and_may_return_with_
     assert await cluster.settled() == ("-5 -4 +4 +5", [])
 
 
+@pytest.mark.long
 async def test_the_voters_do_not_shrink_below_a_majority_of_the_intended_set(start):
     cluster = await start(5)
     await cluster.halfway(5)
@@ -178,6 +181,7 @@ async def test_an_operator_removes_a_returning_voter_for_good(start):
     assert await cluster.settled() == ("-3", [])
 
 
+@pytest.mark.long
 async def test_a_broker_that_is_being_removed_gets_no_vote(start):
     cluster = await start()
     cluster.unreachable.add(3)

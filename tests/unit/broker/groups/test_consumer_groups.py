@@ -175,6 +175,7 @@ async def test_a_commit_needs_an_epoch_since_the_partitions_last_grant(node):
     assert [each.error_code for each in fetched] == [E.STALE_MEMBER_EPOCH, E.NONE]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("fields", "code"),
     [
@@ -249,6 +250,7 @@ async def test_records_that_the_log_refuses_are_written_later(make_world):
     assert [each.member_id for each in group.membership.members] == ["a"]
 
 
+@pytest.mark.long
 async def test_a_large_group_is_assigned_in_the_background_and_survives_a_failover(node):
     node.create("wide", b"w" * 16, 1_200)
     pause_often()
@@ -266,6 +268,7 @@ async def test_a_large_group_is_assigned_in_the_background_and_survives_a_failov
     assert await node.described() == before
 
 
+@pytest.mark.long
 async def test_steps_with_many_topics_pause_and_give_no_partition_two_owners(node):
     names = tuple(f"t{each}" for each in range(300))
     for at, name in enumerate(names):

@@ -123,6 +123,7 @@ async def test_a_logger_follows_root_unless_it_has_a_level(handler, levels, capl
     assert caplog.text.count('"event": "log level changed"') == 3
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("change", "code"),
     [

@@ -646,6 +646,7 @@ async def test_what_is_left_of_a_log_that_could_not_be_created_goes_with_its_top
     assert orders.offline is None
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("restarts", [False, True])
 async def test_one_write_of_each_checkpoint_serves_all_topics_that_are_created_again(world, monkeypatch, restarts):
     world.start_brokers(1)

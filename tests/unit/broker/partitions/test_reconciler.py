@@ -210,6 +210,7 @@ async def test_a_deleted_topic_is_not_served_while_its_log_waits_for_the_disk(wo
     await world.until(lambda: directories(world) == ["slow-0"])
 
 
+@pytest.mark.long
 async def test_opening_and_deleting_many_logs_leaves_the_loop_to_others_in_between(world, logs):
     """A restart with a thousand partitions must not hold the loop for so long that an election follows."""
     keys = [world.create(f"mine-{number}", 1) for number in range(4 * LOGS_AT_ONCE)]

@@ -237,6 +237,7 @@ async def history(seed, policy, config, *, is_compiled):
     return states
 
 
+@pytest.mark.long
 @settings(max_examples=examples(200), deadline=None)
 @given(st.integers(0, 1 << 30), st.sampled_from([FlushPolicy.OS, FlushPolicy.GROUP]), st.just({}) | CONFIGS)
 def test_both_loops_answer_and_store_the_same(seed, policy, config):

@@ -422,6 +422,7 @@ async def test_a_partition_has_one_leader_at_a_time(world, leader, orders):
     assert world.fetchers._by_leader == {}
 
 
+@pytest.mark.long
 async def test_a_question_that_fails_while_the_fetcher_stops_is_no_news(world, orders, leader):
     loop = asyncio.get_running_loop()
     complaints: list[object] = []
@@ -567,6 +568,7 @@ async def test_without_a_session_every_question_names_all(world, leader, monkeyp
     assert {row.topic_id for row in leader.asked[-1].partitions} == {key.topic_id for key in keys}
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("code", [ErrorCode.FETCH_SESSION_ID_NOT_FOUND, ErrorCode.INVALID_FETCH_SESSION_EPOCH])
 async def test_a_lost_session_costs_one_whole_question_and_no_pause(world, leader, orders, code):
     leader.session = {}

@@ -147,6 +147,7 @@ async def test_a_fetch_asks_for_no_more_than_the_windows_may_have_and_is_counted
     assert office.quotas.on_fetched(context, empty) is empty
 
 
+@pytest.mark.long
 async def test_what_is_remembered_of_clients_is_bounded(office):
     quota(office, client_id="", producer=100)
     for each in range(CLIENTS_MAX + 5):

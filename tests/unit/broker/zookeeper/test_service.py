@@ -203,6 +203,7 @@ async def test_a_session_that_moves_to_another_node_leaves_this_one(port, world)
     assert link.ended == "its client has connected to node 2"
 
 
+@pytest.mark.long
 async def test_a_silent_client_expires_and_one_that_is_heard_does_not(port, world):
     here = await port()
     silent, alive = await here.connect(), await here.connect()
@@ -371,6 +372,7 @@ async def test_an_answer_to_many_reads_is_bounded(port):
     assert await here.ask(link, MultiRead(reads=many)) == refused(ZkErrorCode.QUOTAEXCEEDED)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "path", ["a", "/a/", "//", "/x", "//a", "//consumers", "/a//b", "/./a", "/a/../a", "///a", "/\ufffd"]
 )

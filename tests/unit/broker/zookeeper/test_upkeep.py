@@ -48,6 +48,7 @@ async def touch(world, session_id: int, *, seconds: int, broker: int = 1, age_ms
         await world.controller.handle(TouchZkSessions(broker_id=NodeId(broker), heard=heard))
 
 
+@pytest.mark.long
 async def test_a_session_ends_when_it_is_not_heard_in_time_and_its_ephemerals_with_it(office):
     await connect(office, 7)
     await connect(office, 8)
@@ -92,6 +93,7 @@ async def test_a_new_controller_gives_every_session_its_whole_time(office):
     await office.until(lambda: not sessions(office))
 
 
+@pytest.mark.long
 async def test_an_end_whose_outcome_is_unknown_is_tried_again(office):
     await connect(office, 7)
     proposed = len(office.consensus.proposed)

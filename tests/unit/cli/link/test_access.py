@@ -82,6 +82,7 @@ def test_without_a_truststore_the_nodes_trust_their_system(trust):
     assert access(TLS + trust) == SourceAccess(tls=SourceTls())
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "client",
     [
@@ -115,6 +116,7 @@ def test_an_invalid_request_for_tokens_is_refused_without_its_secrets(changes, m
     assert "secret" not in str(raised.value)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("text", "message"),
     [

@@ -100,6 +100,7 @@ def test_a_new_link_gets_every_option(admin, rk):
     ]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("options", "expected"),
     [
@@ -141,6 +142,7 @@ def test_alter_changes_only_what_is_given(admin, rk, options, changes, access):
     admin.alter_link.assert_awaited_once_with("old", settings=settings, access=access)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("line", "action", "expected"),
     [
@@ -211,6 +213,7 @@ def test_status_as_json_has_null_for_what_is_unknown(rk):
     assert link["topics"][0]["partitions"] == [{"partition": 0, "end_offset": 7, "source_end_offset": 10, "lag": 3}]
 
 
+@pytest.mark.long
 def test_a_promotion_says_once_what_it_waits_for(admin, rk):
     async def promote(name, topics, *, on_wait, **options):
         assert (name, topics, options) == ("old", ("a",), {"force": False, "quiet_ms": 5, "timeout_ms": 9})

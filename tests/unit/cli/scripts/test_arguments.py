@@ -33,6 +33,7 @@ def test_help_and_version(name: str, capsys: pytest.CaptureFixture[str]) -> None
     assert capsys.readouterr().out == f"raftkafka {__version__}\n"
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("line", "words"),
     [

@@ -84,6 +84,7 @@ def test_help_and_version(name: str, capsys: pytest.CaptureFixture[str]) -> None
     assert captured.out == ""
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("line", "words"),
     [

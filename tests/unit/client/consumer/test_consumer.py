@@ -316,6 +316,7 @@ async def test_a_consumer_that_was_given_nothing_to_read_says_so(cluster):
             await consumer.poll(100)
 
 
+@pytest.mark.long
 async def test_a_reader_may_begin_before_another_task_assigns(cluster):
     fill(cluster.add_topic("t", 1)[0], b"x")
     async with consumer_of(cluster, auto_offset_reset="earliest") as consumer:
@@ -342,6 +343,7 @@ async def test_a_partition_that_does_not_exist_is_an_error_soon_and_harms_no_oth
             await consumer.end_offsets([T1])
 
 
+@pytest.mark.long
 async def test_partitions_of_a_topic(cluster):
     cluster.add_topic("t", 1, 2)
     async with consumer_of(cluster, default_api_timeout_ms=500) as consumer:
@@ -445,6 +447,7 @@ async def test_it_reads_from_the_replica_near_by_and_its_watermark_does_not_go_b
         assert consumer.high_watermark(T0) == 3
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("trouble", ["behind", "dead", "silent"])
 async def test_a_replica_that_does_not_serve_is_left_for_the_leader(cluster, trouble):
     (part,) = cluster.add_topic("t", 1)

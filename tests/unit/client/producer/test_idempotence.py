@@ -428,6 +428,7 @@ async def test_behind_what_was_not_written_nothing_is_in_doubt():
     assert [batch.doubtful for batch in queue.waiting] == [False, False]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("delay_s", [0.0, 0.001])
 @pytest.mark.parametrize("seed", range(12))
 async def test_under_random_faults_there_is_one_copy_in_send_order(cluster, seed, delay_s):

@@ -77,6 +77,7 @@ async def test_a_record_without_a_lane_gives_its_room_back(cluster):
         assert (await producer.send_and_wait("t", bytes(300))).offset == 1
 
 
+@pytest.mark.long
 async def test_lingering_packs_ten_thousand_records_in_few_requests(cluster):
     cluster.add_topic("t", 1)
     async with producer_of(cluster, linger_ms=20) as producer:
@@ -353,6 +354,7 @@ async def test_delivery_times_out_with_the_cause(cluster):
     assert "not sent" in failed.value.message
 
 
+@pytest.mark.long
 async def test_a_silent_leader_leaves_the_outcome_unknown(cluster):
     cluster.add_topic("t", 1)
     cluster.script = lambda node, request: None if isinstance(request, Produce) else NotImplemented
@@ -437,6 +439,7 @@ async def test_a_failing_partitioner_fails_its_record_alone(cluster):
             producer.send("t", b"x", key=b"no number")
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("seed", range(8))
 async def test_under_random_faults_nothing_acknowledged_is_lost_or_out_of_order(cluster, seed):
     """Leaders move, nodes die and come back, answers are lost; each partition keeps the order of first copies."""
@@ -506,6 +509,7 @@ async def test_a_missing_topic_is_created_on_demand_or_refused(cluster):
     assert failed.value.code is ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
 
 
+@pytest.mark.long
 async def test_a_partition_that_does_not_exist_is_refused_soon_and_harms_no_other(cluster):
     cluster.add_topic("t", 1, 2)
     async with producer_of(cluster) as producer:

@@ -159,6 +159,7 @@ async def test_each_transaction_has_an_epoch_whose_sequences_begin_at_0(cluster,
     assert coordinator.ends == [(0, True), (1, True), (2, True)]
 
 
+@pytest.mark.long
 async def test_an_exception_aborts_and_goes_on(cluster, coordinator, caplog):
     async with producer_of(cluster, linger_ms=60_000) as producer:
         await producer.begin_transaction()

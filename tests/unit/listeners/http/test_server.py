@@ -44,6 +44,7 @@ async def test_health(world: World) -> None:
     assert body(answer) == b"not registered yet\n"
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("request_bytes", "expected"),
     [
@@ -179,6 +180,7 @@ async def test_who_reads_slowly_is_cut(make: Make) -> None:
     writer.close()
 
 
+@pytest.mark.long
 async def test_a_stream_outlives_the_deadline_and_ends_with_its_connection(make: Make) -> None:
     world = await make(limits=HttpLimits(head_s=0.1, exchange_s=0.1))
     reader, writer = await asyncio.open_connection("127.0.0.1", world.port)

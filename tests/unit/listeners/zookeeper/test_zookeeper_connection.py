@@ -317,6 +317,7 @@ async def test_who_does_not_read_his_events_is_cut(port, service, until, monkeyp
     assert service.links[0].held_bytes == 0
 
 
+@pytest.mark.long
 @pytest.mark.usefixtures("backpressure")
 async def test_who_does_not_read_his_answers_gets_no_more_of_them(port, service, until):
     await port.start()

@@ -114,6 +114,7 @@ def test_malformed_registrations_are_refused(cluster, request_of):
         assert register(cluster, request).error_code is ErrorCode.INVALID_REQUEST
 
 
+@pytest.mark.long
 def test_the_brokers_of_a_cluster_are_limited(cluster, request_of):
     for node_id in range(4, 1_001):
         assert register(cluster, request_of(node_id)).error_code is ErrorCode.NONE
@@ -215,6 +216,7 @@ def test_facts_about_disks_are_bounded(cluster, request_of):
     assert register(cluster, request_of(1, held=held)).error_code is ErrorCode.INVALID_REQUEST
 
 
+@pytest.mark.long
 def test_the_largest_registration_fits_into_one_entry(cluster, request_of):
     topics = HELD_MAX // 5
     held = tuple(

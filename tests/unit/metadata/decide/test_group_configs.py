@@ -89,6 +89,7 @@ def test_a_refused_group_is_unchanged_and_the_others_change(upgraded):
     assert upgraded.image.group_configs == {}
 
 
+@pytest.mark.long
 def test_the_number_of_groups_is_limited(upgraded):
     upgraded.apply(*[AlterGroupConfigs(group_id=str(at), configs={SESSION: "50000"}) for at in range(GROUPS_MAX - 1)])
     codes = alter(upgraded, {"last": {SESSION: "50000"}, "more": {SESSION: "50000"}, "0": {SESSION: "50001"}})

@@ -614,6 +614,7 @@ def test_a_decision_that_has_become_stale_is_an_error_of_zookeeper(tool):
     assert result == ErrorResult(code=CODE.SYSTEMERROR)
 
 
+@pytest.mark.long
 def test_what_is_created_needs_no_data_in_its_entry(tool):
     wanted = new("/brokers/topics/t", assignment({index: [1, 2, 3] for index in range(9_000)}))
     request = Request(broker_id=NodeId(1), session_id=SESSION, cxid=1, identities=(), change=wanted)

@@ -142,6 +142,7 @@ def test_a_time_to_live_goes_with_its_modes(tree, mode, ttl_ms):
     assert tree.refusal(made("/a", mode=mode, ttl_ms=ttl_ms)) is ZkErrorCode.BADARGUMENTS
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("operation", "code"),
     [

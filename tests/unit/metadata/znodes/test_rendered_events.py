@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
@@ -65,6 +66,7 @@ def check_events(before: Image, after: Image, changes: Changes) -> None:
         assert (was.stat.pzxid != now.stat.pzxid) == (CHILDREN_CHANGED in heard) or was.stat.czxid != now.stat.czxid
 
 
+@pytest.mark.long
 @settings(max_examples=examples(150))
 @given(data=st.data())
 def test_watches_hear_what_differs_and_nothing_else(any_command, data):

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -35,6 +36,7 @@ def test_it_is_a_dict_in_order(begin, steps, low, high):
     assert made.count_between(low, high) == len(list(made.between(low, high)))
 
 
+@pytest.mark.long
 def test_chunks_are_cut_when_they_are_full_and_joined_when_they_have_emptied():
     made = SortedMap[int, int]()
     for key in range(10_000):

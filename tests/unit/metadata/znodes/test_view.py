@@ -190,6 +190,7 @@ def test_what_there_is_below_topics(kafka):
     assert view.find(kafka.image, "/brokers/topics/b") is None
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "path",
     [
@@ -310,6 +311,7 @@ def test_a_config_that_was_written_first_is_where_the_topics_is_later(kafka):
     assert view.children(kafka.image, "/config/topics") == []
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("operation", "code"),
     [

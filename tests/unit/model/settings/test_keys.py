@@ -39,6 +39,7 @@ def part_of(key: Key) -> object:
     return attrgetter(key.section)(Settings()) if key.section else Settings()
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("key", KEYS, ids=lambda key: key.name)
 def test_every_row_fills_an_existing_field(key: Key) -> None:
     part = part_of(key)
@@ -78,6 +79,7 @@ IN_THE_UNIT_OF_ITS_FIELD = [
 ]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("key", IN_THE_UNIT_OF_ITS_FIELD, ids=lambda key: key.name)
 def test_defaults_pass_their_own_parser(key: Key) -> None:
     default = getattr(part_of(key), key.field)

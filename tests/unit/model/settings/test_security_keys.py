@@ -87,6 +87,7 @@ def test_every_parser_belongs_to_a_key_that_listeners_read():
     assert {*tls.KEYS, *logins.KEYS} == {name for name, key in SECURITY_KEYS.items() if key.parse}
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("prefix", ["", OWN, OF_OAUTH])
 def test_every_key_is_applied_or_refused_or_reported(prefix):
     for name, key in SECURITY_KEYS.items():
@@ -109,6 +110,7 @@ def test_every_key_is_applied_or_refused_or_reported(prefix):
         assert wanted is Level.ERROR or settings == UNCHANGED, name
 
 
+@pytest.mark.long
 def test_no_key_stops_a_node_whose_listeners_cannot_use_it():
     for name, key in SECURITY_KEYS.items():
         if key.scope is not Scope.NODE and name != "principal.builder.class":

@@ -102,6 +102,7 @@ def test_a_subject_is_deleted_in_two_steps(client, subject):
     assert client.register_schema(subject, named(subject)) > schema_id
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("level", "accepted"),
     [
@@ -245,6 +246,7 @@ def test_a_strong_association_owns_its_subject(client, subject):
 REGISTER = "POST /subjects/none/versions"
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("line", "body", "code"),
     [

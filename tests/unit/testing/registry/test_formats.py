@@ -132,6 +132,7 @@ PROTO3 = [
 ]
 
 
+@pytest.mark.long
 def test_protobuf_changes():
     """Each row is a message of the same two files, so protoc runs only twice."""
     writer, reader = (
@@ -195,6 +196,7 @@ def test_normalizing_sorts_protobuf_fields():
     assert schema.text(normalize=True) == 'syntax = "proto3";\n\nmessage M {\n  bool a = 1;\n  bool b = 2;\n}\n'
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("kind", "text", "reason"),
     [

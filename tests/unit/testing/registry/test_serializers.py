@@ -49,6 +49,7 @@ def test_json_with_a_reference(client, subject, round_trip):
     assert round_trip({"size": "L"}, JSONSerializer(schema, client), deserializer) == {"size": "L"}
 
 
+@pytest.mark.long
 def test_protobuf_with_references_and_well_known_imports(client, subject, round_trip):
     kind = MonitoredResourceMetadata
     message = kind(user_labels={"a": "b"})

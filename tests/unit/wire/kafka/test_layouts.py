@@ -21,6 +21,7 @@ def plain(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(Structure, "_maker", lambda self: made(self) if self.of is tuple else dict)
 
 
+@pytest.mark.long
 @pytest.mark.usefixtures("plain")
 @pytest.mark.parametrize("key", sorted(APIS.keys() & REQUESTS.keys()))
 @pytest.mark.parametrize("side", ["request", "response"])

@@ -64,6 +64,7 @@ def frames(draw):
     return bytes(framed(message, draw(st.integers(0, (1 << 31) - 1))))
 
 
+@pytest.mark.long
 @compiled
 @settings(max_examples=examples(500))
 @given(frames(), st.sampled_from([3, 1_000]), st.sampled_from([90, 1 << 20]), st.randoms(use_true_random=True))
@@ -78,6 +79,7 @@ def test_the_compiled_decoder_agrees_even_on_damaged_frames(frame, elements_max,
         assert FASTEST[0](view, *limits) in (None, read_frame(view, *limits))
 
 
+@pytest.mark.long
 @compiled
 @settings(max_examples=examples(500))
 @given(frames(), st.tuples(INT64, INT64, INT64), st.sampled_from(["", "", "error", "reversed", "short", "long"]))

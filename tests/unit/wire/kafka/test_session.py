@@ -142,6 +142,7 @@ def test_a_producer_without_answers_learns_of_errors_from_a_closed_connection():
     assert server.must_close(incoming, ErrorCode.NONE)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("version", range(4, 18))
 def test_fetch(version):
     partitions = [{"partition": at, "fetch_offset": 10 + at, "partition_max_bytes": 1 << 20} for at in (0, 1)]
@@ -173,6 +174,7 @@ def test_fetch(version):
     assert third.error_code == (100 if version >= 13 else 3)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("key", sorted(VERSIONS.keys() & REQUESTS.keys()))
 def test_any_request_is_understood_or_refused(key):
     """A mutated frame gives a request or a ProtocolError; every version can encode an error response."""
@@ -250,6 +252,7 @@ def fetch_of(version: int, *, offset: int, epoch: int, partitions=(0,), session_
     )
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("version", range(7, 18))
 @pytest.mark.parametrize("count", [0, 1, 64, 150])
 def test_all_partitions_of_a_fetch_are_read(version, count):

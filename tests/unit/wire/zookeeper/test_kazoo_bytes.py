@@ -196,6 +196,7 @@ _ANSWERED = [
 ]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("number", _ANSWERED)
 @settings(max_examples=examples(20), deadline=None)
 @given(data=st.data())

@@ -20,6 +20,7 @@ def test_mutants_come_from_every_operation():
     assert {code_of(request) for request in fuzz.REQUESTS if not isinstance(request, rq.Unknown)} == set(ROWS)
 
 
+@pytest.mark.long
 def test_the_worst_vectors_stay_within_the_bound():
     for element, op_code in ((bytes(12), OpCode.SET_ACL), (bytes(4), OpCode.SET_WATCHES)):
         count = 100_000 // len(element)

@@ -54,6 +54,7 @@ def connected(server: ServerSession) -> ClientSession:
     return client
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("number", range(len(EXCHANGES)))
 @QUICK
 @given(data=st.data(), xid=INT32.filter(lambda xid: xid != -1), zxid=INT64)

@@ -239,6 +239,7 @@ async def test_a_member_whose_session_ended_loses_its_partitions_and_joins_again
         assert member_id not in coordinator.group().members
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("trouble", ["moved", "dead", "silent"])
 async def test_the_coordinator_moves(topic, cluster, reading, coordinator, monkeypatch, trouble):
     monkeypatch.setattr("raftkafka.client.consumer.group.coordinator.LOOK_S", 0.02)
@@ -260,6 +261,7 @@ async def test_the_coordinator_moves(topic, cluster, reading, coordinator, monke
         assert one.listener.heard == [("assigned", [0])]
 
 
+@pytest.mark.long
 async def test_a_silent_coordinator_does_not_hold_up_a_join(topic, cluster, reading, coordinator, monkeypatch):
     monkeypatch.setattr("raftkafka.client.consumer.group.coordinator.LOOK_S", 0.02)
     cluster.add_topic("t", 2)

@@ -20,6 +20,7 @@ def spread(strategy: str, partitions, *members: Member) -> dict[str, list[str]]:
     return {name: [str(each) for each in mine] for name, mine in assignor.assign(partitions, members).items()}
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("strategy", ASSIGNORS)
 @given(group=groups(static=True))
 def test_D9_every_partition_has_exactly_one_owner_who_wants_it(strategy, group):
@@ -27,6 +28,7 @@ def test_D9_every_partition_has_exactly_one_owner_who_wants_it(strategy, group):
     check_owners(*group, assignor.assign(*group))
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("strategy", ["roundrobin", "sticky", "cooperative-sticky"])
 @given(group=groups(alike=True))
 def test_members_that_want_the_same_differ_by_one_partition_at_most(strategy, group):
@@ -45,6 +47,7 @@ def test_a_range_is_contiguous_and_as_large_as_the_others_or_one_larger(group):
         assert all(share == list(range(share[0], share[-1] + 1)) for share in shares if share)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("strategy", ["range", "roundrobin", "sticky"])
 @given(group=groups())
 def test_the_order_in_which_members_are_named_means_nothing(strategy, group):
