@@ -48,6 +48,8 @@ class Eligibility(RuleBasedStateMachine):
         self.removed = {}
         self.empty = set()
         """Nodes whose disk has no log of the partition: without a leader to copy it from, none is created."""
+        self.outdated = set()
+        """Nodes whose log the operator has replaced with an older one, which has not caught up since."""
         self.learn()
 
     @property
@@ -94,8 +96,12 @@ class Eligibility(RuleBasedStateMachine):
             return
         self.committed += records
         for node in {*view.isr, *self.proposed}:
-            self.has[node] = self.committed
-            self.empty.discard(node)
+            self.catch_up(node)
+
+    def catch_up(self, node):
+        self.has[node] = self.committed
+        self.empty.discard(node)
+        self.outdated.discard(node)
 
     @rule(chosen=st.sets(NODES))
     def the_leader_alters_the_isr(self, chosen):
@@ -106,8 +112,7 @@ class Eligibility(RuleBasedStateMachine):
         active = self.cluster.image.active()
         members = tuple(node for node in partition.replicas if node in chosen & active or node == partition.leader)
         for node in members:
-            self.has[node] = self.committed
-            self.empty.discard(node)
+            self.catch_up(node)
         self.proposed = set(members)
         self.cluster.change("a", isr=self.cluster.isr(*members))
 
@@ -153,6 +158,8 @@ class Eligibility(RuleBasedStateMachine):
     def its_old_disk_comes_back(self, choice):
         node = sorted(self.removed)[choice % len(self.removed)]
         self.disks[node], self.has[node] = self.removed.pop(node)
+        if node not in self.empty:
+            self.outdated.add(node)
         self.empty.discard(node)
         before = self.partition
         self.register(node)
@@ -165,6 +172,9 @@ class Eligibility(RuleBasedStateMachine):
             )
             self.carry_out(lambda: self.cluster.apply(command))
             assert node in self.eligible
+            if node in self.outdated:
+                # The cluster cannot tell the lost log from an older copy of it: see ADR 10.
+                self.truncate(self.has[node])
 
     def register(self, node, **facts):
         self.carry_out(lambda: self.cluster.register(node, disks=(self.disks[node],), **facts))
@@ -214,6 +224,7 @@ class Eligibility(RuleBasedStateMachine):
         self.unclean_by["topic"] = None
         self.removed.clear()
         self.empty.clear()
+        self.outdated.clear()
         self.truncate(0)
         self.learn()
 
