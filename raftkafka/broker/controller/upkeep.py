@@ -159,9 +159,14 @@ class Mover:
         if not wants_plan and not queue.moves and not goals.removing:
             self._idle_at = (image, aim)
 
+    def _aim_of(self, image: Image) -> Aim:
+        """A broker that was back during a step, however briefly, begins a new absence."""
+        self.absent &= self._absences.absent(image, self._now())
+        return Aim.of(image, self.absent)
+
     def _aim_at(self, image: Image) -> Aim:
         """The current aim. If it is a new one, the plan is dropped."""
-        aim = Aim.of(image, self.absent)
+        aim = self._aim_of(image)
         if aim != self._aim:
             if self._aim is None or aim.takers != self._aim.takers:
                 self._takers_since = self._now()
@@ -207,7 +212,7 @@ class Mover:
         """Submit a decision that is void if the aim has changed when its turn comes."""
 
         def if_current(image: Image) -> Decision:
-            is_current = aim is None or Aim.of(image, self.absent) == aim
+            is_current = aim is None or self._aim_of(image) == aim
             return decide(image) if is_current else upkeep.decide_goals(image, image.upkeep)
 
         await self._submit(if_current)
