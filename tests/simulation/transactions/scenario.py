@@ -49,6 +49,7 @@ from tests.simulation.world import World
 ABORT_INTERVAL_MS: Final = 500
 ENDED_WITHIN_S: Final = TIMEOUT_MS / 1000 + ABORT_INTERVAL_MS / 1000 + 10
 """T3: after the last fault every transaction has its markers within this time."""
+STOP_S: Final = 60.0
 LOOK_S: Final = 0.1
 
 
@@ -314,8 +315,10 @@ class Transactions(Feature):
 
     async def stop(self) -> None:
         self.going_on = False
-        while self._tasks:
-            await self._tasks.pop()
+        await until_none(
+            self.world, lambda: [each for each in self._tasks if not each.done()], "clients go on", timeout_s=STOP_S
+        )
+        await asyncio.gather(*self._tasks)
 
     async def finish(self) -> None:
         world, history = self.world, self.history
