@@ -22,6 +22,7 @@ SEEDS = {
     "everything": "--seeds 50",
 }
 _FRESH = "--first $RAFTKAFKA_SEED"
+_HUNT = "python -m tests.simulation.mutation_table"
 _KAFKAS = "jars-kafka-4.4 jars-kafka-2.8 jars-kafka-2.4"
 
 
@@ -86,8 +87,7 @@ PARTS = with_pytest(
         Part("wheels", commands=(f"make wheels PYTHONS='{' '.join(PYTHONS)}'",), needs=".venv/.installed-wheels"),
         Part("lint", commands=("make lint",), needs="linters", is_patient=True),
         Part("simulator", tests="simulation extremes", is_patient=True),
-        Part("bugs", commands=("make sim-bugs-broker",), is_patient=True),
-        Part("other-bugs", commands=("make sim-bugs-others",), is_patient=True),
+        *[Part(f"bugs-{name}", commands=(f"{_HUNT} --scenario {name}",), is_patient=True) for name in SEEDS],
         *[
             Part(
                 f"seeds-{name}",

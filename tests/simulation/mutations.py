@@ -514,7 +514,7 @@ HUNTS = Hunts(
     truncate_nothing,
     Hunt(believe_that_everything_is_committed, faults=("isolate", "power", "slow_disk")),
     lead_for_ever,
-    forget_what_was_fetched,
+    Hunt(forget_what_was_fetched, faults=("blackout", "slow_disks")),
     Hunt(forget_the_vote, faults=("blackout", "slow_disks", "lag", "reset")),
     believe_a_failed_sync,
     count_a_stale_member,
