@@ -516,7 +516,7 @@ HUNTS = Hunts(
     lead_for_ever,
     Hunt(forget_what_was_fetched, faults=("blackout", "slow_disks")),
     Hunt(forget_the_vote, faults=("blackout", "slow_disks", "lag", "reset")),
-    believe_a_failed_sync,
+    Hunt(believe_a_failed_sync, faults=("failing_sync", "blackout")),
     count_a_stale_member,
     Hunt(serve_damaged_bytes, faults=("bit_flip", "stop")),
     call_the_unknown_refused,
