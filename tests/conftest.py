@@ -42,6 +42,9 @@ def pytest_make_collect_report(collector: pytest.Collector):
 
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    """Run the files that use shared clusters last. Their nodes run until the end, and idle nodes use processor time."""
+    """Run the files that use shared clusters last. Their nodes run until the end, and idle nodes use processor time.
+
+    Other tests of real processes come first. They take seconds each, so at the end the other workers would wait.
+    """
     sharing = {item.path for item in items if "shared_clusters" in item.fixturenames}
-    items.sort(key=lambda item: item.path in sharing)
+    items.sort(key=lambda item: (item.path in sharing, item.path.parent.name != "integration"))

@@ -27,7 +27,7 @@ $(VENV)/.installed $(VENV)/.installed-lock $(ADDITIONS): ;
 else
 $(VENV)/.installed-runtime: requirements.lock | $(BIN)/pip
 	@echo "installing raftkafka's dependencies into $(VENV)"
-	@$(call install_set,build|runtime)
+	@$(FETCH_AHEAD) $(call install_set,build|runtime) && wait
 	@touch $@
 
 # Remove the modules first. Otherwise an old one would stand in for a module that no longer builds.
@@ -38,8 +38,13 @@ $(VENV)/.installed: pyproject.toml setup.py raftkafka/__init__.py $(PACKAGE_C) |
 	@$(PIP_INSTALL) --no-build-isolation --editable .
 	@touch $@
 
-# pip uses one core, so another compiles the modules that the tests will import.
-$(VENV)/.installed-test: MEANWHILE := $(BIN)/python -m compileall -qq raftkafka tests/unit &
+# pip uses one core, mostly to read the index. So a second pip fetches the tests' packages ahead, and another process
+# compiles the modules that the tests will import. If either fails, the work is only done later.
+FETCHED := $(VENV)/fetched
+$(VENV)/.installed-test: FETCH_AHEAD := $(call pins,test,<(grep -v runtime requirements.lock)) | \
+	$(PIP) --quiet download --no-deps --only-binary :all: --dest $(FETCHED) --requirement /dev/stdin &
+$(VENV)/.installed-test: MEANWHILE := $(BIN)/python -m compileall -qq raftkafka tests/unit & \
+	if compgen -G '$(FETCHED)/*' >/dev/null; then $(PIP_INSTALL) $(FETCHED)/* || true; rm -r $(FETCHED); fi;
 $(ADDITIONS): | $(VENV)/.installed
 $(addprefix $(VENV)/.installed-,dev browser coverage kazoo): | $(VENV)/.installed-test
 $(ADDITIONS) $(VENV)/.installed-lock: $(VENV)/.installed-%: requirements.lock | $(BIN)/pip

@@ -17,6 +17,7 @@ pytestmark = pytest.mark.long
 BUILD_INPUTS = ("pyproject.toml", "setup.py", "raftkafka/__init__.py", "raftkafka/_a.c", "raftkafka/a/b/c/deep.h")
 RECORDING_PYTHON = """#!/bin/sh
 case "$*" in
+  *download*) cat >/dev/null ;;
   *--editable*) echo raftkafka >>installed ;;
   *--requirement*) sed 's/==.*//' >>installed ;;
   *EXT_SUFFIX*) echo .ours.so ;;
