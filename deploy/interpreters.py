@@ -64,7 +64,7 @@ def run_on_each(task: Task, requested: Sequence[str]) -> int:
         print(f"--- Python {name}", flush=True)
         began = time.monotonic()
         try:
-            summary[name] = f"{task(name, found.get(name) or _install(name))} ({time.monotonic() - began:.0f} s)"
+            summary[name] = f"{task(name, found.get(name) or install(name))} ({time.monotonic() - began:.0f} s)"
             passed = True
         except UnavailableError as error:
             summary[name] = f"UNTESTED: {error}"
@@ -98,11 +98,14 @@ def _candidates() -> Iterator[Path]:
         yield from (each for each in directory.glob("python3.*") if _NAME.fullmatch(each.name.removeprefix("python")))
 
 
-def _install(name: str) -> Path:
+def install(name: str) -> Path:
+    """Install an interpreter from conda-forge, unless that was done before. Raises UnavailableError."""
     micromamba = shutil.which("micromamba")
     if micromamba is None:
         raise UnavailableError("not found with its headers on the PATH or in pyenv, and micromamba is not installed")
     prefix, version = HOME / name / "conda", name.removesuffix("t")
+    if (prefix / "bin" / "python").exists():
+        return prefix / "bin" / "python"
     create = [micromamba, "create", "--quiet", "--yes", "--override-channels", "--channel", "conda-forge"]
     packages = [_conda_pin(name) or f"python={version}", f"python_abi={version}=*_cp{name.replace('.', '')}"]
     if subprocess.run([*create, "--prefix", prefix, *packages], check=False).returncode:

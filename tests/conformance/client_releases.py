@@ -13,9 +13,11 @@ import subprocess
 import sys
 import tempfile
 from collections.abc import Sequence
+from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
+from deploy import interpreters
 from tests.kafka_clients import BUILT, PROGRAMS, Client, compiled, java
 
 JAVA_SAMPLE: Final = ("2.4.1", "3.9.2", "4.4.0")
@@ -118,7 +120,7 @@ def _compile_java(version: str, *programs: str) -> None:
 
 
 def _interpreter(newest: int) -> Path | None:
-    """This Python if it is old enough, or else an older one from pyenv or the PATH."""
+    """This Python if it is old enough, or else an older one from pyenv, the PATH or conda-forge."""
     if sys.version_info.minor <= newest:
         return Path(sys.executable).resolve()
     pyenv = Path(os.environ.get("PYENV_ROOT") or Path.home() / ".pyenv")
@@ -127,6 +129,8 @@ def _interpreter(newest: int) -> Path | None:
     for minor in range(newest, OLDEST_PYTHON - 1, -1):
         if found := shutil.which(f"python3.{minor}", path=os.pathsep.join(map(str, directories))):
             return Path(found).resolve()
+    with suppress(interpreters.UnavailableError):
+        return interpreters.install(f"3.{newest}").resolve()
     return None
 
 
