@@ -22,6 +22,10 @@ REFUSED_SKIPS_EXIT: Final = 9
 """The exit code of a run with no failures but with refused skips. pytest uses 0 to 5."""
 
 
+def is_refused(reason: str) -> bool:
+    return os.environ.get("RAFTKAFKA_SKIPS") == "refused" and not any(part in reason for part in EXCUSED)
+
+
 def pytest_sessionfinish(session: pytest.Session) -> None:
     if _refused(session.config) and session.exitstatus in (pytest.ExitCode.OK, pytest.ExitCode.NO_TESTS_COLLECTED):
         session.exitstatus = REFUSED_SKIPS_EXIT
@@ -35,7 +39,7 @@ def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter, config: p
 def _refused(config: pytest.Config) -> list[str]:
     """The reasons of the refused skips, across all workers."""
     reporter = config.pluginmanager.get_plugin("terminalreporter")
-    if os.environ.get("RAFTKAFKA_SKIPS") != "refused" or reporter is None:
+    if reporter is None:
         return []
     reasons = {each.longrepr[2].removeprefix("Skipped: ") for each in reporter.stats.get("skipped", [])}
-    return sorted(reason for reason in reasons if not any(part in reason for part in EXCUSED))
+    return sorted(filter(is_refused, reasons))

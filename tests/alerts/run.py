@@ -9,7 +9,6 @@ from __future__ import annotations
 import argparse
 import asyncio
 import contextlib
-import os
 import shutil
 import sys
 import tempfile
@@ -36,7 +35,7 @@ from tests.clusters import Cluster
 from tests.failing_jobs import create_letters, create_queue, work
 from tests.open_transactions import leave_hanging
 from tests.prometheus_server import RULES, Prometheus, why_no_prometheus
-from tests.skips import EXCUSED
+from tests.skips import is_refused
 
 LIMIT_S: Final = 120.0
 """The timeout for an alert to fire, and again to resolve; only a broken alert should reach it."""
@@ -68,7 +67,7 @@ class Row:
     @property
     def is_good(self) -> bool:
         if self.skipped is not None:
-            return os.environ.get("RAFTKAFKA_SKIPS") != "refused" or any(each in self.skipped for each in EXCUSED)
+            return not is_refused(self.skipped)
         return self.fired_s is not None and self.resolved_s is not None
 
 

@@ -32,6 +32,7 @@ from tests.chaos.storm import Storm
 from tests.simulation.checkers.catalogue import violations
 from tests.simulation.history import History, Led, Record, Replica
 from tests.simulation.workload import PARTITIONS, TOPIC, Workload
+from tests.skips import is_refused
 
 HEAL_S = 120.0
 """Only a hang should reach this timeout: the machine may be slow and run other tests at the same time."""
@@ -240,6 +241,7 @@ def main() -> int:
             with tempfile.TemporaryDirectory(prefix="raftkafka-chaos-") as directory:
                 if (reason := why_not(kind, Path(directory))) is not None:
                     print(f"{kind}: skipped, {reason}")
+                    failed += is_refused(reason)
                     break
                 with chaos_cluster(kind, Path(directory) / "cluster") as cluster:
                     outcome = asyncio.run(storm_over(cluster, seed, seconds=options.seconds))
