@@ -45,6 +45,8 @@ define pytest
 			echo; echo "Tests failed. They run once more, in one process, to tell flaky tests from broken ones:"; \
 			if $(BIN)/python -m pytest $(1) --last-failed --last-failed-no-failures none --maxfail 5 $(PYTEST_ARGS); \
 			then echo "flaky: fix it. The tests above failed in the first run and passed in the second."; fi; \
+		elif [ $$status -eq 5 ]; then \
+			echo "No test was selected. $(BIN)/pytest PATH runs the tests of all levels."; \
 		fi; \
 		exit $$status; }
 endef

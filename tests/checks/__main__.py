@@ -39,9 +39,11 @@ def main(arguments: Sequence[str], root: Path = ROOT) -> int:
     runner = Runner(logs=saved.parent, environment=environment, jobs=given.jobs, limit_s=level.LIMIT_S, root=root)
     due = [part for part in chosen if record.verdict(part.name, counted) != "passed"]
     print(f"{len(due)} of {len(names)} parts run with RAFTKAFKA_SEED={record.seed}. Logs: {saved.parent}", flush=True)
+    is_edited = False
     with suppress(KeyboardInterrupt), closing(runner.run(due)) as outcomes:
         for outcome in outcomes:
-            record.add(outcome, source)
+            is_edited = is_edited or (level is release and source_of(root) != source)
+            record.add(outcome, f"{source}, edited" if is_edited else source)
             record.save(saved)
             print(f"{outcome.name}: {record.verdict(outcome.name, counted)} in {outcome.seconds:.0f} s", flush=True)
 

@@ -49,7 +49,7 @@ PARTS = with_pytest(
         Part("rights", tests="rights", commands=(f"python -m tests.rights {_FRESH} --count 40",)),
         Part("upgrade", tests="compatibility/test_upgrade*.py"),
         Part("histories", commands=(f"python -m tests.histories {_FRESH} --count 1000",), needs="jars-kafka-4.4"),
-        Part("wrong-answers", commands=("python -m tests.histories.falsifying",), needs="jars-kafka-4.4"),
+        Part("wrong-answers", commands=(f"python -m tests.histories.falsifying {_FRESH}",), needs="jars-kafka-4.4"),
         Part(
             "histories-with-rights",
             commands=(
@@ -87,6 +87,11 @@ PARTS = with_pytest(
         Part("wheels", commands=(f"make wheels PYTHONS='{' '.join(PYTHONS)}'",), needs=".venv/.installed-wheels"),
         Part("lint", commands=("make lint",), needs="linters", is_patient=True),
         Part("simulator", tests="simulation extremes", is_patient=True),
+        Part(
+            "both-appends",
+            commands=(f"python -m tests.simulation --scenario all {_FRESH} --seeds 5 --both-appends",),
+            is_patient=True,
+        ),
         *[Part(f"bugs-{name}", commands=(f"{_HUNT} --scenario {name}",), is_patient=True) for name in SEEDS],
         *[
             Part(

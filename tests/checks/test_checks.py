@@ -58,6 +58,14 @@ def test_a_change_outdates_the_passes_but_keeps_the_seeds_of_an_unfinished_check
     assert check("release") == (0, {"a": seed, "c": seed})
 
 
+def test_a_pass_does_not_count_if_the_source_was_edited_during_the_run(check, tmp_path, monkeypatch):
+    with monkeypatch.context() as patch:
+        patch.setattr(release, "PARTS", [Part("a", commands=("touch mended.py",))])
+        assert check("release")[0] == 1
+    (tmp_path / "mended.py").unlink()
+    assert "a" in check("release")[1]
+
+
 def test_each_release_gets_new_seeds(check, tmp_path, monkeypatch):
     draws = iter(range(3))
     monkeypatch.setattr("secrets.randbelow", lambda _: next(draws))

@@ -21,7 +21,7 @@ class Known:
     reason: str
     matches: Callable[[Difference], bool] | None = None
     diverges: bool | Callable[[Difference], bool] = False
-    """The brokers have different states afterwards, so the rest of the history is not compared."""
+    """The brokers have different states afterwards, so both replay the history without the steps that led there."""
     is_about_rights: bool = False
     """The verdicts differ. raftkafka must not do or show more than Kafka does."""
 
