@@ -99,11 +99,8 @@ def may_know(rights, action, secret):
 def may_change(rights, scene, fact, before, after):
     """Whether the user may have changed a fact. None stands for a fact that does not exist."""
     may = rights.may
-    ends_transactions = (
-        may("ALTER")
-        or may("CLUSTER_ACTION")
-        or any(may("WRITE", "TRANSACTIONAL_ID", each) for each in scene.transactions)
-    )
+    writes_markers = may("ALTER") or may("CLUSTER_ACTION")  # into any topic, as in Apache Kafka
+    ends_transactions = writes_markers or any(may("WRITE", "TRANSACTIONAL_ID", each) for each in scene.transactions)
 
     def creates(topic):
         return may("CREATE") or may("CREATE", "TOPIC", topic)
@@ -124,7 +121,8 @@ def may_change(rights, scene, fact, before, after):
         case "start", topic:
             return replaces(topic)
         case "end", topic:
-            return may("WRITE", "TOPIC", topic) or replaces(topic) or (ends_transactions and topic in scene.topics)
+            is_marked = writes_markers or (ends_transactions and topic in scene.topics)
+            return may("WRITE", "TOPIC", topic) or replaces(topic) or is_marked
         case "open records", topic:
             return ends_transactions or replaces(topic)
         case "members", group:
