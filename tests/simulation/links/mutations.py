@@ -70,7 +70,14 @@ def take_writes_while_sealed() -> Bug:
 
 def promote_with_a_lag() -> Bug:
     """A promotion does not compare the ends of the logs."""
-    return _all(*[_replaced(verification, name, lambda _: _skip) for name in ("check_quiet", "check_same_ends")])
+
+    async def only_ask(follower: Any, cluster: Any, topics: Any, quiet_ms: int) -> Any:
+        return await follower.progress.ask_leaders(topics)
+
+    return _all(
+        _replaced(verification, "check_quiet", lambda _: only_ask),
+        _replaced(verification, "check_same_ends", lambda _: _skip),
+    )
 
 
 def skip_the_last_offsets() -> Bug:
