@@ -525,7 +525,7 @@ HUNTS = Hunts(
     forget_producers_at_fail_over,
     forget_producers_at_a_restart,
     number_anew_at_every_try,
-    answer_repetitions_at_once,
+    Hunt(answer_repetitions_at_once, faults=("isolate", "reset")),
     Hunt(serve_groups_before_they_are_read, faults=("kill", "stop", "slow_disks", "lag"), seed_step=GROUP_EVERY),
     Hunt(
         acknowledge_commits_before_they_are_replicated,
