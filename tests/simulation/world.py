@@ -74,6 +74,7 @@ class SimNode:
     features: FeatureRange = SUPPORTED
     """The feature levels that the version on this host supports."""
     has_power: bool = True
+    started: asyncio.Event = field(default_factory=asyncio.Event)
     stopping: bool = False
     disk_suspect: bool = False
     """A fault was injected into the disk, so the process is allowed to exit."""
@@ -218,7 +219,7 @@ class World:
         node.life += 1
         node.last_seen.clear()
         node.openings.clear()
-        node.stopping = False
+        node.started, node.stopping = asyncio.Event(), False
         node.process = process = Incarnation(node.host)
         node.node = None
         self.tell(f"{node.host} starts (life {node.life})")
@@ -235,6 +236,7 @@ class World:
         )
         try:
             await running.start()
+            node.started.set()
             await running.failure()
         except RaftKafkaError as error:
             self.tell(f"{node.host} cannot go on: {error}")
@@ -260,6 +262,7 @@ class World:
 
         async def stop() -> None:
             if running is not None:
+                await node.started.wait()  # a real process also looks at the signal only then
                 try:
                     await running.stop()
                 except StorageError as error:
