@@ -154,7 +154,8 @@ class Client:
         number = self.history.connections
 
         def arrived(event: WatchedEvent) -> None:
-            if number == self._number:
+            # After a timeout the client has dropped its last reply, which may have set this watch.
+            if number == self._number and self._connection is not None:
                 self._hear(event)
 
         self._number = number
