@@ -8,7 +8,7 @@ from importlib import import_module
 from pathlib import Path
 
 import raftkafka
-from raftkafka.adapters import sync_threads
+from raftkafka.adapters.disk import sync_threads
 from raftkafka.client.producer import compiled as producer
 from raftkafka.console.static_files import StaticFiles
 from raftkafka.model import frozen
@@ -24,7 +24,7 @@ def main() -> None:
     package = Path(raftkafka.__file__).parent
     for file in package.rglob("_*.so"):
         name = ".".join([*file.parent.relative_to(package.parent).parts, file.name.partition(".")[0]])
-        if name != "raftkafka.adapters._tls":  # it does not load in a Python that hides its OpenSSL
+        if name != "raftkafka.compiled.io._tls":  # it does not load in a Python that hides its OpenSSL
             import_module(name)
     StaticFiles()
     lines = b"".join([b"record %d\n" % number for number in range(1_000)])

@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterable, Mapping
 from typing import Final
 
-from raftkafka.adapters.metric_table import METRICS
+from raftkafka.adapters.metrics.table import METRICS
 
 _STRINGS: Final = re.compile(r'"(?:\\.|[^"\\])*"')
 _BRACES: Final = re.compile(r"\{[^{}]*\}")

@@ -17,7 +17,7 @@ from benchmarks.nodes import NodeProcess, bootstrap, cluster
 from benchmarks.scenarios.plan import Plan
 from raftkafka.client import Admin, Producer
 from raftkafka.model.api.cluster import MetadataResponse
-from raftkafka.storage.directory import CLEAN_SHUTDOWN_FILE
+from raftkafka.storage.directory.log_directory import CLEAN_SHUTDOWN_FILE
 
 PARTITIONS = 50_000
 PER_TOPIC = 1_000

@@ -19,7 +19,7 @@ from pathlib import Path
 from types import FrameType
 from typing import Any, Final
 
-from raftkafka.adapters.clock import SystemClock
+from raftkafka.adapters.system.clock import SystemClock
 from raftkafka.cli.main import run
 from raftkafka.model.ids import TimestampMs
 from raftkafka.node import main

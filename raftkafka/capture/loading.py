@@ -26,7 +26,7 @@ from raftkafka.model.api.topics import NewTopic
 from raftkafka.model.errors import ApiError, CorruptionError
 from raftkafka.model.ids import NodeId, PartitionIndex
 from raftkafka.model.settings.values import INT64_MAX
-from raftkafka.storage.directory import STAGED_DIRECTORY
+from raftkafka.storage.directory.log_directory import STAGED_DIRECTORY
 
 CLIENT_ID: Final = "raftkafka-testing"
 REPLICAS: Final = 3

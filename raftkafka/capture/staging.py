@@ -17,9 +17,9 @@ from raftkafka.record.assembling import blank_header
 from raftkafka.record.header import TRANSACTIONAL, BatchHeader, iter_headers, set_attributes, set_producer, stamp
 from raftkafka.record.markers import encode_marker, read_marker
 from raftkafka.record.rewrite import emptied
-from raftkafka.storage.index import RELATIVE_MAX
-from raftkafka.storage.recovery import SPARSE_FILE
-from raftkafka.storage.segment import file_name
+from raftkafka.storage.recovery.recover import SPARSE_FILE
+from raftkafka.storage.segment.index import RELATIVE_MAX
+from raftkafka.storage.segment.segment import file_name
 
 SEGMENT_BYTES: Final = 128 << 20
 

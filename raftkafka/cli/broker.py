@@ -31,7 +31,7 @@ def broker(properties: str, check: bool, with_parent: int | None) -> int:
 
 
 def _check(path: str) -> int:
-    from raftkafka.adapters.settings_files import load_file
+    from raftkafka.adapters.system.settings_files import load_file
     from raftkafka.cli.ending import FAILED
     from raftkafka.cli.output import line, printable, say
     from raftkafka.model.settings.load import UnusableSettingsError

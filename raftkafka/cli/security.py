@@ -43,7 +43,7 @@ def _tidied(key: str) -> str:
 
 def client_properties(given: Mapping[str, str]) -> ClientProperties:
     """The properties, with the environment and the files of this process for their placeholders."""
-    from raftkafka.adapters.surroundings import OsSurroundings
+    from raftkafka.adapters.system.surroundings import OsSurroundings
     from raftkafka.cli.client_properties import ClientProperties
 
     return ClientProperties(given, OsSurroundings())

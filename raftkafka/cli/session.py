@@ -14,7 +14,7 @@ from typing import Any, Final, TypeVar
 
 import uvloop
 
-from raftkafka.adapters.log_format import stderr_handler
+from raftkafka.adapters.system.log_format import stderr_handler
 from raftkafka.cli.output import say
 from raftkafka.client.connection import names
 from raftkafka.client.connection.address import Address, parse_bootstrap

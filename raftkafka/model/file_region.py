@@ -48,7 +48,7 @@ class FileRegion:
         self.position = position
         self.size = size
         self.rules = rules
-        """What the batches were verified against (`storage.runs.rules_of`)."""
+        """What the batches were verified against (`storage.read.runs.rules_of`)."""
         self.verified_at = verified_at
         self.truncated = file.truncated
 

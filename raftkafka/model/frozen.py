@@ -18,7 +18,7 @@ from raftkafka.model.interpreter import require_suitable
 
 try:
     require_suitable()
-    from raftkafka.model._frozen import quicken
+    from raftkafka.compiled.values._frozen import quicken
 
     IS_COMPILED: Final = True
 except ImportError:  # the extension was not built for this interpreter

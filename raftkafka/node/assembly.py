@@ -12,10 +12,10 @@ from random import Random
 from typing import TYPE_CHECKING
 
 from raftkafka._cgroups import memory_limit_bytes
-from raftkafka.adapters.peers import NodePeers
-from raftkafka.adapters.prometheus import PrometheusProbe
+from raftkafka.adapters.metrics.prometheus import PrometheusProbe
+from raftkafka.adapters.peers.pool import NodePeers
+from raftkafka.adapters.peers.sources import KafkaSources
 from raftkafka.adapters.raft.consensus import RaftConsensus
-from raftkafka.adapters.sources import KafkaSources
 from raftkafka.adapters.tracing import Tracing
 from raftkafka.broker.configs.live_settings import LiveSettings
 from raftkafka.broker.controller.controller import Controller
@@ -44,7 +44,7 @@ from raftkafka.broker.transactions.producer_ids import ProducerIds
 from raftkafka.broker.transactions.verifying import Verifier
 from raftkafka.broker.zookeeper.service import ZooKeeperService
 from raftkafka.client.connection.busy_polling import busy_poll
-from raftkafka.listeners.server import BrokerServer
+from raftkafka.listeners.clients.server import BrokerServer
 from raftkafka.listeners.zookeeper.server import ZooKeeperServer
 from raftkafka.model.features import SUPPORTED, FeatureRange
 from raftkafka.model.frozen import frozen

@@ -16,8 +16,8 @@ from functools import partial
 from random import Random
 from typing import Final
 
-from raftkafka.adapters.clock import SystemClock
-from raftkafka.adapters.disk import OsDisk
+from raftkafka.adapters.disk.os_disk import OsDisk
+from raftkafka.adapters.system.clock import SystemClock
 from raftkafka.broker import background
 from raftkafka.broker.task_kinds import TaskKind, Unit
 from raftkafka.metadata.image import Image

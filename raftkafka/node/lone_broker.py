@@ -16,7 +16,7 @@ from collections.abc import Iterator
 from contextlib import ExitStack, closing, contextmanager
 from typing import Final
 
-from raftkafka.adapters.disk import OsDisk
+from raftkafka.adapters.disk.os_disk import OsDisk
 from raftkafka.model.errors import ConfigurationError
 from raftkafka.model.frozen import frozen
 from raftkafka.model.settings.values import Settings

@@ -23,11 +23,11 @@ from typing import Any, Final
 import uvloop
 
 from raftkafka._cgroups import memory_limit_bytes
-from raftkafka.adapters.disk import OsDisk
-from raftkafka.adapters.journal import JournalHandler, goes_to_journal
-from raftkafka.adapters.log_format import EscapingFormatter, log_uncaught_errors, stderr_handler
-from raftkafka.adapters.service_manager import ServiceManager
-from raftkafka.adapters.settings_files import load_file
+from raftkafka.adapters.disk.os_disk import OsDisk
+from raftkafka.adapters.system.journal import JournalHandler, goes_to_journal
+from raftkafka.adapters.system.log_format import EscapingFormatter, log_uncaught_errors, stderr_handler
+from raftkafka.adapters.system.service_manager import ServiceManager
+from raftkafka.adapters.system.settings_files import load_file
 from raftkafka.broker.access.audit import AUDIT_LOG
 from raftkafka.model.errors import ConfigurationError, RaftKafkaError
 from raftkafka.model.escaping import printable

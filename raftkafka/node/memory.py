@@ -12,7 +12,7 @@ from typing import Final
 
 from raftkafka.listeners.held_bytes import HELD_MAX_BYTES
 from raftkafka.model.settings.values import Settings
-from raftkafka.storage.tail import MEMORY_BYTES
+from raftkafka.storage.append.tail import MEMORY_BYTES
 
 _log = logging.getLogger("raftkafka.node")
 

@@ -20,7 +20,7 @@ from raftkafka.model.escaping import shell_word
 from raftkafka.model.settings.values import Settings
 from raftkafka.node.raft_contents import RaftContents, read
 from raftkafka.ports.disk import Disk
-from raftkafka.storage.directory import META_FILE
+from raftkafka.storage.directory.log_directory import META_FILE
 
 _log = logging.getLogger("raftkafka.raft")
 

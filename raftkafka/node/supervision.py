@@ -12,7 +12,7 @@ import asyncio
 from collections.abc import Callable
 from typing import Final, Self
 
-from raftkafka.adapters.service_manager import ServiceManager
+from raftkafka.adapters.system.service_manager import ServiceManager
 
 STATUS_INTERVAL_S: Final = 2.0
 EXTENSION_INTERVAL_S: Final = 5.0

@@ -86,7 +86,7 @@ def _wider_access(settings: Settings) -> Iterator[str]:
     verifying = [tls for _, tls in settings.tls if tls.client_auth is not ClientAuth.NONE]
     for tls in verifying:
         # Imported on first use: the certificate library loads slowly.
-        from raftkafka.adapters.former_trust import trust_changes
+        from raftkafka.adapters.tls.former_trust import trust_changes
 
         if gained := trust_changes(tls)[0]:
             yield gained

@@ -27,11 +27,11 @@ from raftkafka.offline.kafka_batches import mapped
 from raftkafka.ports.disk import Disk
 from raftkafka.record.header import HEADER_BYTES, MAGIC, TRANSACTIONAL, BatchHeader, Buffer
 from raftkafka.record.rewrite import emptied
-from raftkafka.storage import inspection
 from raftkafka.storage.config import LogConfig
-from raftkafka.storage.index import RELATIVE_MAX
 from raftkafka.storage.log import Log
-from raftkafka.storage.segment import base_offsets, file_name
+from raftkafka.storage.segment import inspection
+from raftkafka.storage.segment.index import RELATIVE_MAX
+from raftkafka.storage.segment.segment import base_offsets, file_name
 
 _CHUNK_BYTES: Final = 1 << 20
 _SEGMENT_BYTES_MAX: Final = (1 << 31) - 1

@@ -21,7 +21,7 @@ from functools import cached_property
 from itertools import chain
 from typing import Final
 
-from raftkafka.adapters.disk import OsDisk
+from raftkafka.adapters.disk.os_disk import OsDisk
 from raftkafka.metadata.image import Image
 from raftkafka.model.errors import RaftKafkaError, StartupError
 from raftkafka.model.frozen import frozen
@@ -39,9 +39,9 @@ from raftkafka.offline.kept_batches import KeptBatches
 from raftkafka.offline.other_replicas import OtherReplicas
 from raftkafka.offline.restoring import log_paths, stopped
 from raftkafka.record.header import BatchHeader, set_producer, stamp
-from raftkafka.storage import checkpoint
-from raftkafka.storage.directory import PARTITION_METADATA_FILE
-from raftkafka.storage.segment import base_offsets, file_name
+from raftkafka.storage.directory import checkpoint
+from raftkafka.storage.directory.log_directory import PARTITION_METADATA_FILE
+from raftkafka.storage.segment.segment import base_offsets, file_name
 
 _REPLACED: Final = ".replaced"
 _SHARE_STATE_TOPIC: Final = "__share_group_state"

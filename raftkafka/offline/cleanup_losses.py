@@ -126,7 +126,7 @@ def _is_visible(log: KafkaLog, found: Found) -> bool:
 
 
 def _expiries(log: KafkaLog, oldest: _Segment, config: LogConfig, now_ms: int) -> Iterator[_Loss]:
-    """Applies the rules of `storage.retention`. A segment without timestamps is as old as its copy."""
+    """Applies the rules of `storage.cleanup.retention`. A segment without timestamps is as old as its copy."""
     if oldest.newest_ms >= 0 and 0 <= config.retention_ms < (age_ms := now_ms - oldest.newest_ms):
         effect = f"would delete records of {log.name} at once, beginning with a segment that is {_span(age_ms)} old"
         yield _Loss(key="retention.ms", value=config.retention_ms, effect=effect, remedy="retention.ms=-1")

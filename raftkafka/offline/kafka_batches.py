@@ -13,8 +13,8 @@ from typing import Final, NamedTuple
 from raftkafka.model.errors import StartupError
 from raftkafka.offline.kafka_files import RESTART, KafkaSegment
 from raftkafka.record.header import BatchHeader
-from raftkafka.storage import inspection
-from raftkafka.storage.index import RELATIVE_MAX
+from raftkafka.storage.segment import inspection
+from raftkafka.storage.segment.index import RELATIVE_MAX
 
 _MAGIC_AT: Final = 16
 

@@ -17,7 +17,7 @@ from raftkafka.offline.kafka_files import KafkaLog, KafkaSegment
 from raftkafka.offline.kafka_transactions import Outcome, Transactions, of_any_coordinator, without_transaction
 from raftkafka.record.header import BatchHeader
 from raftkafka.record.iterate import decode_records
-from raftkafka.storage.checkpoint import LOG_START_FILE
+from raftkafka.storage.directory.checkpoint import LOG_START_FILE
 from raftkafka.storage.epoch_file import EPOCHS_FILE
 
 

@@ -14,8 +14,8 @@ from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from dataclasses import replace
 
-from raftkafka.adapters.disk import OsDisk
-from raftkafka.adapters.prometheus import PrometheusProbe
+from raftkafka.adapters.disk.os_disk import OsDisk
+from raftkafka.adapters.metrics.prometheus import PrometheusProbe
 from raftkafka.adapters.raft import directory as raft_directory
 from raftkafka.adapters.raft import snapshot as raft_snapshot
 from raftkafka.adapters.raft import voters as raft_voters
@@ -32,7 +32,13 @@ from raftkafka.model.settings.values import Settings
 from raftkafka.node.raft_contents import read
 from raftkafka.node.raft_files import default_path, raft_path, remove_raft_files, with_raft_files
 from raftkafka.ports.consensus import RaftVoter
-from raftkafka.storage.directory import CLEAN_SHUTDOWN_FILE, LOCK_FILE, META_FILE, identify, write_identity
+from raftkafka.storage.directory.log_directory import (
+    CLEAN_SHUTDOWN_FILE,
+    LOCK_FILE,
+    META_FILE,
+    identify,
+    write_identity,
+)
 
 
 @frozen

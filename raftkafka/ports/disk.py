@@ -16,7 +16,7 @@ from raftkafka.model.file_region import FileRegion
 Bytes = bytes | bytearray | memoryview
 
 Run = tuple[int, int, int, int]
-"""Consecutive valid batches (`storage.runs`): their size in bytes, their first offset, the next offset, and what follows.
+"""Consecutive valid batches (`storage.read.runs`): their size in bytes, their first offset, the next offset, and what follows.
 
 The last is -1 for damage, 0 for a batch that reaches the end offset, or else the bytes that the next batch needs.
 """
@@ -69,7 +69,7 @@ class File(Protocol):
 
 
 Stretch = tuple[File, int, int, bytes, bool]
-"""A part of a file that begins with a batch: file, position, size, the rules of `storage.runs.rules_of`, and whether the
+"""A part of a file that begins with a batch: file, position, size, the rules of `storage.read.runs.rules_of`, and whether the
 caller needs bytes. If not, it accepts a region of the file.
 """
 

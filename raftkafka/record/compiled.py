@@ -20,7 +20,13 @@ _Record = TypeVar("_Record", bound=tuple[object, ...])
 
 try:
     require_suitable()
-    from raftkafka.record._codec import lay_out_records, lay_out_values, ordinary_header, read_records, read_values
+    from raftkafka.compiled.records._codec import (
+        lay_out_records,
+        lay_out_values,
+        ordinary_header,
+        read_records,
+        read_values,
+    )
 
     IS_COMPILED: Final = True
 except ImportError:  # the module was not compiled for this interpreter

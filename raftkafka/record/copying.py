@@ -73,7 +73,7 @@ def stamp_epochs_in_python(
 
 
 if IS_COMPILED:
-    from raftkafka.record._codec import stamp_epochs
+    from raftkafka.compiled.records._codec import stamp_epochs
 else:
     stamp_epochs = stamp_epochs_in_python
 

@@ -16,7 +16,7 @@ from raftkafka.record.produced import Rules
 
 try:
     require_suitable()
-    from raftkafka.record._packed import ordinary_size, unfold
+    from raftkafka.compiled.records._packed import ordinary_size, unfold
 
     IS_COMPILED: Final = True
 except ImportError:  # not compiled for this interpreter

@@ -121,7 +121,7 @@ def _field(content: bytes, at: int) -> tuple[bool, int]:
 
 
 if compiled.IS_COMPILED:
-    from raftkafka.record._codec import renumber, scan
+    from raftkafka.compiled.records._codec import renumber, scan
 else:
     renumber, scan = renumber_in_python, scan_in_python
 

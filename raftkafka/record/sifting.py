@@ -197,8 +197,8 @@ def _retimed(content: bytes, record: RawRecord, shift_ms: int) -> bytes:
 
 try:
     require_suitable()
-    from raftkafka.record._sift import KeyMap as CompiledKeyMap
-    from raftkafka.record._sift import find_time
+    from raftkafka.compiled.records._sift import KeyMap as CompiledKeyMap
+    from raftkafka.compiled.records._sift import find_time
 
     IS_COMPILED = True
 except ImportError:  # the module was not compiled for this interpreter

@@ -85,7 +85,7 @@ def sequence_after(sequence: int, records: int) -> int:
 class ProducerTable:
     """The producers of one log, by id. All batches below the offset `end` have been applied.
 
-    `storage.kernels` applies ordinary batches directly to `end`, `packed`, `undo` and `until_checkpoint`.
+    `storage.append.kernels` applies ordinary batches directly to `end`, `packed`, `undo` and `until_checkpoint`.
     """
 
     __slots__ = (

@@ -13,7 +13,7 @@ from raftkafka.model.frozen import frozen
 from raftkafka.model.settings.values import INT64_MAX, LogSettings
 from raftkafka.record.compression import target_of
 from raftkafka.record.header import HEADER_BYTES
-from raftkafka.storage.index import TIME_ENTRY_BYTES
+from raftkafka.storage.segment.index import TIME_ENTRY_BYTES
 
 LOG_APPEND_TIME: Final = "LogAppendTime"
 INDEX_BYTES_MAX: Final = 10 << 20

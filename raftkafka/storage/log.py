@@ -12,15 +12,15 @@ from __future__ import annotations
 from raftkafka.model.errors import StorageError
 from raftkafka.model.ids import NO_OFFSET, Offset, TimestampMs, TopicIdPartition
 from raftkafka.ports.disk import Disk, File
-from raftkafka.storage.appending import Appended
+from raftkafka.storage.append.appending import Appended
 from raftkafka.storage.config import LogConfig
 from raftkafka.storage.log_appends import LogAppends
 from raftkafka.storage.log_cleanup import LogCleanup
 from raftkafka.storage.log_reads import LogChangedError
 from raftkafka.storage.log_state import NO_SYNC_LIMIT
-from raftkafka.storage.open_segments import OpenSegments
-from raftkafka.storage.planned_read import ReadResult
-from raftkafka.storage.recovery import drop_recovery_limit, recover
+from raftkafka.storage.read.planned_read import ReadResult
+from raftkafka.storage.recovery.recover import drop_recovery_limit, recover
+from raftkafka.storage.segment.open_segments import OpenSegments
 from raftkafka.storage.steps import RunsSteps, at_once
 
 __all__ = ["Appended", "Log", "LogChangedError", "ReadResult"]

@@ -23,10 +23,10 @@ from raftkafka.record.header import TRANSACTIONAL, read_header, set_attributes
 from raftkafka.record.layout import RecordFields
 from raftkafka.record.markers import Marker, encode_marker
 from raftkafka.record.produced import check_produced
-from raftkafka.storage.appending import Appended, check_fetched, headers_of, stamp_produced
+from raftkafka.storage.append.appending import Appended, check_fetched, headers_of, stamp_produced
 from raftkafka.storage.batches import BATCH_BYTES_MAX
-from raftkafka.storage.index import RELATIVE_MAX
 from raftkafka.storage.log_truncation import LogTruncation
+from raftkafka.storage.segment.index import RELATIVE_MAX
 
 
 class LogAppends(LogTruncation):

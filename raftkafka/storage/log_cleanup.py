@@ -10,11 +10,12 @@ from functools import partial
 
 from raftkafka.model.errors import ApiError, DiskFullError
 from raftkafka.model.ids import Offset, TimestampMs
-from raftkafka.storage import lookup, retention
-from raftkafka.storage.cleanable import Cleanable
-from raftkafka.storage.cleaning_reader import Workers
-from raftkafka.storage.compaction import Cleaned
+from raftkafka.storage.cleanup import retention
+from raftkafka.storage.cleanup.cleanable import Cleanable
+from raftkafka.storage.cleanup.cleaning_reader import Workers
+from raftkafka.storage.cleanup.compaction import Cleaned
 from raftkafka.storage.log_reads import LogChangedError, LogReads
+from raftkafka.storage.read import lookup
 
 
 class LogCleanup(LogReads):

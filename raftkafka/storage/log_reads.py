@@ -7,10 +7,10 @@ from functools import partial
 from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode, StorageError
 from raftkafka.model.ids import Offset, TimestampMs
 from raftkafka.model.slices import pause
-from raftkafka.storage import lookup, times
 from raftkafka.storage.log_state import LogState
-from raftkafka.storage.planned_read import PlannedRead, ReadResult
-from raftkafka.storage.segment import Segment
+from raftkafka.storage.read import lookup, times
+from raftkafka.storage.read.planned_read import PlannedRead, ReadResult
+from raftkafka.storage.segment.segment import Segment
 
 
 class LogChangedError(Exception):

@@ -12,17 +12,18 @@ from raftkafka.ports.disk import Disk
 from raftkafka.replica.aborted import AbortedTransactions
 from raftkafka.replica.epochs import EpochHistory
 from raftkafka.replica.producers import ProducerTable
-from raftkafka.storage import abort_index, kernels
-from raftkafka.storage.compaction import Compactor
+from raftkafka.storage.append import kernels
+from raftkafka.storage.append.tail import LogTail
+from raftkafka.storage.cleanup.compaction import Compactor
 from raftkafka.storage.config import LogConfig
 from raftkafka.storage.epoch_file import EpochFile
-from raftkafka.storage.open_segments import OpenSegments
-from raftkafka.storage.producer_state import ProducerState
-from raftkafka.storage.reading import LogReader
-from raftkafka.storage.recovery import Recovered, save_sparse_mark
-from raftkafka.storage.segment import Segment
-from raftkafka.storage.segments import Segments
-from raftkafka.storage.tail import LogTail
+from raftkafka.storage.producers import abort_index
+from raftkafka.storage.producers.state import ProducerState
+from raftkafka.storage.read.reader import LogReader
+from raftkafka.storage.recovery.recover import Recovered, save_sparse_mark
+from raftkafka.storage.segment.open_segments import OpenSegments
+from raftkafka.storage.segment.segment import Segment
+from raftkafka.storage.segment.segments import Segments
 
 NO_SYNC_LIMIT: Final = 1 << 63
 

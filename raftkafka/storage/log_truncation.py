@@ -12,9 +12,10 @@ from functools import partial
 from raftkafka.model.errors import CorruptionError, DiskFullError, StorageError
 from raftkafka.model.ids import Offset
 from raftkafka.replica.producers import ProducerTable
-from raftkafka.storage import lookup, producer_replay
 from raftkafka.storage.log_state import LogState
-from raftkafka.storage.recovery import save_recovery_limit
+from raftkafka.storage.producers import replay as producer_replay
+from raftkafka.storage.read import lookup
+from raftkafka.storage.recovery.recover import save_recovery_limit
 
 
 class LogTruncation(LogState):

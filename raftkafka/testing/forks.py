@@ -16,9 +16,9 @@ from typing import Any, Final
 
 import uvloop
 
-from raftkafka.adapters.forks import forget_in_child
+from raftkafka.adapters.system.forks import forget_in_child
 from raftkafka.cli.up.layout import HOST
-from raftkafka.storage.directory import LOCK_FILE
+from raftkafka.storage.directory.log_directory import LOCK_FILE
 from raftkafka.testing.errors import ClusterError
 
 _LOCKS: Final = (f"*/{LOCK_FILE}", "*/__cluster_metadata/lock")

@@ -11,11 +11,11 @@ from collections.abc import Callable
 from functools import partial
 from typing import Any, Final
 
+from raftkafka.broker.produce.plain_writes import FailedRows
 from raftkafka.broker.requests.pending import Outcome, Pending
-from raftkafka.broker.requests.plain_writes import FailedRows
 from raftkafka.broker.requests.services import Services
 from raftkafka.broker.shares.share_partition import SharePartition
-from raftkafka.listeners.surroundings import Dispatch
+from raftkafka.listeners.clients.surroundings import Dispatch
 from raftkafka.model.api import Request, Response
 from raftkafka.model.api.cluster import Metadata
 from raftkafka.model.api.groups import FindCoordinator

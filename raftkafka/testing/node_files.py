@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from pathlib import Path
 
-from raftkafka.adapters.settings_files import load_file
+from raftkafka.adapters.system.settings_files import load_file
 from raftkafka.cli.as_node import as_node
 from raftkafka.cli.up.layout import NodePlace, Ports, write_secret
 from raftkafka.client.connection.pool import Connect

@@ -20,7 +20,7 @@ from pathlib import Path
 from random import Random
 from typing import Any
 
-from raftkafka.adapters.clock import SystemClock
+from raftkafka.adapters.system.clock import SystemClock
 from raftkafka.client import Consumer, TopicPartition
 from raftkafka.model.errors import RaftKafkaError
 from raftkafka.record.header import iter_headers

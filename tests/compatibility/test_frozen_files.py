@@ -17,7 +17,7 @@ from typing import Any, Final, NamedTuple
 
 import pytest
 
-from raftkafka.adapters.disk import OsDisk
+from raftkafka.adapters.disk.os_disk import OsDisk
 from raftkafka.adapters.raft import journal_load, voters
 from raftkafka.adapters.raft.directory import load_directory_id
 from raftkafka.adapters.raft.library import COMMAND_VOTERS
@@ -27,12 +27,13 @@ from raftkafka.metadata import snapshot as metadata_snapshot
 from raftkafka.model.ids import DirectoryId, NodeId, Offset, PartitionIndex, TimestampMs, TopicId, TopicIdPartition
 from raftkafka.record.header import read_header
 from raftkafka.record.iterate import decode_records
-from raftkafka.storage import checkpoint, producer_state
 from raftkafka.storage.config import LogConfig
-from raftkafka.storage.directory import FoundLog, LogDirectory
+from raftkafka.storage.directory import checkpoint
+from raftkafka.storage.directory.log_directory import FoundLog, LogDirectory
 from raftkafka.storage.epoch_file import EPOCHS_FILE, load_epochs
 from raftkafka.storage.log import Log
-from raftkafka.storage.segment import Segment
+from raftkafka.storage.producers import state as producer_state
+from raftkafka.storage.segment.segment import Segment
 from tests.compatibility import fill
 from tests.compatibility.archives import ARCHIVES, Archive
 from tests.compatibility.raw_batches import Header, batches, header

@@ -6,8 +6,8 @@ from dataclasses import replace
 
 import pytest
 
-from raftkafka.adapters.disk import OsDisk
-from raftkafka.adapters.settings_files import load_file
+from raftkafka.adapters.disk.os_disk import OsDisk
+from raftkafka.adapters.system.settings_files import load_file
 from raftkafka.model.errors import UnfitSettingsError
 from raftkafka.model.features import SUPPORTED
 from raftkafka.node.raft_contents import read

@@ -4,7 +4,7 @@ from contextlib import closing
 
 import pytest
 
-from raftkafka.adapters.disk import OsDisk
+from raftkafka.adapters.disk.os_disk import OsDisk
 from raftkafka.adapters.raft.snapshot import SnapshotStore
 from raftkafka.client import Admin, ApiError, Producer
 from raftkafka.metadata import snapshot

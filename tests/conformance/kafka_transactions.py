@@ -17,7 +17,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
 
-from raftkafka.storage import checkpoint
+from raftkafka.storage.directory import checkpoint
 from tests.conformance.apache_kafka import JARS, JAVA, ApacheKafka, compiled, run
 from tests.conformance.old_kafka import OldKafka
 

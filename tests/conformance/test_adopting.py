@@ -15,7 +15,8 @@ import confluent_kafka
 import pytest
 
 from raftkafka.client import Admin, Consumer, Producer, TopicPartition
-from raftkafka.storage import checkpoint, inspection
+from raftkafka.storage.directory import checkpoint
+from raftkafka.storage.segment import inspection
 from tests.clusters import PATIENCE_S, Cluster, eventually
 from tests.conformance.apache_kafka import MISSING, ApacheKafka, compiled, run
 

@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from raftkafka.adapters.disk import OsDisk
+from raftkafka.adapters.disk.os_disk import OsDisk
 from raftkafka.model.ids import LeaderEpoch, Offset, PartitionIndex, TimestampMs, TopicId, TopicIdPartition
 from raftkafka.record.build import encode_records
 from raftkafka.record.header import iter_headers

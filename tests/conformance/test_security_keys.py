@@ -5,7 +5,7 @@ import random
 
 import pytest
 
-from raftkafka.adapters.surroundings import OsSurroundings
+from raftkafka.adapters.system.surroundings import OsSurroundings
 from raftkafka.model.settings.key_forms import is_about_security
 from raftkafka.model.settings.load import is_known, load
 from raftkafka.model.settings.providers import Providers, has_placeholder

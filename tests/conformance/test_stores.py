@@ -14,7 +14,7 @@ import pytest
 from cryptography.hazmat.primitives.asymmetric import rsa
 from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
 
-from raftkafka.adapters.tls import ListenerTls
+from raftkafka.adapters.tls.listener import ListenerTls
 from raftkafka.client.connection.stores import anchors_of, keys_of
 from raftkafka.client.connection.tls import client_context, in_use
 from raftkafka.model.errors import ConfigurationError

@@ -9,7 +9,8 @@ import argparse
 import random
 from collections import Counter
 
-from raftkafka.record import _sift, sifting
+from raftkafka.compiled.records import _sift
+from raftkafka.record import sifting
 from raftkafka.record.header import DELETE_HORIZON, BatchHeader
 from raftkafka.record.scanning import TIME_MAX, TIME_MIN
 from raftkafka.record.sifting import TIME_MAX_MS

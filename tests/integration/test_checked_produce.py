@@ -9,7 +9,7 @@ from random import Random
 import pytest
 from crc32c import crc32c
 
-from raftkafka.broker.handlers import produce_checks as checking
+from raftkafka.broker.produce import checks as checking
 from raftkafka.client.connection.connection import Connection
 from raftkafka.model.api.cluster import Metadata
 from raftkafka.model.api.produce import Produce, ProducePartition

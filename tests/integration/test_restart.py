@@ -8,7 +8,7 @@ import pytest
 
 from raftkafka.client import Admin, ApiError, Producer
 from raftkafka.model.errors import ErrorCode
-from raftkafka.storage.directory import CLEAN_SHUTDOWN_FILE
+from raftkafka.storage.directory.log_directory import CLEAN_SHUTDOWN_FILE
 
 if TYPE_CHECKING:
     from tests.clusters import Cluster

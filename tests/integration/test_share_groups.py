@@ -27,7 +27,7 @@ from raftkafka.model.api.share_groups import (
 )
 from raftkafka.model.api.share_state import DescribeSharePartitions, SharePlace
 from raftkafka.model.errors import ErrorCode
-from raftkafka.storage.planned_read import PlannedRead
+from raftkafka.storage.read.planned_read import PlannedRead
 from raftkafka.testing import Cluster
 from tests.clusters import eventually
 from tests.integration.share_members import ACCEPT, REJECT, RELEASE, RENEW, Worker

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from raftkafka.client import Admin, Producer
-from raftkafka.storage.directory import CLEAN_SHUTDOWN_FILE
+from raftkafka.storage.directory.log_directory import CLEAN_SHUTDOWN_FILE
 from raftkafka.testing import BlockingCluster, Cluster, ClusterError
 from tests.clusters import eventually
 

@@ -12,7 +12,7 @@ from opentelemetry.sdk.trace import TracerProvider
 from opentelemetry.sdk.trace.export import SimpleSpanProcessor
 
 from raftkafka.adapters.tracing import OpenTelemetryTracer
-from raftkafka.adapters.tracing_export import otlp_exporter
+from raftkafka.adapters.tracing.export import otlp_exporter
 from raftkafka.client import Consumer, Producer, TopicPartition
 from raftkafka.client.tracing import TracedProducer, process
 from tests.spans import collector

@@ -11,7 +11,7 @@ from pathlib import Path
 from kafka import KafkaConsumer, KafkaProducer
 
 import raftkafka
-from raftkafka.adapters.disk import CLOSE_OFF_LOOP_BYTES, OsDisk
+from raftkafka.adapters.disk.os_disk import CLOSE_OFF_LOOP_BYTES, OsDisk
 from raftkafka.testing import BlockingCluster
 
 PATIENCE_S = 60
@@ -19,7 +19,7 @@ PATIENCE_S = 60
 
 def import_every_module() -> None:
     names = [each.name for each in pkgutil.walk_packages(raftkafka.__path__, "raftkafka.") if "._" not in each.name]
-    assert "raftkafka.adapters.journal" in names
+    assert "raftkafka.adapters.system.journal" in names
     for name in names:
         try:
             importlib.import_module(name)

@@ -11,8 +11,8 @@ from contextlib import closing
 import psutil
 import pytest
 
-from raftkafka.adapters import device_sync
-from raftkafka.adapters.disk import OsDisk
+from raftkafka.adapters.disk import device_sync
+from raftkafka.adapters.disk.os_disk import OsDisk
 from raftkafka.cli.scripts import server_stop
 from raftkafka.model import topics
 from raftkafka.testing import BlockingCluster

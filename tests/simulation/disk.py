@@ -17,7 +17,7 @@ from typing import Any
 from raftkafka.model.errors import DiskFullError, StartupError, StorageError, SyncFailedError
 from raftkafka.ports.disk import Bytes, File, RunRead, Stretch
 from raftkafka.record.compiled import COMPILED
-from raftkafka.storage.runs import sound_run, sound_run_in_python
+from raftkafka.storage.read.runs import sound_run, sound_run_in_python
 from tests.simulation.loop import Incarnation
 from tests.sync_then import SyncsThen
 

@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterator
 from dataclasses import replace
 from typing import Any
 
-from raftkafka.adapters import patient_timeout
+from raftkafka.adapters.peers import patient_timeout
 from raftkafka.adapters.raft.backoff import Backoff
 from raftkafka.adapters.raft.core import RaftCore
 from raftkafka.adapters.raft.patience import Patience
@@ -21,9 +21,9 @@ from raftkafka.broker.fetch import request as fetch_request
 from raftkafka.broker.groups.classic_groups import ClassicGroups
 from raftkafka.broker.logs.found_logs import FoundLogs
 from raftkafka.broker.membership.registration import Registration
-from raftkafka.broker.partitions.commits import Commits
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.partitions.purgatory import FetchWaiters
+from raftkafka.broker.produce.commits import Commits
 from raftkafka.broker.replication.fetcher import LeaderFetcher
 from raftkafka.broker.replication.followed import Followed
 from raftkafka.client.producer.batch import PartitionQueue
@@ -35,7 +35,9 @@ from raftkafka.model.ids import NO_NODE
 from raftkafka.replica import follower
 from raftkafka.replica.leader import LeaderState
 from raftkafka.replica.producers import ProducerTable
-from raftkafka.storage import batches, runs, scan
+from raftkafka.storage import batches
+from raftkafka.storage.read import runs
+from raftkafka.storage.recovery import scan
 from tests.simulation.appends import in_python
 from tests.simulation.detection import Bug, Hunt, Hunts
 from tests.simulation.disk import ProcessDisk

@@ -7,11 +7,11 @@ from random import Random
 
 import pytest
 
-from raftkafka.broker.partitions.rows import LARGE_BYTES
+from raftkafka.broker.produce.rows import LARGE_BYTES
 from raftkafka.client import Producer
-from raftkafka.listeners import plain_frames
+from raftkafka.listeners.clients import plain_frames
 from raftkafka.model.settings.values import FlushPolicy, LogSettings
-from raftkafka.storage import kernels
+from raftkafka.storage.append import kernels
 from tests.simulation import kafka_protocol
 from tests.simulation.appends import both_ways, in_python
 from tests.simulation.disk import SimFile

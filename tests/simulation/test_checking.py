@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from random import Random
 
-from raftkafka.broker.handlers import produce_checks as checking
+from raftkafka.broker.produce import checks as checking
 from raftkafka.client import Admin, Producer
 from tests.simulation.world import World
 

@@ -11,7 +11,7 @@ from raftkafka.broker import background
 from raftkafka.broker.task_kinds import TaskKind, Unit
 from raftkafka.client import Admin
 from raftkafka.model.settings.values import FlushPolicy, LogSettings
-from raftkafka.storage.directory import LogDirectory
+from raftkafka.storage.directory.log_directory import LogDirectory
 from tests.simulation.health import left_over
 from tests.simulation.task_failures import NEED_A_RESTART, InjectedError
 from tests.simulation.workload import Workload

@@ -18,26 +18,26 @@ CAN_COMPILE = shutil.which("cc") is not None and Path(sysconfig.get_path("includ
 
 # For each C module, the Python module beside it that chooses it, and the attribute that holds the choice.
 PORTABLE = {
-    "broker.partitions._rows": ("rows", "FASTEST"),
-    "client.producer._fast": ("compiled", "IS_COMPILED"),
-    "listeners._frames": ("plain_frames", "_IS_COMPILED"),
-    "model._frozen": ("frozen", "IS_COMPILED"),
-    "record._codec": ("compiled", "IS_COMPILED"),
-    "record._packed": ("packed", "IS_COMPILED"),
-    "record._sift": ("sifting", "IS_COMPILED"),
-    "storage._appending": ("kernels", "FASTEST"),
-    "storage._rolling": ("rolling", "IS_COMPILED"),
-    "storage._runs": ("runs", "IS_COMPILED"),
-    "wire.kafka._produce": ("produce_frames", "FASTEST"),
+    "compiled.append._rows": ("rows", "FASTEST"),
+    "compiled.values._fast": ("compiled", "IS_COMPILED"),
+    "compiled.append._frames": ("plain_frames", "_IS_COMPILED"),
+    "compiled.values._frozen": ("frozen", "IS_COMPILED"),
+    "compiled.records._codec": ("compiled", "IS_COMPILED"),
+    "compiled.records._packed": ("packed", "IS_COMPILED"),
+    "compiled.records._sift": ("sifting", "IS_COMPILED"),
+    "compiled.append._appending": ("kernels", "FASTEST"),
+    "compiled.append._rolling": ("rolling", "IS_COMPILED"),
+    "compiled.io._runs": ("runs", "IS_COMPILED"),
+    "compiled.append._produce": ("produce_frames", "FASTEST"),
 }
 ALL = PORTABLE | {
-    "adapters._receiver": ("receiver", "RECEIVER"),
-    "adapters._sender": ("sender", "SENDER"),
-    "adapters._syncs": ("sync_threads", "IS_COMPILED"),
-    "adapters._tls": ("tls_stream", "IS_COMPILED"),
-    "adapters._verifier": ("run_reading", "_HAS_VERIFIER"),
-    "adapters._workers": ("workers", "IS_COMPILED"),
-    "listeners._direct": ("direct_sockets", "IS_COMPILED"),
+    "compiled.io._receiver": ("receiver", "RECEIVER"),
+    "compiled.io._sender": ("sender", "SENDER"),
+    "compiled.io._syncs": ("sync_threads", "IS_COMPILED"),
+    "compiled.io._tls": ("tls_stream", "IS_COMPILED"),
+    "compiled.io._verifier": ("run_reading", "_HAS_VERIFIER"),
+    "compiled.io._workers": ("workers", "IS_COMPILED"),
+    "compiled.append._direct": ("direct_sockets", "IS_COMPILED"),
 }
 
 
@@ -53,7 +53,7 @@ def test_every_c_file_is_listed():
 @pytest.mark.skipif(not CAN_COMPILE, reason="needs a C compiler: apt install gcc python3-dev")
 @pytest.mark.parametrize("name", ALL if sys.platform == "linux" else PORTABLE)
 def test_a_c_module_is_used_wherever_it_can_be_built(name):
-    is_expected = suits_compiled() and (name != "adapters._tls" or exposes_openssl_3())
+    is_expected = suits_compiled() and (name != "compiled.io._tls" or exposes_openssl_3())
     if is_expected:
         import_module(f"raftkafka.{name}")  # its error says why
     beside, attribute = ALL[name]

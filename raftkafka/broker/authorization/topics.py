@@ -24,7 +24,7 @@ from raftkafka.model.rights import CLUSTER_NAME, AclOperation, AclResourceType
 from raftkafka.model.slices import sliced, sliced_rows
 from raftkafka.record.framing import has_transactional_batch
 from raftkafka.record.header import TRANSACTIONAL
-from raftkafka.storage import kernels
+from raftkafka.storage.append import kernels
 
 _READ: Final = AclOperation.READ
 _WRITE: Final = AclOperation.WRITE

@@ -20,7 +20,7 @@ from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode, StorageError
 from raftkafka.model.ids import NO_OFFSET, Offset
 from raftkafka.model.slices import sliced_sparsely
-from raftkafka.storage.planned_read import ReadResult, read_off_loop, read_on_loop
+from raftkafka.storage.read.planned_read import ReadResult, read_off_loop, read_on_loop
 
 ON_LOOP_BYTES: Final = 2 << 20
 """Verifying this much takes the event loop about as long as the switches to a thread and back."""

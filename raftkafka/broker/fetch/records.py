@@ -13,7 +13,7 @@ from raftkafka.broker.partitions.partition import Partition
 from raftkafka.model.api.fetch import FetchPartition
 from raftkafka.model.frozen import frozen
 from raftkafka.replica.leader import LeaderState
-from raftkafka.storage.planned_read import PlannedRead
+from raftkafka.storage.read.planned_read import PlannedRead
 
 GROUP_READS: Final = 32
 """One switch to a thread serves this many reads. The limit bounds the work on the loop, and the descriptors in use."""

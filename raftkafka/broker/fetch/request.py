@@ -24,7 +24,7 @@ from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode, Storage
 from raftkafka.model.ids import NO_NODE, Offset
 from raftkafka.model.slices import sliced_sparsely
 from raftkafka.model.topics import absent_name
-from raftkafka.storage.planned_read import PlannedRead
+from raftkafka.storage.read.planned_read import PlannedRead
 
 RESPONSE_MAX_BYTES: Final = 55 << 20
 """Kafka's broker-side `fetch.max.bytes`: the maximum response size, regardless of the request."""

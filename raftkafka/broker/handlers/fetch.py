@@ -37,7 +37,7 @@ from raftkafka.model.settings.values import ReplicaSelector, Settings
 from raftkafka.model.slices import sliced
 from raftkafka.ports.probe import NullProbe, Probe
 from raftkafka.replica.fetch_session import FINAL_EPOCH, NO_SESSION
-from raftkafka.storage.tail import TailMemory
+from raftkafka.storage.append.tail import TailMemory
 
 BY_ID_FROM: Final = 13
 """The first version of Kafka's Fetch that has topic ids instead of names."""

@@ -42,7 +42,7 @@ from raftkafka.model.ids import (
 )
 from raftkafka.model.slices import sliced
 from raftkafka.storage.log import LogChangedError
-from raftkafka.storage.lookup import Finished, HeavySearchError, only_light
+from raftkafka.storage.read.lookup import Finished, HeavySearchError, only_light
 
 
 class OffsetsHandler:

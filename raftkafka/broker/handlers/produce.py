@@ -9,12 +9,12 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Final
 
-from raftkafka.broker.handlers.produce_checks import CheckingProduce
 from raftkafka.broker.membership.metadata_store import MetadataStore
-from raftkafka.broker.partitions.commits import PendingProduce, PendingProduces
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.partitions.replicas import ReplicaTable
-from raftkafka.broker.partitions.rows import CheckedPartition, Unsettled
+from raftkafka.broker.produce.checks import CheckingProduce
+from raftkafka.broker.produce.commits import PendingProduce, PendingProduces
+from raftkafka.broker.produce.rows import CheckedPartition, Unsettled
 from raftkafka.broker.requests.pending import Pending
 from raftkafka.broker.requests.services import Routes, Services
 from raftkafka.broker.transactions.producing import TransactionalProduce

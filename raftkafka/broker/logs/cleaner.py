@@ -21,7 +21,7 @@ from raftkafka.model.settings.values import LogSettings
 from raftkafka.model.slices import sliced
 from raftkafka.ports.clock import Clock
 from raftkafka.record import sifting
-from raftkafka.storage.cleanable import Cleanable
+from raftkafka.storage.cleanup.cleanable import Cleanable
 
 _log = logging.getLogger("raftkafka.cleaner")
 
@@ -33,7 +33,7 @@ _T = TypeVar("_T")
 
 
 class LoopWorkers:
-    """Implements `storage.cleaning_reader.Workers` on the running event loop."""
+    """Implements `storage.cleanup.cleaning_reader.Workers` on the running event loop."""
 
     @property
     def compiled(self) -> bool:

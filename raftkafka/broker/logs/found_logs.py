@@ -24,7 +24,7 @@ from raftkafka.model.ids import (
     TopicId,
     TopicIdPartition,
 )
-from raftkafka.storage.inventory import ListedLog, LogName
+from raftkafka.storage.directory.inventory import ListedLog, LogName
 
 _log = logging.getLogger("raftkafka.log")
 

@@ -24,9 +24,9 @@ from raftkafka.model.errors import DiskFullError, StorageError
 from raftkafka.model.ids import NO_BROKER_EPOCH, BrokerEpoch, Offset, TopicId, TopicIdPartition
 from raftkafka.model.slices import sliced
 from raftkafka.ports.probe import LogDirectoryStatistics
-from raftkafka.storage import checkpoint
-from raftkafka.storage.directory import LogDirectory
-from raftkafka.storage.inventory import ListedLog, LogName
+from raftkafka.storage.directory import checkpoint
+from raftkafka.storage.directory.inventory import ListedLog, LogName
+from raftkafka.storage.directory.log_directory import LogDirectory
 
 _log = logging.getLogger("raftkafka.log")
 

@@ -47,12 +47,12 @@ from raftkafka.model.slices import pause, sliced
 from raftkafka.ports.clock import Clock
 from raftkafka.ports.disk import Disk
 from raftkafka.ports.probe import LogDirectoryStatistics, Probe
-from raftkafka.storage import checkpoint
+from raftkafka.storage.append.tail import MEMORY_BYTES, TailMemory
 from raftkafka.storage.config import LogConfig, log_config
-from raftkafka.storage.directory import LogDirectory, write_identity
+from raftkafka.storage.directory import checkpoint
+from raftkafka.storage.directory.log_directory import LogDirectory, write_identity
 from raftkafka.storage.log import Log
-from raftkafka.storage.open_segments import OpenSegments
-from raftkafka.storage.tail import MEMORY_BYTES, TailMemory
+from raftkafka.storage.segment.open_segments import OpenSegments
 
 _log = logging.getLogger("raftkafka.log")
 

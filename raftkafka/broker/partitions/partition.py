@@ -40,8 +40,8 @@ from raftkafka.ports.disk import File
 from raftkafka.record.layout import RecordFields
 from raftkafka.record.markers import Marker
 from raftkafka.replica.leader import LeaderState
+from raftkafka.storage.append.tail import LogTail, TailMemory
 from raftkafka.storage.log import Appended, Log
-from raftkafka.storage.tail import LogTail, TailMemory
 
 _log = logging.getLogger("raftkafka.partition")
 

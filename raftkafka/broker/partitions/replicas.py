@@ -11,7 +11,7 @@ from typing import Any, Final, cast
 
 from raftkafka.broker.logs.disk_space import DiskSpace
 from raftkafka.broker.partitions.partition import Partition
-from raftkafka.broker.partitions.rows import row_kernels
+from raftkafka.broker.produce.rows import row_kernels
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import PartitionIndex, TopicId, TopicIdPartition
 from raftkafka.model.slices import sliced

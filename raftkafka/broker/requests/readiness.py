@@ -71,7 +71,7 @@ Wait = Coroutine[Any, Any, int]
 
 
 class Readiness:
-    """Implements `listeners.hold.Gate`. `groups` and `transactions` are the topics of the two coordinators."""
+    """Implements `listeners.clients.hold.Gate`. `groups` and `transactions` are the topics of the two coordinators."""
 
     def __init__(
         self,

@@ -16,8 +16,8 @@ from typing import Final, cast
 
 from raftkafka.broker.membership.controller_channel import ControllerChannel
 from raftkafka.broker.membership.metadata_store import MetadataStore
-from raftkafka.broker.partitions.commits import PendingProduce, PendingProduces
 from raftkafka.broker.partitions.replicas import ReplicaTable
+from raftkafka.broker.produce.commits import PendingProduce, PendingProduces
 from raftkafka.broker.requests.pending import Pending
 from raftkafka.broker.shares.share_partition import SharePartition
 from raftkafka.broker.turns import in_slices

@@ -17,7 +17,7 @@ from raftkafka.model.frozen import mutable
 from raftkafka.model.ids import Offset
 from raftkafka.record.header import iter_headers
 from raftkafka.share.deliveries import Delivery
-from raftkafka.storage.planned_read import ReadResult
+from raftkafka.storage.read.planned_read import ReadResult
 
 READS_MAX: Final = 64
 """Of one partition in one attempt. Records that are delivered again may lie far apart."""

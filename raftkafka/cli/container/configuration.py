@@ -12,8 +12,8 @@ from contextlib import suppress
 from dataclasses import replace
 from typing import Final
 
-from raftkafka.adapters.settings_files import read_pairs
-from raftkafka.adapters.surroundings import OsSurroundings
+from raftkafka.adapters.system.settings_files import read_pairs
+from raftkafka.adapters.system.surroundings import OsSurroundings
 from raftkafka.cli.container.storage import stored_users
 from raftkafka.model.errors import ConfigurationError
 from raftkafka.model.frozen import frozen

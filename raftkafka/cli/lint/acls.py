@@ -11,7 +11,7 @@ from collections.abc import Iterator, Mapping
 from contextlib import closing, suppress
 from typing import Final
 
-from raftkafka.adapters.surroundings import OsSurroundings
+from raftkafka.adapters.system.surroundings import OsSurroundings
 from raftkafka.cli.acl import sentence
 from raftkafka.metadata.idle_acls import why_idle
 from raftkafka.metadata.image import Image
@@ -60,7 +60,7 @@ def lint_acls(contents: Mapping[str, bytes]) -> list[Finding]:
 
 def _stored(settings: Settings) -> Image | None:
     """None if the directories have no Raft files."""
-    from raftkafka.adapters.disk import OsDisk
+    from raftkafka.adapters.disk.os_disk import OsDisk
     from raftkafka.node.raft_contents import read
     from raftkafka.node.raft_files import raft_path, with_raft_files
 

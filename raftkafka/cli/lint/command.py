@@ -67,7 +67,7 @@ def lint(
 
     If a node's directories are on this machine, its stored ACLs are checked too. The node may be running.
     """
-    from raftkafka.adapters.settings_files import lint_files
+    from raftkafka.adapters.system.settings_files import lint_files
     from raftkafka.cli.lint.acls import lint_acls
     from raftkafka.cli.lint.stores import lint_stores
     from raftkafka.model.settings.findings import Level

@@ -14,7 +14,7 @@ from pathlib import Path
 
 import click
 
-from raftkafka.adapters.settings_files import lint_files
+from raftkafka.adapters.system.settings_files import lint_files
 from raftkafka.cli.conflicts import one_value_each
 from raftkafka.cli.output import as_json, line, printable, say
 from raftkafka.model.frozen import frozen

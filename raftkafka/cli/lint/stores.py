@@ -13,9 +13,9 @@ from typing import Final
 from urllib.parse import urlsplit
 from urllib.request import url2pathname
 
-from raftkafka.adapters.former_trust import names_of, trust_changes
-from raftkafka.adapters.surroundings import OsSurroundings
-from raftkafka.adapters.tls import ListenerTls
+from raftkafka.adapters.system.surroundings import OsSurroundings
+from raftkafka.adapters.tls.former_trust import names_of, trust_changes
+from raftkafka.adapters.tls.listener import ListenerTls
 from raftkafka.client.connection.stores import keys_of, source_of
 from raftkafka.client.connection.tls import client_context, in_use
 from raftkafka.model.errors import ConfigurationError

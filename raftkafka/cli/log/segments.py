@@ -1,4 +1,4 @@
-"""Finds, reads, dumps and verifies segment files for `rk log`. Layer 5. The checks are in `storage.inspection`."""
+"""Finds, reads, dumps and verifies segment files for `rk log`. Layer 5. The checks are in `storage.segment.inspection`."""
 
 from __future__ import annotations
 
@@ -16,8 +16,8 @@ from raftkafka.model.topics import TRANSACTIONS_TOPIC
 from raftkafka.record.compression import CODECS
 from raftkafka.record.header import BatchHeader
 from raftkafka.record.iterate import Record, decode_records
-from raftkafka.storage import inspection
-from raftkafka.storage.inspection import Damage, Seen
+from raftkafka.storage.segment import inspection
+from raftkafka.storage.segment.inspection import Damage, Seen
 
 _NAMES: Final = {code: name for name, code in CODECS.items()}
 _ROWS: Final = {".txnindex": aborted_rows, ".snapshot": producer_rows}

@@ -14,7 +14,8 @@ from raftkafka.model.errors import CorruptionError, ProtocolError
 from raftkafka.model.kafka_types import FlexibleReader, Reader
 from raftkafka.record.iterate import Record
 from raftkafka.replica.producers import SEQUENCE_MAX
-from raftkafka.storage import abort_index, producer_state
+from raftkafka.storage.producers import abort_index
+from raftkafka.storage.producers import state as producer_state
 
 _MARKERS: Final = {0: "ABORT", 1: "COMMIT"}
 _STATES: Final = (

@@ -16,7 +16,7 @@ from raftkafka.cli.scripts.options import Option, Parsed, UsageError
 if TYPE_CHECKING:
     from raftkafka.record.header import BatchHeader
     from raftkafka.record.iterate import Record
-    from raftkafka.storage.inspection import Seen
+    from raftkafka.storage.segment.inspection import Seen
 
 _TRANSACTIONS: Final = "transaction-log-decoder"
 _DECODERS: Final = (
@@ -97,7 +97,7 @@ def _dump_rows(path: str, *, of_producers: bool) -> None:
 
 def _dump_index(path: str, *, of_times: bool) -> None:
     from raftkafka.cli.log.segments import base_offset_of
-    from raftkafka.storage import inspection
+    from raftkafka.storage.segment import inspection
 
     base_offset = base_offset_of(path)
     with open(path, "rb") as file:
@@ -126,7 +126,7 @@ def _check_index(path: str, *, tells_sound: bool) -> None:
 
 def _dump_log(path: str, parsed: Parsed) -> None:
     from raftkafka.cli.log.segments import base_offset_of, content_of
-    from raftkafka.storage import inspection
+    from raftkafka.storage.segment import inspection
 
     base_offset = base_offset_of(path)
     sys.stdout.write(f"Log starting offset: {base_offset}\n")

@@ -95,7 +95,7 @@ def random_uuid() -> str:
 
 def _settings(path: str) -> Settings:
     """Load the settings without warnings about differences from Kafka. Raises OSError and ConfigurationError."""
-    from raftkafka.adapters.settings_files import load_file
+    from raftkafka.adapters.system.settings_files import load_file
 
     with open(path, "rb") as file:
         return load_file(file.read(), source=path).settings

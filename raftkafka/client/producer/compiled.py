@@ -8,7 +8,7 @@ from raftkafka.model.interpreter import require_suitable
 
 try:
     require_suitable()
-    from raftkafka.client.producer._fast import Appender, Filling, Room, Sticky
+    from raftkafka.compiled.values._fast import Appender, Filling, Room, Sticky
 
     IS_COMPILED: Final = True
 except ImportError:  # the extension was not built for this interpreter

@@ -20,9 +20,9 @@ from typing import Final, cast
 
 from raftkafka.broker.access.audit import Refusals, visitor
 from raftkafka.broker.turns import turns
+from raftkafka.listeners.clients.receive_ring import ReceiveRing
 from raftkafka.listeners.held_bytes import LIGHT_BYTES, HeldBytes
 from raftkafka.listeners.log_limit import LimitedLog
-from raftkafka.listeners.receive_ring import ReceiveRing
 from raftkafka.listeners.zookeeper.traffic import Traffic
 from raftkafka.model.context import ANONYMOUS
 from raftkafka.model.errors import LoginRefusedError, ProtocolError

@@ -6,7 +6,7 @@ from collections.abc import Callable
 from random import Random
 from uuid import UUID
 
-from raftkafka.adapters.prometheus import PrometheusProbe
+from raftkafka.adapters.metrics.prometheus import PrometheusProbe
 from raftkafka.broker.membership.metadata_store import MetadataStore
 from raftkafka.model.features import FeatureRange
 from raftkafka.model.frozen import frozen

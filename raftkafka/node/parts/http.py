@@ -8,7 +8,7 @@ from collections.abc import Callable
 from functools import cache
 from typing import TYPE_CHECKING, Final
 
-from raftkafka.adapters.prometheus import PrometheusProbe
+from raftkafka.adapters.metrics.prometheus import PrometheusProbe
 from raftkafka.broker.access.audit import visitor
 from raftkafka.broker.membership.metadata_store import MetadataStore
 from raftkafka.broker.requests.services import Services
@@ -158,7 +158,7 @@ class _Users:
 
 
 async def _connect_plainly(host: str, port: int) -> Channel:
-    from raftkafka.adapters.sliced_connection import SlicedConnection
+    from raftkafka.adapters.peers.sliced_connection import SlicedConnection
 
     return await SlicedConnection.open(host, port, client_id="raftkafka-console", connect_timeout_s=CONNECT_TIMEOUT_S)
 
@@ -172,7 +172,7 @@ def _connect_as(given: Given, security: Security) -> ConnectAs | None:
     tls = security.tls.get(listener)
 
     def connect_as(caller: Caller) -> Connect:
-        from raftkafka.adapters.sliced_connection import SlicedConnection
+        from raftkafka.adapters.peers.sliced_connection import SlicedConnection
         from raftkafka.client.connection.connection import NodeCredentials
         from raftkafka.wire.node_auth import Acting
 

@@ -9,19 +9,19 @@ from typing import TYPE_CHECKING, Any
 
 from raftkafka._cgroups import memory_limit_bytes
 from raftkafka._cores import usable_cores
-from raftkafka.adapters.receiver import RECEIVER
-from raftkafka.adapters.sender import NEW_GROUP, SENDER
 from raftkafka.adapters.tracing import Tracing
+from raftkafka.adapters.workers.receiver import RECEIVER
+from raftkafka.adapters.workers.sender import NEW_GROUP, SENDER
 from raftkafka.broker.handlers import all_routes
+from raftkafka.broker.produce.plain_writes import PlainWrites
 from raftkafka.broker.requests.client_quotas import ClientQuotas
 from raftkafka.broker.requests.dispatch import Dispatch
-from raftkafka.broker.requests.plain_writes import PlainWrites
 from raftkafka.broker.requests.services import Services
-from raftkafka.listeners.arrivals import Arrivals
-from raftkafka.listeners.direct_sockets import DirectSockets
-from raftkafka.listeners.hold import Gate
-from raftkafka.listeners.server import BrokerServer
-from raftkafka.listeners.surroundings import Dispatch as AnyDispatch
+from raftkafka.listeners.clients.arrivals import Arrivals
+from raftkafka.listeners.clients.direct_sockets import DirectSockets
+from raftkafka.listeners.clients.hold import Gate
+from raftkafka.listeners.clients.server import BrokerServer
+from raftkafka.listeners.clients.surroundings import Dispatch as AnyDispatch
 from raftkafka.metadata.ip_rates import Rates
 from raftkafka.model.ids import TopicId
 from raftkafka.model.settings.values import Listener

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Awaitable, Callable
 from typing import Final
 
-from raftkafka.adapters.peers import NodePeers
+from raftkafka.adapters.peers.pool import NodePeers
 from raftkafka.adapters.raft.consensus import RaftConsensus
 from raftkafka.adapters.tracing import Tracing
 from raftkafka.broker.configs.live_settings import LiveSettings

@@ -15,7 +15,7 @@ from raftkafka.model.settings.sasl import OAUTHBEARER, SaslSettings
 from raftkafka.node.parts.given import Given
 
 if TYPE_CHECKING:
-    from raftkafka.adapters.tls import ListenerTls
+    from raftkafka.adapters.tls.listener import ListenerTls
     from raftkafka.broker.access.logins import ClientLogins
     from raftkafka.broker.authorization.authorizer import Authorizer
 
@@ -38,7 +38,7 @@ def build_security(given: Given) -> Security:
     settings = given.settings
     tls: dict[str, ListenerTls] = {}
     if settings.tls:
-        from raftkafka.adapters.tls import ListenerTls
+        from raftkafka.adapters.tls.listener import ListenerTls
 
         tls = {name: ListenerTls(name, each) for name, each in settings.tls}
     authorizer: Authorizer | None = None

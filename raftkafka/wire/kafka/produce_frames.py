@@ -52,7 +52,7 @@ IN_PYTHON: Final[tuple[ReadFrame, WriteFrame]] = read_frame, lambda *_: None
 
 try:
     require_suitable()
-    from raftkafka.wire.kafka import _produce
+    from raftkafka.compiled.append import _produce
 
     _MODELS: Final = Produce, ProducePartition, Asked, produce.NOTHING_REFUSED, ErrorCode.NONE
     FASTEST: tuple[ReadFrame, WriteFrame] = partial(_produce.read_frame, _MODELS), _produce.write_frame

@@ -8,7 +8,8 @@ from raftkafka.model.ids import LeaderEpoch, Offset
 from raftkafka.replica.epochs import EpochEntry, EpochHistory
 from raftkafka.replica.producer_entry import ProducerEntry, Written, pack
 from raftkafka.replica.producers import ProducerTable
-from raftkafka.storage import checkpoint, producer_state
+from raftkafka.storage.directory import checkpoint
+from raftkafka.storage.producers import state as producer_state
 from tests.compatibility.formats.kinds import Format
 
 _LOG_END: Final = 5_000_000_100

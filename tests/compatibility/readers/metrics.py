@@ -6,8 +6,8 @@ import re
 from collections.abc import Iterator
 from typing import Final
 
-from raftkafka.adapters.metric_table import METRICS
-from raftkafka.adapters.prometheus import PrometheusProbe
+from raftkafka.adapters.metrics.prometheus import PrometheusProbe
+from raftkafka.adapters.metrics.table import METRICS
 
 _TYPE: Final = re.compile(r"^# TYPE (\S+) (\S+)$", re.MULTILINE)
 _BUCKET: Final = re.compile(r'^(\S+)_bucket{.*le="([^"]+)"}', re.MULTILINE)

@@ -76,11 +76,11 @@ ctypes.CDLL = Library
 fcntl.F_FULLFSYNC, fcntl.fcntl = F_FULLFSYNC, control
 resource.getrlimit, resource.setrlimit = getrlimit, setrlimit
 setrlimit(resource.RLIMIT_NOFILE, (FILES_SOFT, None))
-sys.modules["raftkafka.adapters._syncs"] = None  # built on Linux only
-sys.modules["raftkafka.adapters._workers"] = None
-sys.modules["raftkafka.adapters._sender"] = None
-sys.modules["raftkafka.adapters._receiver"] = None
-sys.modules["raftkafka.adapters._verifier"] = None
-sys.modules["raftkafka.adapters._tls"] = None
-sys.modules["raftkafka.listeners._direct"] = None
+sys.modules["raftkafka.compiled.io._syncs"] = None  # built on Linux only
+sys.modules["raftkafka.compiled.io._workers"] = None
+sys.modules["raftkafka.compiled.io._sender"] = None
+sys.modules["raftkafka.compiled.io._receiver"] = None
+sys.modules["raftkafka.compiled.io._verifier"] = None
+sys.modules["raftkafka.compiled.io._tls"] = None
+sys.modules["raftkafka.compiled.append._direct"] = None
 sys.addaudithook(hide_proc)

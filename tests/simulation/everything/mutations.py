@@ -8,7 +8,7 @@ from raftkafka.broker.authorization.authorizer import Authorizer
 from raftkafka.broker.links.rights import Rights
 from raftkafka.group.classic import ClassicMembership
 from raftkafka.metadata.commands import RemoveAcl
-from raftkafka.storage import compaction
+from raftkafka.storage.cleanup import compaction
 from tests.simulation.consumer_groups.mutations import grant_what_is_not_released
 from tests.simulation.detection import Bug, Hunt, Hunts
 from tests.simulation.everything.scenario import SCENARIO

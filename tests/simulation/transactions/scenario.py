@@ -24,7 +24,7 @@ from raftkafka.record.markers import read_marker
 from raftkafka.replica.aborted import AbortedTransactions
 from raftkafka.replica.producers import ProducerTable
 from raftkafka.storage.batches import shape_at
-from raftkafka.storage.producer_state import note_batch
+from raftkafka.storage.producers.state import note_batch
 from tests.simulation import kafka_protocol
 from tests.simulation.health import unsettled
 from tests.simulation.moves import Moves, Reassignments

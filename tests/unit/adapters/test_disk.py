@@ -12,9 +12,9 @@ import warnings
 
 import pytest
 
-from raftkafka.adapters import disk as module
-from raftkafka.adapters.clock import SystemClock
-from raftkafka.adapters.disk import OsDisk
+from raftkafka.adapters.disk import os_disk as module
+from raftkafka.adapters.disk.os_disk import OsDisk
+from raftkafka.adapters.system.clock import SystemClock
 from raftkafka.model.errors import DiskFullError, StartupError, StorageError, SyncFailedError
 from tests.forks import in_child
 

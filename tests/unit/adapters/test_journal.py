@@ -14,7 +14,7 @@ from pathlib import Path
 
 import pytest
 
-from raftkafka.adapters.journal import JournalHandler, goes_to_journal, priority
+from raftkafka.adapters.system.journal import JournalHandler, goes_to_journal, priority
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.model.ids import PartitionIndex, TopicId, TopicIdPartition
 

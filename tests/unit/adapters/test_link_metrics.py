@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from raftkafka.adapters.exposition import MIRRORS_WITH_SERIES_MAX
-from raftkafka.adapters.prometheus import PrometheusProbe
+from raftkafka.adapters.metrics.exposition import MIRRORS_WITH_SERIES_MAX
+from raftkafka.adapters.metrics.prometheus import PrometheusProbe
 from raftkafka.model.api.links import DescribedLink, LinkSettings, LinkState, MirroredTopic, MirrorState
 from tests.unit.adapters.test_prometheus import statistics
 

@@ -9,7 +9,7 @@ import sys
 
 import pytest
 
-from raftkafka.adapters.log_format import EscapingFormatter
+from raftkafka.adapters.system.log_format import EscapingFormatter
 
 NAME = "a\nFORGED\r\x1b[2J\x85\u2028\u202e"
 ESCAPED = r"a\nFORGED\r\x1b[2J\x85\u2028\u202e"

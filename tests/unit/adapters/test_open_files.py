@@ -7,14 +7,14 @@ import resource
 
 import pytest
 
-from raftkafka.adapters.disk import OsDisk
-from raftkafka.adapters.open_files import SPARED_MAX, OpenFiles
+from raftkafka.adapters.disk.open_files import SPARED_MAX, OpenFiles
+from raftkafka.adapters.disk.os_disk import OsDisk
 from raftkafka.model.errors import NoDescriptorError, StorageError
 from raftkafka.model.file_region import FileRegion
 from raftkafka.record.build import encode_values
 from raftkafka.record.header import read_header
 from raftkafka.replica.epochs import EpochHistory
-from raftkafka.storage import runs
+from raftkafka.storage.read import runs
 
 
 @pytest.fixture

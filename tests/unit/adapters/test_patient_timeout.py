@@ -6,7 +6,7 @@ import asyncio
 
 import pytest
 
-from raftkafka.adapters.patient_timeout import ROUND_TRIPS, PatientTimeout
+from raftkafka.adapters.peers.patient_timeout import ROUND_TRIPS, PatientTimeout
 from tests.simulation.raft.clock import SimLoop
 
 

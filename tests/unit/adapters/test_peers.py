@@ -6,9 +6,9 @@ import asyncio
 
 import pytest
 
-from raftkafka.adapters.peers import NodePeers
+from raftkafka.adapters.peers.pool import NodePeers
 from raftkafka.broker.requests.pending import adapted
-from raftkafka.listeners.server import BrokerServer
+from raftkafka.listeners.clients.server import BrokerServer
 from raftkafka.model.api.cluster import DescribeCluster, DescribeClusterResponse, DescribeQuorum, DescribeQuorumResponse
 from raftkafka.model.api.fetch import Fetch, FetchPartitionResponse, FetchResponse
 from raftkafka.model.errors import ApiError, ErrorCode
@@ -217,7 +217,7 @@ async def test_closing_ends_those_who_wait(frozen_port, connect):
 
 
 async def test_the_buffer_of_a_large_response_is_reused_only_after_its_records_are_dropped(node, connect, monkeypatch):
-    monkeypatch.setattr("raftkafka.adapters.peer_connection.KEEP_S", PATIENCE_S)
+    monkeypatch.setattr("raftkafka.adapters.peers.connection.KEEP_S", PATIENCE_S)
     peers = connect(node.port)
 
     async def records_of(byte: int) -> memoryview:

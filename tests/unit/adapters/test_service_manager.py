@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from raftkafka.adapters.service_manager import STATUS_CHARS_MAX, ServiceManager
+from raftkafka.adapters.system.service_manager import STATUS_CHARS_MAX, ServiceManager
 
 OWN = os.getpid()
 

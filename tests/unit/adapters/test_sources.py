@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from raftkafka.adapters.sources import KafkaSources
+from raftkafka.adapters.peers.sources import KafkaSources
 from raftkafka.model.api.links import SourceAccess
 from raftkafka.model.errors import ApiError
 

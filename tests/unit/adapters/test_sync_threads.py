@@ -12,8 +12,8 @@ import threading
 
 import pytest
 
-from raftkafka.adapters import sync_threads
-from raftkafka.adapters.sync_threads import SyncThreads
+from raftkafka.adapters.disk import sync_threads
+from raftkafka.adapters.disk.sync_threads import SyncThreads
 from raftkafka.model.errors import SyncFailedError
 from tests.forks import in_child
 

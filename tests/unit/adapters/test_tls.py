@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from raftkafka.adapters.tls import ListenerTls
+from raftkafka.adapters.tls.listener import ListenerTls
 from raftkafka.client.connection import openssl
 from raftkafka.client.connection.security import client_security
 from raftkafka.client.connection.tls import client_context

@@ -10,8 +10,8 @@ import ssl
 
 import pytest
 
-from raftkafka.adapters import tls_server
-from raftkafka.adapters.tls import ListenerTls
+from raftkafka.adapters.tls import server as tls_server
+from raftkafka.adapters.tls.listener import ListenerTls
 from raftkafka.client.connection.tls import client_context
 from raftkafka.model.settings.tls import TlsSettings
 from tests.certificates import certify

@@ -9,8 +9,8 @@ from dataclasses import replace
 
 import pytest
 
-from raftkafka.adapters import tls_server
-from raftkafka.adapters.tls import ListenerTls
+from raftkafka.adapters.tls import server as tls_server
+from raftkafka.adapters.tls.listener import ListenerTls
 from raftkafka.client.connection.tls import client_context
 from raftkafka.model.errors import ConfigurationError
 from raftkafka.model.settings.tls import ClientAuth, StoreSettings, TlsSettings

@@ -10,8 +10,8 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from raftkafka.adapters import tls_stream
-from raftkafka.adapters.tls import ListenerTls
+from raftkafka.adapters.tls import stream as tls_stream
+from raftkafka.adapters.tls.listener import ListenerTls
 from raftkafka.model.settings.tls import TlsSettings
 from tests.certificates import certify
 from tests.example_counts import examples

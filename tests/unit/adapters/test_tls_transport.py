@@ -12,11 +12,12 @@ import time
 
 import pytest
 
-from raftkafka.adapters import tls_stream, tls_transport
-from raftkafka.adapters.disk import OsDisk
-from raftkafka.adapters.receiver import RECEIVER
-from raftkafka.adapters.sender import NEW_GROUP, SENDER
-from raftkafka.adapters.tls import ListenerTls
+from raftkafka.adapters.disk.os_disk import OsDisk
+from raftkafka.adapters.tls import stream as tls_stream
+from raftkafka.adapters.tls import transport as tls_transport
+from raftkafka.adapters.tls.listener import ListenerTls
+from raftkafka.adapters.workers.receiver import RECEIVER
+from raftkafka.adapters.workers.sender import NEW_GROUP, SENDER
 from raftkafka.model.errors import StorageError
 from raftkafka.model.file_region import FileRegion
 from raftkafka.model.settings.tls import TlsSettings
@@ -254,7 +255,7 @@ async def test_bytes_that_precede_a_reset_arrive():
 @pytest.mark.parametrize("is_closing", [False, True])
 async def test_a_reset_that_arrives_with_the_last_records_ends_the_connection(monkeypatch, buffer_bytes, is_closing):
     """uvloop calls the reader of a failed socket only once, and one read does not reach the reset."""
-    monkeypatch.setattr("raftkafka.adapters.tls_transport.CLOSE_TIMEOUT_S", 2 * PATIENCE_S)
+    monkeypatch.setattr("raftkafka.adapters.tls.transport.CLOSE_TIMEOUT_S", 2 * PATIENCE_S)
     async with connected(buffer_bytes) as (server, client):
         client.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         client.sendall(b"first")

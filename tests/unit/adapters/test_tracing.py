@@ -15,7 +15,7 @@ from opentelemetry.sdk.trace.export import SpanExporter, SpanExportResult
 
 from raftkafka.adapters import tracing as module
 from raftkafka.adapters.tracing import OpenTelemetryTracer, Tracing
-from raftkafka.adapters.tracing_export import pipeline
+from raftkafka.adapters.tracing.export import pipeline
 from raftkafka.model.errors import ConfigurationError
 from raftkafka.model.ids import NodeId
 from raftkafka.model.settings.values import TracesExporter, TracingSettings
@@ -157,7 +157,7 @@ async def test_an_exporter_that_raises_is_counted_and_goes_on():
 @pytest.mark.parametrize("use", [OpenTelemetryTracer, lambda: to("http://127.0.0.1:1")])
 def test_without_the_extra_one_line_says_what_to_install(monkeypatch, use):
     for name in list(sys.modules):
-        if name.startswith("opentelemetry") or name == "raftkafka.adapters.tracing_export":
+        if name.startswith("opentelemetry") or name == "raftkafka.adapters.tracing.export":
             monkeypatch.delitem(sys.modules, name)
     monkeypatch.setitem(sys.modules, "opentelemetry", None)
     with pytest.raises(ConfigurationError, match=r"pip install 'raftkafka\[otel\]'") as refused:

@@ -13,12 +13,12 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from raftkafka.storage.runs import DAMAGED, rules_of, sound_run_in_python
+from raftkafka.storage.read.runs import DAMAGED, rules_of, sound_run_in_python
 from tests.clusters import eventually
 from tests.example_counts import examples
 from tests.unit.storage.test_runs import EPOCHS, batch, logs
 
-_verifier = pytest.importorskip("raftkafka.adapters._verifier")
+_verifier = pytest.importorskip("raftkafka.compiled.io._verifier")
 
 WINDOW_BYTES, WINDOWS_MAX = 2 << 20, 128
 LARGE = batch(0, 1, 200_000)
@@ -27,7 +27,7 @@ SOUND = (len(LARGE), 0, 1, 61)
 
 PROGRAM = """
 import faulthandler, os, signal, sys, threading, time
-from raftkafka.adapters import _verifier
+from raftkafka.compiled.io import _verifier
 
 path, rules = sys.argv[1], bytes.fromhex(sys.argv[2])
 file, size = os.open(path, os.O_RDWR), os.path.getsize(path)

@@ -12,7 +12,7 @@ import warnings
 import pytest
 import uvloop
 
-from raftkafka.adapters.sender import SENDER
+from raftkafka.adapters.workers.sender import SENDER
 
 pytestmark = pytest.mark.skipif(SENDER is None, reason="the workers are not compiled")
 

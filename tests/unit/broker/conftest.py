@@ -11,7 +11,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from raftkafka.adapters.disk import OsDisk
+from raftkafka.adapters.disk.os_disk import OsDisk
 from raftkafka.broker import background
 from raftkafka.broker.configs.live_settings import LiveSettings
 from raftkafka.broker.controller.controller import Controller
@@ -72,7 +72,7 @@ from raftkafka.ports.disk import Bytes, File, RunRead, Stretch
 from raftkafka.ports.peer import PeerUnavailableError
 from raftkafka.ports.probe import NullProbe
 from raftkafka.record.build import encode_values
-from raftkafka.storage.runs import sound_run
+from raftkafka.storage.read.runs import sound_run
 from raftkafka.wire.native import envelope
 from tests.sync_then import SyncsThen
 

@@ -8,10 +8,10 @@ from collections.abc import AsyncIterator, Awaitable, Callable
 import pytest
 import uvloop
 
-from raftkafka.adapters.receiver import RECEIVER
-from raftkafka.adapters.sender import NEW_GROUP, SENDER
+from raftkafka.adapters.workers.receiver import RECEIVER
+from raftkafka.adapters.workers.sender import NEW_GROUP, SENDER
 from raftkafka.broker.requests.pending import adapted
-from raftkafka.listeners.server import BrokerServer
+from raftkafka.listeners.clients.server import BrokerServer
 from raftkafka.model.ids import NodeId
 from raftkafka.model.settings.values import Listener, NetworkSettings
 from raftkafka.model.zookeeper.errors import ZkErrorCode

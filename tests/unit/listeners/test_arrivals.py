@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from raftkafka.listeners import arrivals
-from raftkafka.listeners.arrivals import BURST_S, Arrivals
+from raftkafka.listeners.clients import arrivals
+from raftkafka.listeners.clients.arrivals import BURST_S, Arrivals
 
 SLOW, FAST = "192.0.2.1", "192.0.2.2"
 

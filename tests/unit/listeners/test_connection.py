@@ -13,7 +13,7 @@ import pytest
 from raftkafka.broker.membership.metadata_store import MetadataStore
 from raftkafka.broker.requests.pending import Pending
 from raftkafka.client.connection.connection import Connection, ConnectionClosedError
-from raftkafka.listeners.exchange import PARTS_WAITING_MAX
+from raftkafka.listeners.clients.exchange import PARTS_WAITING_MAX
 from raftkafka.model.api.cluster import ApiVersions, DescribeCluster, Metadata, MetadataResponse
 from raftkafka.model.api.fetch import Fetch, FetchPartitionResponse, FetchResponse
 from raftkafka.model.api.produce import Produce, ProducePartition, ProducePartitionResponse, ProduceResponse

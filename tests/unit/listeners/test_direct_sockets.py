@@ -14,9 +14,9 @@ import uvloop
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from raftkafka.listeners import direct_sockets
-from raftkafka.listeners.direct_sockets import DirectSockets
-from raftkafka.listeners.exchange import PLAIN_SCORE_MAX
+from raftkafka.listeners.clients import direct_sockets
+from raftkafka.listeners.clients.direct_sockets import DirectSockets
+from raftkafka.listeners.clients.exchange import PLAIN_SCORE_MAX
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.settings.values import FlushPolicy
 from raftkafka.record.header import read_header

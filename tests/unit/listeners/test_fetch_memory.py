@@ -7,7 +7,7 @@ import asyncio
 import pytest
 
 from raftkafka.broker.fetch.memory import FetchMemory
-from raftkafka.listeners.responses import copy_tail
+from raftkafka.listeners.clients.responses import copy_tail
 from raftkafka.model.api.fetch import Fetch, FetchPartitionResponse, FetchResponse
 from raftkafka.model.record_pieces import RecordPieces
 from raftkafka.wire.session import PREFACE, ClientSession

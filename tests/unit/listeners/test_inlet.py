@@ -13,9 +13,9 @@ from random import Random
 
 import pytest
 
-from raftkafka.adapters.receiver import RECEIVER
-from raftkafka.adapters.workers import workers
-from raftkafka.listeners import inlet
+from raftkafka.adapters.workers.receiver import RECEIVER
+from raftkafka.adapters.workers.threads import workers
+from raftkafka.listeners.clients import inlet
 from raftkafka.wire.session import PREFACE, ClientSession
 from tests.example_counts import examples
 from tests.seeds import SEED

@@ -5,9 +5,9 @@ from __future__ import annotations
 import asyncio
 from unittest.mock import Mock
 
-from raftkafka.listeners import outlet as outlet_module
-from raftkafka.listeners.outlet import Outlet
-from raftkafka.listeners.responses import ResponseQueue
+from raftkafka.listeners.clients import outlet as outlet_module
+from raftkafka.listeners.clients.outlet import Outlet
+from raftkafka.listeners.clients.responses import ResponseQueue
 
 
 async def test_a_tls_client_that_reads_a_part_of_a_write_has_not_stalled(monkeypatch):

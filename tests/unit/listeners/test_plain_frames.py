@@ -14,13 +14,13 @@ import uvloop
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from raftkafka.broker.handlers.produce_checks import CheckingProduce
+from raftkafka.broker.produce.checks import CheckingProduce
+from raftkafka.broker.produce.plain_writes import PlainWrites
 from raftkafka.broker.requests.dispatch import Dispatch
-from raftkafka.broker.requests.plain_writes import PlainWrites
 from raftkafka.broker.turns import OF_LOOPS, Turns, turns
-from raftkafka.listeners import plain_frames
-from raftkafka.listeners.connection import ServerConnection
-from raftkafka.listeners.server import BrokerServer
+from raftkafka.listeners.clients import plain_frames
+from raftkafka.listeners.clients.connection import ServerConnection
+from raftkafka.listeners.clients.server import BrokerServer
 from raftkafka.model.api.produce import Produce
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.settings.values import FlushPolicy, Listener, NetworkSettings

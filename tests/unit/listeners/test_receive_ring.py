@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from raftkafka.listeners.receive_ring import REUSED_MAX_BYTES, ReceiveRing, SpareBuffers
+from raftkafka.listeners.clients.receive_ring import REUSED_MAX_BYTES, ReceiveRing, SpareBuffers
 from tests.example_counts import examples
 
 

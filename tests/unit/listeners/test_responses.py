@@ -3,7 +3,7 @@ from types import SimpleNamespace
 import pytest
 
 from raftkafka.broker.requests.pending import Pending
-from raftkafka.listeners.responses import ResponseQueue
+from raftkafka.listeners.clients.responses import ResponseQueue
 from raftkafka.model.file_region import FileRegion
 
 

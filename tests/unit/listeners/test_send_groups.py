@@ -11,10 +11,10 @@ from random import randbytes
 
 import pytest
 
-from raftkafka.adapters import sender
-from raftkafka.adapters.sender import NEW_GROUP
-from raftkafka.adapters.workers import workers
-from raftkafka.listeners.send_groups import GROUP_MAX, WAITING_MIN
+from raftkafka.adapters.workers import sender
+from raftkafka.adapters.workers.sender import NEW_GROUP
+from raftkafka.adapters.workers.threads import workers
+from raftkafka.listeners.clients.send_groups import GROUP_MAX, WAITING_MIN
 from raftkafka.wire.session import PREFACE, ClientSession
 from tests.unit.listeners.test_connection import Metadata, metadata
 

@@ -14,9 +14,9 @@ from random import randbytes
 
 import pytest
 
-from raftkafka.adapters.disk import OsDisk
-from raftkafka.adapters.sender import SENDER
-from raftkafka.adapters.workers import THREADS_MAX, workers
+from raftkafka.adapters.disk.os_disk import OsDisk
+from raftkafka.adapters.workers.sender import SENDER
+from raftkafka.adapters.workers.threads import THREADS_MAX, workers
 from raftkafka.broker.fetch.memory import FetchMemory, Reservation
 from raftkafka.model.api.fetch import Fetch, FetchPartitionResponse, FetchResponse
 from raftkafka.model.errors import StorageError

@@ -11,8 +11,8 @@ from unittest.mock import Mock
 import pytest
 
 from raftkafka.client.connection.connection import Connection
-from raftkafka.listeners.connection import ServerConnection
-from raftkafka.listeners.server import BrokerServer
+from raftkafka.listeners.clients.connection import ServerConnection
+from raftkafka.listeners.clients.server import BrokerServer
 from raftkafka.model.api.cluster import ApiVersions, DescribeCluster, DescribeClusterResponse
 from raftkafka.model.errors import StartupError
 from raftkafka.model.ids import NodeId

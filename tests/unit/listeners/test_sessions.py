@@ -14,8 +14,8 @@ from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, pr
 from raftkafka.broker.access.logins import ClientLogins
 from raftkafka.broker.membership.metadata_store import MetadataStore
 from raftkafka.broker.requests.pending import adapted
-from raftkafka.listeners.connection import ServerConnection
-from raftkafka.listeners.server import BrokerServer
+from raftkafka.listeners.clients.connection import ServerConnection
+from raftkafka.listeners.clients.server import BrokerServer
 from raftkafka.model.api.cluster import DescribeCluster
 from raftkafka.model.api.sasl import SaslAuthenticate, SaslHandshake
 from raftkafka.model.errors import ErrorCode, LoginRefusedError

@@ -7,10 +7,10 @@ import pytest
 
 from raftkafka.broker.requests.pending import Pending
 from raftkafka.broker.turns import OF_LOOPS, TURN_S, Turns
-from raftkafka.listeners.connection import ServerConnection
-from raftkafka.listeners.outlet import WRITE_MAX_BYTES
-from raftkafka.listeners.read_budget import READ_MAX_BYTES, READ_MIN_BYTES, TURN_BYTES
-from raftkafka.listeners.server import BrokerServer
+from raftkafka.listeners.clients.connection import ServerConnection
+from raftkafka.listeners.clients.outlet import WRITE_MAX_BYTES
+from raftkafka.listeners.clients.read_budget import READ_MAX_BYTES, READ_MIN_BYTES, TURN_BYTES
+from raftkafka.listeners.clients.server import BrokerServer
 from raftkafka.model.api.cluster import Metadata
 from raftkafka.model.api.fetch import Fetch, FetchPartitionResponse, FetchResponse
 from raftkafka.model.ids import NodeId

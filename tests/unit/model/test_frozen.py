@@ -233,7 +233,7 @@ def test_a_class_that_is_gone_takes_its_layout_with_it() -> None:
 
 
 def test_without_the_compiled_module_values_are_the_same(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setitem(sys.modules, "raftkafka.model._frozen", None)  # as if it had not been built
+    monkeypatch.setitem(sys.modules, "raftkafka.compiled.values._frozen", None)  # as if it had not been built
     spec = importlib.util.spec_from_file_location("frozen_without", module.__file__)
     assert spec is not None
     assert spec.loader is not None

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 import setuptools
 
-from raftkafka.adapters import sync_threads
+from raftkafka.adapters.disk import sync_threads
 from raftkafka.client.producer import compiled as producer
 from raftkafka.model import frozen, interpreter
 from raftkafka.record import compiled as codec
@@ -41,38 +41,38 @@ def test_the_versions_that_are_supported_have_all(monkeypatch: pytest.MonkeyPatc
     monkeypatch.setattr(sys, "abiflags", "")
     monkeypatch.setattr(sys, "_is_gil_enabled", lambda: True, raising=False)
     assert built(monkeypatch) == [
-        "raftkafka.record._codec",
-        "raftkafka.record._sift",
-        "raftkafka.record._packed",
-        "raftkafka.storage._appending",
-        "raftkafka.storage._rolling",
-        "raftkafka.storage._runs",
-        "raftkafka.wire.kafka._produce",
-        "raftkafka.broker.partitions._rows",
-        "raftkafka.listeners._frames",
-        "raftkafka.listeners._direct",
-        "raftkafka.client.producer._fast",
-        "raftkafka.adapters._syncs",
-        "raftkafka.adapters._workers",
-        "raftkafka.adapters._sender",
-        "raftkafka.adapters._receiver",
-        "raftkafka.adapters._verifier",
-        "raftkafka.adapters._tls",
-        "raftkafka.model._frozen",
+        "raftkafka.compiled.records._codec",
+        "raftkafka.compiled.records._sift",
+        "raftkafka.compiled.records._packed",
+        "raftkafka.compiled.append._appending",
+        "raftkafka.compiled.append._rolling",
+        "raftkafka.compiled.io._runs",
+        "raftkafka.compiled.append._produce",
+        "raftkafka.compiled.append._rows",
+        "raftkafka.compiled.append._frames",
+        "raftkafka.compiled.append._direct",
+        "raftkafka.compiled.values._fast",
+        "raftkafka.compiled.io._syncs",
+        "raftkafka.compiled.io._workers",
+        "raftkafka.compiled.io._sender",
+        "raftkafka.compiled.io._receiver",
+        "raftkafka.compiled.io._verifier",
+        "raftkafka.compiled.io._tls",
+        "raftkafka.compiled.values._frozen",
     ]
     monkeypatch.setattr(sys, "platform", "darwin")
     assert built(monkeypatch) == [
-        "raftkafka.record._codec",
-        "raftkafka.record._sift",
-        "raftkafka.record._packed",
-        "raftkafka.storage._appending",
-        "raftkafka.storage._rolling",
-        "raftkafka.storage._runs",
-        "raftkafka.wire.kafka._produce",
-        "raftkafka.broker.partitions._rows",
-        "raftkafka.listeners._frames",
-        "raftkafka.client.producer._fast",
-        "raftkafka.model._frozen",
+        "raftkafka.compiled.records._codec",
+        "raftkafka.compiled.records._sift",
+        "raftkafka.compiled.records._packed",
+        "raftkafka.compiled.append._appending",
+        "raftkafka.compiled.append._rolling",
+        "raftkafka.compiled.io._runs",
+        "raftkafka.compiled.append._produce",
+        "raftkafka.compiled.append._rows",
+        "raftkafka.compiled.append._frames",
+        "raftkafka.compiled.values._fast",
+        "raftkafka.compiled.values._frozen",
     ]
 
 

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from raftkafka.adapters.disk import OsDisk
+from raftkafka.adapters.disk.os_disk import OsDisk
 from raftkafka.adapters.raft.directory import FILE_NAME, load_directory_id
 from raftkafka.adapters.raft.journal import Journal
 from raftkafka.adapters.raft.library import COMMAND_NO_OP, COMMAND_VOTERS
@@ -28,7 +28,7 @@ from raftkafka.node.raft_files import raft_path
 from raftkafka.offline.restoring import follow, join
 from raftkafka.ports.consensus import RaftVoter
 from raftkafka.ports.probe import NullProbe
-from raftkafka.storage.directory import identify
+from raftkafka.storage.directory.log_directory import identify
 
 OWN = NodeId(3)
 OLD, NEW = b"old" + bytes(13), b"new" + bytes(13)

@@ -8,14 +8,14 @@ from typing import Any
 
 import pytest
 
-from raftkafka.adapters.disk import OsDisk
+from raftkafka.adapters.disk.os_disk import OsDisk
 from raftkafka.metadata.decide.brokers import decide_register
 from raftkafka.metadata.image import Image
 from raftkafka.model.api.broker_lifecycle import BrokerRegistration, BrokerRegistrationResponse, ListenerEndpoint
 from raftkafka.model.errors import ConfigurationError, RaftKafkaError, StartupError, StorageError, UnfitSettingsError
 from raftkafka.model.ids import DirectoryId, NodeId
 from raftkafka.node.refusals import blames_settings
-from raftkafka.storage.directory import identify
+from raftkafka.storage.directory.log_directory import identify
 
 NEW = DirectoryId(b"0123456789abcdef")
 

@@ -8,7 +8,7 @@ from typing import cast
 
 import pytest
 
-from raftkafka.adapters.service_manager import ServiceManager
+from raftkafka.adapters.system.service_manager import ServiceManager
 from raftkafka.node import supervision
 from raftkafka.node.supervision import Supervision
 

@@ -10,7 +10,7 @@ from struct import pack
 import pytest
 from crc32c import crc32c
 
-from raftkafka.adapters.disk import OsDisk
+from raftkafka.adapters.disk.os_disk import OsDisk
 from raftkafka.model.errors import ConfigurationError, RaftKafkaError, StartupError
 from raftkafka.model.ids import Offset, PartitionIndex, TimestampMs, TopicId, TopicIdPartition
 from raftkafka.model.settings.values import Settings
@@ -20,8 +20,8 @@ from raftkafka.record.build import encode_records
 from raftkafka.record.header import CONTROL, TRANSACTIONAL, BatchHeader, crc_ok, iter_headers, read_header, stamp
 from raftkafka.record.iterate import Record, decode_records
 from raftkafka.record.markers import Marker, encode_marker
-from raftkafka.storage import checkpoint
 from raftkafka.storage.config import LogConfig
+from raftkafka.storage.directory import checkpoint
 from raftkafka.storage.log import Log
 
 GOLDEN = sorted((Path(__file__).parents[2] / "golden").glob("batch-*.bin"))

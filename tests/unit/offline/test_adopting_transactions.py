@@ -13,7 +13,7 @@ from typing import Final
 
 import pytest
 
-from raftkafka.adapters.disk import OsDisk
+from raftkafka.adapters.disk.os_disk import OsDisk
 from raftkafka.group.effects import GroupLimits, Now
 from raftkafka.group.loading import LoadedGroups
 from raftkafka.model.errors import StartupError
@@ -28,8 +28,8 @@ from raftkafka.record.build import encode_records
 from raftkafka.record.header import BatchHeader, iter_headers, set_attributes, stamp
 from raftkafka.record.iterate import Record, decode_records
 from raftkafka.record.markers import read_marker
-from raftkafka.storage import checkpoint
 from raftkafka.storage.config import LogConfig
+from raftkafka.storage.directory import checkpoint
 from raftkafka.storage.log import Log
 from raftkafka.transaction.loading import LoadedTransactions
 from raftkafka.transaction.records import TransactionRecord, encode

@@ -14,7 +14,7 @@ from raftkafka.offline import adopting
 from raftkafka.offline.adopting import Refused, adopt, adopt_each
 from raftkafka.record.build import encode_records
 from raftkafka.record.header import stamp
-from raftkafka.storage import checkpoint
+from raftkafka.storage.directory import checkpoint
 from tests.unit.offline.test_adopting import COMMIT, Node, kafka, marker, node, note, segments, value
 
 __all__ = ["kafka", "node"]

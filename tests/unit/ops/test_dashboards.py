@@ -13,7 +13,7 @@ import yaml
 
 from ops.grafana.generator.__main__ import DASHBOARDS, files
 from ops.grafana.generator.model import COLUMNS, Dashboard, Unit
-from raftkafka.adapters.metric_table import METRICS
+from raftkafka.adapters.metrics.table import METRICS
 from raftkafka.model.api import name_of, requests
 from tests.dashboards import OF_GRAFANA, VARIABLES, PanelQuery, panel_queries
 from tests.promql import labels_of, metric_names, unknown_labels, unknown_names

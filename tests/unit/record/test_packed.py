@@ -21,7 +21,7 @@ from tests.odd_batches import PACK, batch, kinds, record
 
 pytestmark = pytest.mark.skipif(not packed.IS_COMPILED, reason="the module is not compiled")
 if packed.IS_COMPILED:
-    from raftkafka.record._packed import unfold
+    from raftkafka.compiled.records._packed import unfold
 
 NOW = 1_700_000_000_000
 CODECS = [each for each in PACK if each]

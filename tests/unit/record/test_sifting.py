@@ -10,7 +10,7 @@ from raftkafka.record import sifting
 from tests.example_counts import examples
 from tests.odd_batches import record
 
-_sift = pytest.importorskip("raftkafka.record._sift")
+_sift = pytest.importorskip("raftkafka.compiled.records._sift")
 
 from tests.fuzz import sifting as fuzz  # noqa: E402 - needs the compiled module
 

@@ -5,7 +5,7 @@ import subprocess
 
 import pytest
 
-from raftkafka.adapters.tls import ListenerTls
+from raftkafka.adapters.tls.listener import ListenerTls
 from raftkafka.client.connection.tls import client_context
 from raftkafka.model.errors import ConfigurationError
 from raftkafka.model.settings.tls import StoreSettings, TlsSettings

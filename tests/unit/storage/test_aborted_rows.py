@@ -5,7 +5,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from raftkafka.replica.aborted import Aborted, AbortedTransactions
-from raftkafka.storage import abort_index
+from raftkafka.storage.producers import abort_index
 
 OFFSETS = st.integers(0, 60)
 

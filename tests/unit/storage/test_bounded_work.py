@@ -12,9 +12,13 @@ from raftkafka.record.header import TRANSACTIONAL, set_attributes, stamp
 from raftkafka.record.markers import Marker
 from raftkafka.replica import producers
 from raftkafka.replica.producers import ProducerTable
-from raftkafka.storage import abort_index, index_entries, lookup, producer_replay, scan
 from raftkafka.storage.config import INDEX_BYTES_MAX, log_config
 from raftkafka.storage.log import LogChangedError
+from raftkafka.storage.producers import abort_index
+from raftkafka.storage.producers import replay as producer_replay
+from raftkafka.storage.read import lookup
+from raftkafka.storage.recovery import scan
+from raftkafka.storage.segment import index_entries
 from tests.cleaning import Workers
 from tests.simulation.disk import SimFile
 

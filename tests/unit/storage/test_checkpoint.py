@@ -5,7 +5,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from raftkafka.model.errors import StorageError
-from raftkafka.storage import checkpoint
+from raftkafka.storage.directory import checkpoint
 
 TOPICS = st.text("abcXYZ019._-", min_size=1, max_size=10)
 

@@ -25,7 +25,7 @@ from raftkafka.record.header import (
 )
 from raftkafka.record.iterate import decode_records
 from raftkafka.record.varint import encode_varint
-from raftkafka.storage import cleaning_reader
+from raftkafka.storage.cleanup import cleaning_reader
 from tests.cleaning import Workers
 from tests.example_counts import examples
 

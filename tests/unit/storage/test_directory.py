@@ -6,7 +6,7 @@ from hypothesis import strategies as st
 
 from raftkafka.model.errors import StartupError, StorageError
 from raftkafka.model.ids import TopicIdPartition
-from raftkafka.storage.directory import LogDirectory, decode_topic_id, encode_topic_id
+from raftkafka.storage.directory.log_directory import LogDirectory, decode_topic_id, encode_topic_id
 
 OLD, NEW = bytes(16), bytes(range(16))
 UNIQUE = b"\xab" * 16

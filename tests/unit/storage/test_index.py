@@ -7,7 +7,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from raftkafka.model.errors import CorruptionError
-from raftkafka.storage.index import OffsetIndex, TimeIndex
+from raftkafka.storage.segment.index import OffsetIndex, TimeIndex
 
 RISING = st.sets(st.integers(0, 1 << 20), max_size=30).map(sorted)
 

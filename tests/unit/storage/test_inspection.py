@@ -10,8 +10,8 @@ from hypothesis import strategies as st
 
 from raftkafka.record.build import encode_values
 from raftkafka.record.header import stamp
-from raftkafka.storage import inspection
-from raftkafka.storage.inspection import Damage, Seen
+from raftkafka.storage.segment import inspection
+from raftkafka.storage.segment.inspection import Damage, Seen
 
 BASE = 100
 

@@ -3,7 +3,7 @@
 import pytest
 
 from raftkafka.model.errors import DiskFullError, SyncFailedError
-from raftkafka.storage.inventory import INVENTORY_FILE, Inventory, ListedLog
+from raftkafka.storage.directory.inventory import INVENTORY_FILE, Inventory, ListedLog
 
 PATH = f"/data/{INVENTORY_FILE}"
 ONE = ListedLog(topic_id=bytes(range(16)), since=7)

@@ -11,7 +11,7 @@ from crc32c import crc32c
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from raftkafka.adapters.disk import OsDisk
+from raftkafka.adapters.disk.os_disk import OsDisk
 from raftkafka.model.api.produce import ProducePartition
 from raftkafka.model.errors import ApiError, StorageError
 from raftkafka.record.build import encode_records
@@ -21,7 +21,7 @@ from raftkafka.record.markers import Marker, encode_marker
 from raftkafka.record.produced import check_produced
 from raftkafka.replica import producers
 from raftkafka.replica.producers import SEQUENCE_MAX
-from raftkafka.storage.kernels import FASTEST, IN_PYTHON
+from raftkafka.storage.append.kernels import FASTEST, IN_PYTHON
 from tests.example_counts import examples
 
 pytestmark = pytest.mark.skipif(FASTEST is IN_PYTHON, reason="no compiler was there")

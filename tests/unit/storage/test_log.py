@@ -22,8 +22,8 @@ from raftkafka.record.header import CRC_START, HEADER, iter_headers, read_header
 from raftkafka.record.iterate import decode_records
 from raftkafka.storage.config import LogConfig
 from raftkafka.storage.log import Log
-from raftkafka.storage.open_segments import OpenSegments
-from raftkafka.storage.segment import Segment
+from raftkafka.storage.segment.open_segments import OpenSegments
+from raftkafka.storage.segment.segment import Segment
 from tests.example_counts import examples
 
 SMALL = {"segment_bytes": 1_000, "index_interval_bytes": 200}

@@ -2,7 +2,7 @@
 
 import pytest
 
-from raftkafka.storage.segment import Segment
+from raftkafka.storage.segment.segment import Segment
 from tests.memory_disk import MemoryDisk
 
 MIB = 1 << 20

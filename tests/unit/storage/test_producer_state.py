@@ -11,7 +11,7 @@ from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.record.build import encode_values
 from raftkafka.record.header import iter_headers, stamp
 from raftkafka.replica.producers import SEQUENCE_MAX, ProducerTable
-from raftkafka.storage.producer_state import decode, encode, snapshot_offsets
+from raftkafka.storage.producers.state import decode, encode, snapshot_offsets
 from tests.example_counts import examples
 
 

@@ -226,7 +226,7 @@ async def test_damage_at_the_end_of_a_closed_segment_is_kept(logs, disk):
 
 
 async def test_a_batch_larger_than_a_read_is_recovered(logs, disk, monkeypatch):
-    monkeypatch.setattr("raftkafka.storage.scan.CHUNK_BYTES", 256)
+    monkeypatch.setattr("raftkafka.storage.recovery.scan.CHUNK_BYTES", 256)
     log = await logs.open(disk, index_interval_bytes=0)
     batches = [logs.append(log, bytes(size)) for size in (10, 1_000, 100, 3_000, 5)]
     reopened = await logs.open(disk)

@@ -10,7 +10,7 @@ from hypothesis import strategies as st
 
 from raftkafka.record.compiled import COMPILED
 from raftkafka.replica.producer_entry import BATCHES_REMEMBERED, HEAD, WRITTEN
-from raftkafka.storage import rolling
+from raftkafka.storage.producers import snapshot_entries as rolling
 from tests.example_counts import examples
 
 pytestmark = pytest.mark.skipif(not rolling.IS_COMPILED, reason="the module is not compiled")

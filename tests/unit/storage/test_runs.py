@@ -14,10 +14,10 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from raftkafka.replica.epochs import EpochHistory
-from raftkafka.storage.runs import DAMAGED, rules_of, sound_run_in_python
+from raftkafka.storage.read.runs import DAMAGED, rules_of, sound_run_in_python
 from tests.example_counts import examples
 
-_runs = pytest.importorskip("raftkafka.storage._runs")
+_runs = pytest.importorskip("raftkafka.compiled.io._runs")
 
 PIECE_BYTES = 128 << 10
 NOISE = random.Random(1).randbytes(3 * PIECE_BYTES)

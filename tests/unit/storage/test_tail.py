@@ -5,7 +5,7 @@ from __future__ import annotations
 from hypothesis import given
 from hypothesis import strategies as st
 
-from raftkafka.storage.tail import APPEND_OVERHEAD_BYTES, LogTail, TailMemory
+from raftkafka.storage.append.tail import APPEND_OVERHEAD_BYTES, LogTail, TailMemory
 
 MEMORY_BYTES = 4 * APPEND_OVERHEAD_BYTES + 20
 

@@ -12,7 +12,7 @@ from raftkafka.record.markers import Marker, encode_marker, read_marker
 from raftkafka.replica.aborted import AbortedTransactions
 from raftkafka.replica.producers import ProducerTable
 from raftkafka.storage.batches import shape_at
-from raftkafka.storage.producer_state import note_batch
+from raftkafka.storage.producers.state import note_batch
 
 
 @pytest.mark.parametrize("commits", [True, False])

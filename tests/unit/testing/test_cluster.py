@@ -13,7 +13,7 @@ import pytest
 
 from raftkafka.client import Admin, ApiError, Consumer, Producer, TopicPartition
 from raftkafka.model.errors import ConfigurationError
-from raftkafka.storage.directory import CLEAN_SHUTDOWN_FILE
+from raftkafka.storage.directory.log_directory import CLEAN_SHUTDOWN_FILE
 from raftkafka.testing import BlockingCluster, Cluster, ClusterError
 
 PATIENCE_S = 60

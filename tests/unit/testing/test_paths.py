@@ -9,7 +9,7 @@ import pytest
 
 from raftkafka.broker.requests.dispatch import Dispatch
 from raftkafka.broker.requests.pending import Pending
-from raftkafka.listeners import direct_sockets, plain_frames
+from raftkafka.listeners.clients import direct_sockets, plain_frames
 from raftkafka.model.api.fetch import Fetch
 from raftkafka.model.api.produce import Produce
 from raftkafka.model.errors import ErrorCode

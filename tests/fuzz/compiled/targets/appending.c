@@ -1,7 +1,7 @@
 /* Batches from a producer or a leader. appending.py describes the input. */
 
 #include "../inputs.h"
-#include "storage/_appending.h"
+#include "compiled/append/_appending.h"
 
 enum { HEAD_BYTES = 3, OFFSET = 10, EPOCH = 3 };
 

@@ -10,16 +10,16 @@ from contextvars import copy_context
 from functools import cache
 from types import SimpleNamespace
 
+from raftkafka.compiled.append import _appending
 from raftkafka.model.errors import ApiError
 from raftkafka.record.compiled import COMPILED
 from raftkafka.record.markers import Marker
 from raftkafka.record.produced import check_produced
-from raftkafka.storage import _appending
 from tests.fuzz.compiled.inputs import FITS_LENGTH, NOW_MS, exact, repaired
 from tests.odd_batches import LZ4, batch, record
 from tests.unit.storage.conftest import Logs
 
-MODULES = ("raftkafka.storage._appending", "raftkafka.record._codec")
+MODULES = ("raftkafka.compiled.append._appending", "raftkafka.compiled.records._codec")
 OFFSET, EPOCH, PRODUCER, TRANSACTIONAL = 10, 3, 5, 0x10
 _COMPACTS, _RECENT, _FOLLOWS, _IS_CHECKED, _IN_TRANSACTION = 4, 8, 16, 32, 64
 

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from raftkafka.record import _codec
+from raftkafka.compiled.records import _codec
 from raftkafka.record.copying import stamp_epochs_in_python
 from tests.fuzz.compiled.inputs import NOW_MS, exact
 from tests.odd_batches import batch, record
 
-MODULES = ("raftkafka.record._codec",)
+MODULES = ("raftkafka.compiled.records._codec",)
 
 
 def seeds():

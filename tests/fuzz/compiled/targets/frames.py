@@ -21,7 +21,7 @@ from tests.unit.listeners.test_plain_frames import Client, frame, plain
 from tests.unit.storage.conftest import Logs
 from tests.unit.storage.test_kernels import NOW_MS
 
-MODULES = ("raftkafka.listeners._frames", "raftkafka.listeners._direct")
+MODULES = ("raftkafka.compiled.append._frames", "raftkafka.compiled.append._direct")
 _SYNCS, _IS_REPLICATED, _IS_DIRECT = 4, 8, 16
 _RING_BYTES = 1 << 16
 

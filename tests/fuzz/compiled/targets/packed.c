@@ -1,7 +1,7 @@
 /* Compressed batches from a producer. packed.py describes the input. */
 
 #include "../inputs.h"
-#include "record/_packed.h"
+#include "compiled/records/_packed.h"
 
 enum { HEAD_BYTES = 3, LARGE_ROOM_BYTES = 80000 };
 

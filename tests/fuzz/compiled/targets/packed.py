@@ -9,8 +9,8 @@ from itertools import product
 
 import lz4.frame
 
+from raftkafka.compiled.records import _packed
 from raftkafka.model.errors import ApiError, CorruptionError
-from raftkafka.record import _packed
 from raftkafka.record.codecs import is_one_lz4_frame
 from raftkafka.record.compression import compress, decompress
 from raftkafka.record.produced import check_produced
@@ -18,7 +18,7 @@ from raftkafka.storage.config import LogConfig
 from tests.fuzz.compiled.inputs import FITS_LENGTH, NOW_MS, exact, repaired
 from tests.odd_batches import GZIP, LZ4, PACK, SNAPPY, ZSTD, batch, record
 
-MODULES = ("raftkafka.record._packed",)
+MODULES = ("raftkafka.compiled.records._packed",)
 _CONFIGS = [LogConfig(cleanup_policy=each, timestamp_after_max_ms=3_600_000) for each in ("delete", "compact")]
 
 

@@ -1,7 +1,7 @@
 /* Produce requests. produce.py describes the input. */
 
 #include "../inputs.h"
-#include "wire/kafka/_produce.h"
+#include "compiled/append/_produce.h"
 
 enum { ELEMENTS_MAX = 300, FRAME_BYTES_MAX = 4000 };
 

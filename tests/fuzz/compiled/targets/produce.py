@@ -15,7 +15,7 @@ from tests.kafka_messages import REQUESTS, built
 from tests.odd_batches import ZSTD, batch, record
 from tests.unit.wire.kafka.test_session import framed
 
-MODULES = ("raftkafka.wire.kafka._produce",)
+MODULES = ("raftkafka.compiled.append._produce",)
 ELEMENTS_MAX, SIZE_MAX = 300, 4_000
 _FAILS = 4
 

@@ -34,7 +34,7 @@ static ssize_t read_file(int descriptor, void *to, size_t size, off_t position)
 
 #define pread read_file
 #define RUN_PIECE_BYTES 96 /* so that short inputs cross the borders of pieces */
-#include "storage/_runs.h"
+#include "compiled/io/_runs.h"
 
 static Run from_file(const Run *begun, int keeps)
 {
@@ -68,7 +68,7 @@ static int claim_cached(void *start, size_t size, unsigned char *pages)
 #define fstat claim_size
 #define mincore claim_cached
 #define WINDOW_BYTES (64 << 10)
-#include "adapters/_mapped_runs.h"
+#include "compiled/io/_mapped_runs.h"
 
 /* The batches begin shortly before the end of a window, and the file may lose the pages after it. */
 static void require_same_when_mapped(const Run *begun, const Run *expected, const uint8_t *bytes, size_t chosen)

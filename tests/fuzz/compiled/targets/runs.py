@@ -11,12 +11,12 @@ import tempfile
 from contextlib import suppress
 from functools import cache
 
-from raftkafka.storage import _runs
-from raftkafka.storage.runs import sound_run_in_python
+from raftkafka.compiled.io import _runs
+from raftkafka.storage.read.runs import sound_run_in_python
 from tests.fuzz.compiled.inputs import NOW_MS, exact, repaired
 from tests.odd_batches import batch, record
 
-MODULES = ("raftkafka.storage._runs",)
+MODULES = ("raftkafka.compiled.io._runs",)
 
 
 def seeds():

@@ -8,7 +8,7 @@ from random import Random
 
 import pytest
 
-from raftkafka.adapters.disk import OsDisk
+from raftkafka.adapters.disk.os_disk import OsDisk
 from raftkafka.adapters.raft.journal import RESERVE_BYTES, Journal
 from raftkafka.adapters.raft.journal_load import load, segment_name
 from raftkafka.model.errors import DiskFullError, StartupError, StorageError

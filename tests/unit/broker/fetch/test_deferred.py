@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from raftkafka.adapters.disk import OsDisk
+from raftkafka.adapters.disk.os_disk import OsDisk
 from raftkafka.broker.fetch import answer, request
 from raftkafka.model.api.fetch import READ_COMMITTED, Fetch, FetchPartition
 from raftkafka.model.context import RequestContext
@@ -16,7 +16,7 @@ from raftkafka.model.errors import ErrorCode
 from raftkafka.model.file_region import FileRegion
 from raftkafka.model.ids import LeaderEpoch, NodeId
 from raftkafka.record.markers import Marker
-from raftkafka.storage import runs
+from raftkafka.storage.read import runs
 from raftkafka.wire.native.fetch import encode_fetch_response
 
 

@@ -11,7 +11,7 @@ from raftkafka.model.api.delete_records import DeleteRecords, DeleteRecordsParti
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ErrorCode, StorageError
 from raftkafka.model.ids import NO_EPOCH, Offset, PartitionIndex, TopicId, TopicIdPartition
-from raftkafka.storage import checkpoint
+from raftkafka.storage.directory import checkpoint
 
 
 def delete(world, partition, offset: int, *, timeout_ms: int = 1_000):

@@ -21,7 +21,7 @@ from raftkafka.model.errors import CorruptionError, ErrorCode
 from raftkafka.model.ids import NO_NODE, NodeId, PartitionIndex, TopicId, TopicIdPartition
 from raftkafka.record.build import encode_records, encode_values
 from raftkafka.record.header import GZIP
-from raftkafka.storage import lookup
+from raftkafka.storage.read import lookup
 
 
 @pytest.fixture

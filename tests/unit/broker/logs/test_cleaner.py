@@ -11,7 +11,7 @@ from raftkafka.broker.logs.cleaner import LogCleaner, LoopWorkers
 from raftkafka.model.errors import StorageError
 from raftkafka.record.build import encode_records
 from raftkafka.record.header import stamp
-from raftkafka.storage import checkpoint
+from raftkafka.storage.directory import checkpoint
 
 
 @pytest.fixture

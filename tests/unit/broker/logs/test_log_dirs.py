@@ -22,9 +22,9 @@ from raftkafka.model.errors import (
     SyncFailedError,
 )
 from raftkafka.model.ids import BrokerEpoch, NodeId
-from raftkafka.storage import checkpoint
-from raftkafka.storage.inventory import Inventory
-from raftkafka.storage.segment import Segment
+from raftkafka.storage.directory import checkpoint
+from raftkafka.storage.directory.inventory import Inventory
+from raftkafka.storage.segment.segment import Segment
 from tests.unit.broker.logs.marks import pause_at_every_mark
 
 

@@ -17,11 +17,11 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from raftkafka.adapters.disk import OsDisk
+from raftkafka.adapters.disk.os_disk import OsDisk
 from raftkafka.broker.handlers.produce import ProduceHandler
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.partitions.replicas import ReplicaTable
-from raftkafka.broker.partitions.rows import FASTEST, IN_PYTHON, LARGE_BYTES, CheckedPartition
+from raftkafka.broker.produce.rows import FASTEST, IN_PYTHON, LARGE_BYTES, CheckedPartition
 from raftkafka.metadata.image import PartitionState
 from raftkafka.model.api.produce import Produce, ProducePartition
 from raftkafka.model.context import RequestContext
@@ -33,7 +33,7 @@ from raftkafka.model.topics import OFFSETS_TOPIC
 from raftkafka.record.build import encode_values
 from raftkafka.record.compiled import COMPILED
 from raftkafka.record.produced import check_produced
-from raftkafka.storage.tail import TailMemory
+from raftkafka.storage.append.tail import TailMemory
 from tests.example_counts import examples
 from tests.unit.storage.conftest import Logs
 from tests.unit.storage.test_kernels import CONFIGS, NOW_MS, damage, random_batch

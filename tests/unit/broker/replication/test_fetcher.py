@@ -162,7 +162,7 @@ async def test_a_deep_truncation_is_prepared_in_the_background(world, leader, or
         leader.append(orders, epoch=0)
     await world.until(lambda: orders.log.log_end_offset == 3)
     monkeypatch.setattr("raftkafka.replica.producers.ProducerTable.can_undo", lambda *_: False)
-    monkeypatch.setattr("raftkafka.storage.producer_state.ProducerState.newest_table", only_if_it_may_pause)
+    monkeypatch.setattr("raftkafka.storage.producers.state.ProducerState.newest_table", only_if_it_may_pause)
     leader.rows[orders.topic_partition.topic_id] = lambda wanted: (
         {"diverging_epoch": EpochEndOffset(epoch=0, end_offset=1)} if wanted.fetch_offset == 3 else None
     )

@@ -8,7 +8,7 @@ import pytest
 
 from raftkafka.broker.replication import tails
 from raftkafka.model.errors import ErrorCode, StorageError
-from raftkafka.storage.tail import MEMORY_BYTES
+from raftkafka.storage.append.tail import MEMORY_BYTES
 from tests.unit.broker.fetch.test_sessions import Asker
 
 

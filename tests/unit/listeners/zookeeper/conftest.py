@@ -8,7 +8,7 @@ from collections.abc import AsyncIterator, Callable
 
 import pytest
 
-from raftkafka.adapters.clock import SystemClock
+from raftkafka.adapters.system.clock import SystemClock
 from raftkafka.listeners.zookeeper.server import ZooKeeperLimits, ZooKeeperServer
 from raftkafka.model.settings.values import Listener
 from raftkafka.model.zookeeper.ops import Create, CreateResult, Delete, DeleteResult

@@ -9,7 +9,7 @@ import socket
 import pytest
 from kazoo.client import KazooClient
 
-from raftkafka.adapters.clock import SystemClock
+from raftkafka.adapters.system.clock import SystemClock
 from raftkafka.listeners.zookeeper.server import HARMLESS_WORDS, ZooKeeperLimits, ZooKeeperServer
 from raftkafka.model.errors import StartupError
 from raftkafka.model.settings.values import Listener

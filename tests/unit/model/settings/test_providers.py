@@ -2,7 +2,7 @@
 
 import pytest
 
-from raftkafka.adapters.surroundings import OsSurroundings
+from raftkafka.adapters.system.surroundings import OsSurroundings
 from raftkafka.model.settings.providers import Providers
 from raftkafka.model.settings.surroundings import GivenSurroundings, UnavailableError
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from raftkafka.adapters.settings_files import lint_files
+from raftkafka.adapters.system.settings_files import lint_files
 from raftkafka.broker.configs.view import ConfigView
 from raftkafka.metadata.image import Image
 from raftkafka.model.settings import logins, tls

@@ -1,0 +1,632 @@
+"""Implements `ports.disk` on the operating system's files.
+
+Layer 4. A write to the page cache is faster than a switch to a thread, so appends run on the event loop. Syncs and
+reads that may block on the device run in a few threads. Invariants: no symbolic link is followed, files are 0600 and
+directories 0700, and a descriptor is never closed while a thread uses it (its number could be reused). An idle file may
+temporarily have no descriptor; see `open_files`.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import ctypes
+import errno
+import fcntl
+import os
+import resource
+import stat
+from collections.abc import Awaitable, Callable, Iterable, Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from functools import partial
+from typing import Final, TypeVar
+
+import aiofiles
+
+from raftkafka.adapters.disk.device_sync import sync_fully
+from raftkafka.adapters.disk.open_files import NO_DESCRIPTOR, REMEDY, OpenFiles, SpareDescriptor
+from raftkafka.adapters.disk.run_reading import RunReader
+from raftkafka.adapters.disk.sync_threads import SyncThreads, ThreadWork, sync_files
+from raftkafka.adapters.system.forks import forget_in_child
+from raftkafka.model.errors import DiskFullError, NoDescriptorError, StartupError, StorageError, SyncFailedError
+from raftkafka.model.slices import sliced
+from raftkafka.ports.disk import Bytes, File, RunRead, Stretch
+
+_T = TypeVar("_T")
+
+FILE_MODE: Final = 0o600
+DIRECTORY_MODE: Final = 0o700
+CLOSE_OFF_LOOP_BYTES: Final = 1 << 20
+"""Closing a removed file frees its blocks, which is slow. A thread closes files of at least this size."""
+
+FILES_SHARE: Final = 4
+"""By default, files may use 1/FILES_SHARE of the process's descriptor limit."""
+SPARE: Final = 8
+"""The number of descriptors to reclaim from idle files when the process runs out."""
+
+_FULL: Final = frozenset({errno.ENOSPC, errno.EDQUOT})
+_FILE_FLAGS: Final = os.O_RDWR | os.O_APPEND | os.O_NOFOLLOW | os.O_CLOEXEC
+_HOLD_FLAGS: Final = getattr(os, "O_PATH", os.O_RDONLY) | os.O_NOFOLLOW | os.O_CLOEXEC
+_NO_NOWAIT: Final = frozenset({errno.EOPNOTSUPP, errno.EINVAL, errno.ENOSYS})
+_KNOWS_NOWAIT: Final = hasattr(os, "RWF_NOWAIT")
+_FALLOC_FL_KEEP_SIZE: Final = 1
+
+
+def _bind_fallocate() -> Callable[[int, int, int, int], int] | None:
+    try:
+        function = ctypes.CDLL(None, use_errno=True).fallocate
+    except (OSError, AttributeError):
+        return None
+    function.argtypes = (ctypes.c_int, ctypes.c_int, ctypes.c_int64, ctypes.c_int64)
+    function.restype = ctypes.c_int
+    return function
+
+
+_fallocate: Final = _bind_fallocate()
+
+
+@contextlib.contextmanager
+def _failures(action: str, path: str) -> Iterator[None]:
+    try:
+        yield
+    except OSError as error:
+        if error.errno in NO_DESCRIPTOR:
+            allowed = resource.getrlimit(resource.RLIMIT_NOFILE)[0]
+            raise NoDescriptorError(
+                f"cannot {action} {path}: {error.strerror}, {allowed} are allowed ({REMEDY})"
+            ) from error
+        kind = DiskFullError if error.errno in _FULL else StorageError
+        raise kind(f"cannot {action} {path}: {error.strerror or error}") from error
+
+
+@contextlib.contextmanager
+def _failed_syncs(path: str) -> Iterator[None]:
+    """Treat every error as a failed sync, even a full disk: the unwritten data is lost from the cache too."""
+    try:
+        yield
+    except OSError as error:
+        raise SyncFailedError(f"cannot sync {path}: {error.strerror or error}") from error
+
+
+class OsFile:
+    """One open file. Only the loop's thread appends, truncates and closes."""
+
+    __slots__ = (
+        "_closed",
+        "_cuts",
+        "_disk",
+        "_in_use",
+        "_inode",
+        "_new",
+        "_nowait_works",
+        "_path",
+        "_reserved",
+        "_synced",
+        "descriptor",
+        "size",
+        "truncated",
+    )
+
+    def __init__(self, disk: OsDisk, path: str, fd: int, status: os.stat_result, *, new: bool) -> None:
+        self._disk = disk
+        self._path = path
+        self.descriptor = fd  # -1 while the idle file has no descriptor
+        self._inode = (status.st_dev, status.st_ino)
+        self.size = self._reserved = status.st_size
+        self._cuts = 0
+        self._synced = (status.st_size, 0)  # size and truncation count at the last sync, or at opening
+        self._new = new
+        self._nowait_works = _KNOWS_NOWAIT
+        self._in_use = 0
+        self._closed = False
+        self.truncated = bytearray(1)
+        """Set, and replaced, before the file shrinks. Regions keep the flag that was current when they were made."""
+
+    @property
+    def path(self) -> str:
+        return self._path
+
+    @property
+    def is_idle(self) -> bool:
+        """True when its descriptor may be closed: it is not in use, and everything in the file is synced."""
+        return self._in_use == 0 and self._synced == (self.size, self._cuts)
+
+    def rest(self) -> None:
+        """Close the descriptor until the file is used again."""
+        os.close(self.descriptor)
+        self.descriptor = -1
+
+    def _opened(self) -> int:
+        """Reopen an idle file and return its descriptor.
+
+        Raises:
+            NoDescriptorError: no descriptor is available.
+            StorageError: the file was closed, replaced or removed.
+        """
+        if self._closed:
+            raise StorageError(f"{self._path} is closed")
+        with _failures("open", self._path):
+            fd = self._disk.open_descriptor(self._path, _FILE_FLAGS)
+            status = os.fstat(fd)
+        if (status.st_dev, status.st_ino) != self._inode:
+            os.close(fd)
+            raise StorageError(f"{self._path} was replaced by another file")
+        self.descriptor = fd
+        self._disk.open_files.opened(self)
+        return fd
+
+    def append(self, buffers: Sequence[Bytes]) -> None:
+        fd = self.descriptor if self.descriptor >= 0 else self._opened()
+        try:
+            if len(buffers) == 1:
+                wanted = len(buffers[0])
+                written = os.write(fd, buffers[0])
+            else:
+                wanted = sum(map(len, buffers))
+                written = os.writev(fd, buffers)
+            if written != wanted:
+                self._append_rest(b"".join(buffers), written)
+        except OSError as error:
+            raise self._failed_write(error) from error
+        self.size += wanted
+
+    def append_rest(self, whole: Bytes, written: int) -> None:
+        if self.descriptor < 0:
+            self._opened()
+        try:
+            self._append_rest(whole, written)
+        except OSError as error:
+            raise self._failed_write(error) from error
+        self.size += len(whole)
+
+    def _failed_write(self, error: OSError) -> StorageError:
+        self._cut_partial_write(error)
+        kind = DiskFullError if error.errno in _FULL else StorageError
+        return kind(f"cannot write to {self._path}: {error.strerror or error}")
+
+    def _append_rest(self, whole: Bytes, written: int) -> None:
+        """Complete a short write. If the disk is full, the next write raises the error."""
+        rest = memoryview(whole)[written:]
+        while rest:
+            rest = rest[os.write(self.descriptor, rest) :]
+
+    def _cut_partial_write(self, cause: OSError) -> None:
+        try:
+            os.ftruncate(self.descriptor, self.size)
+        except OSError as error:
+            raise StorageError(
+                f"cannot write to {self._path} ({cause.strerror or cause}), and cannot truncate the partial write: {error}"
+            ) from error
+
+    def read(self, position: int, count: int) -> bytes:
+        fd = self.descriptor if self.descriptor >= 0 else self._opened()
+        with _failures("read", self._path):
+            chunk = os.pread(fd, count, position)
+            if len(chunk) == count or not chunk:
+                return chunk
+            parts = [chunk]
+            missing = count - len(chunk)
+            while missing:
+                chunk = os.pread(fd, missing, position + count - missing)
+                if not chunk:
+                    break
+                parts.append(chunk)
+                missing -= len(chunk)
+            return b"".join(parts)
+
+    def read_cached(self, position: int, count: int) -> bytes | memoryview | None:
+        count = min(count, self.size - position)
+        if count <= 0:
+            return b""
+        if not self._nowait_works:
+            return self.read(position, count)
+        buffer = bytearray(count)
+        fd = self.descriptor if self.descriptor >= 0 else self._opened()
+        try:
+            got = os.preadv(fd, (buffer,), position, os.RWF_NOWAIT)
+        except BlockingIOError:
+            return None
+        except OSError as error:
+            if error.errno in _NO_NOWAIT:
+                self._nowait_works = False  # per file: other files may be on other file systems
+                return self.read(position, count)
+            raise StorageError(f"cannot read {self._path}: {error.strerror or error}") from error
+        return memoryview(buffer).toreadonly() if got == count else None
+
+    def truncate(self, size: int) -> None:
+        fd = self.descriptor if self.descriptor >= 0 else self._opened()
+        with _failures("truncate", self._path):
+            before = os.fstat(fd)
+            if size < before.st_size:
+                self.truncated[0] = 1
+                self.truncated = bytearray(1)
+            os.ftruncate(fd, size)
+            if before.st_size == size:
+                # Only reserved space was released. Keep the mtime: retention uses it for records without timestamps.
+                os.utime(fd, ns=(before.st_atime_ns, before.st_mtime_ns))
+        self.size = self._reserved = size
+        self._cuts += 1
+
+    def preallocate(self, size: int) -> None:
+        if size <= self._reserved or _fallocate is None:
+            return
+        fd = self.descriptor if self.descriptor >= 0 else self._opened()
+        # Ignore a failure (no space, not supported): the next call requests this range again.
+        if _fallocate(fd, _FALLOC_FL_KEEP_SIZE, self._reserved, size - self._reserved) == 0:
+            self._reserved = size
+
+    def close(self) -> None:
+        if not self._closed:
+            self._closed = True
+            if self._in_use == 0:
+                self._let_go_for_good()
+
+    def _let_go_for_good(self) -> None:
+        if self.descriptor >= 0:
+            self._disk.open_files.closed(self)
+            fd, self.descriptor = self.descriptor, -1
+            self._disk.close_descriptor(fd, self.size)
+
+    def hold(self) -> int:
+        """Return the descriptor and keep it open until `let_go`. Call only on the loop's thread."""
+        if self._closed and not self._in_use:
+            raise StorageError(f"{self._path} is closed")
+        fd = self.descriptor if self.descriptor >= 0 else self._opened()
+        if not self._in_use:
+            self._disk.open_files.hold_began()
+        self._in_use += 1
+        return fd
+
+    def let_go(self) -> None:
+        self._in_use -= 1
+        if not self._in_use:
+            self._disk.open_files.hold_ended()
+            if self._closed:
+                self._let_go_for_good()
+
+    def state(self) -> tuple[int, int]:
+        """Return the state that a sync started now would cover, to pass to `note_synced`."""
+        return self.size, self._cuts
+
+    def note_synced(self, state: tuple[int, int]) -> None:
+        self._synced = state
+
+    @property
+    def is_closed(self) -> bool:
+        return self._closed
+
+    @property
+    def is_new(self) -> bool:
+        """True until its directory entry is known to be durable."""
+        return self._new
+
+    def entry_is_durable(self) -> None:
+        self._new = False
+
+
+class OsLock:
+    """A file locked with flock. The kernel releases the lock when the process exits."""
+
+    def __init__(self, fd: int) -> None:
+        self.descriptor = fd
+
+    def release(self) -> None:
+        if self.descriptor >= 0:
+            os.close(self.descriptor)
+            self.descriptor = -1
+
+
+class OsDisk:
+    """The real disk. `threads` limits concurrent syncs and, separately, concurrent cold reads. `files_max` limits open
+    descriptors; idle files are closed to stay within it.
+    """
+
+    def __init__(self, *, threads: int = 4, files_max: int | None = None) -> None:
+        if files_max is None:
+            soft = resource.getrlimit(resource.RLIMIT_NOFILE)[0]
+            files_max = 1 << 20 if soft == resource.RLIM_INFINITY else soft // FILES_SHARE
+        self.open_files = OpenFiles(files_max)
+        self.spare = SpareDescriptor()
+        self._threads = threads
+        self._pool = self._new_pool()
+        self._syncs = SyncThreads(threads)
+        self._readers = RunReader(threads)
+        self._unsynced_directories: set[str] = set()
+        forget_in_child(self)
+
+    def _new_pool(self) -> ThreadPoolExecutor:
+        return ThreadPoolExecutor(max_workers=self._threads, thread_name_prefix="disk")
+
+    def forget(self) -> None:
+        """Replace the parent's thread pool after a fork. `SyncThreads` resets itself."""
+        self._pool = self._new_pool()
+
+    def open_descriptor(self, path: str, flags: int) -> int:
+        """Open a long-lived descriptor, closing idle files if necessary."""
+        self.open_files.make_room()
+        try:
+            return os.open(path, flags, FILE_MODE)
+        except OSError as error:
+            if error.errno not in NO_DESCRIPTOR or not self.open_files.give_back(SPARE):
+                raise
+        return os.open(path, flags, FILE_MODE)
+
+    def open(self, path: str, *, create: bool = False) -> OsFile:
+        with _failures("open", path):
+            new = False
+            try:
+                fd = self.open_descriptor(path, _FILE_FLAGS)
+            except FileNotFoundError:
+                if not create:
+                    raise
+                fd = self.open_descriptor(path, _FILE_FLAGS | os.O_CREAT | os.O_EXCL)
+                new = True
+            status = os.fstat(fd)
+            if not stat.S_ISREG(status.st_mode):
+                os.close(fd)
+                raise StorageError(f"cannot open {path}: not a regular file")
+            file = OsFile(self, path, fd, status, new=new)
+            self.open_files.opened(file)
+            return file
+
+    def exists(self, path: str) -> bool:
+        return os.path.lexists(path)
+
+    def real_path(self, path: str) -> str:
+        return os.path.realpath(path) if os.path.islink(path) else path
+
+    def list_dir(self, path: str) -> list[str]:
+        with _failures("list", path):
+            return sorted(self.spare.for_a_moment(lambda: os.listdir(path)))
+
+    def make_dir(self, path: str) -> None:
+        with _failures("make the directory", path):
+            missing = []
+            parent = os.path.abspath(path)
+            while not os.path.lexists(parent):
+                missing.append(parent)
+                parent = os.path.dirname(parent)
+            for directory in reversed(missing):
+                os.mkdir(directory, DIRECTORY_MODE)
+                self._unsynced_directories.add(directory)
+        if os.path.islink(path) or not os.path.isdir(path):
+            raise StorageError(f"cannot make the directory {path}: something else has that name")
+
+    def remove(self, path: str) -> None:
+        with _failures("remove", path), contextlib.suppress(FileNotFoundError):
+            if os.stat(path, follow_symlinks=False).st_size < CLOSE_OFF_LOOP_BYTES:
+                os.unlink(path)
+                return
+            # An open descriptor keeps the blocks allocated after the unlink; the thread that closes it frees them.
+            fd = os.open(path, _HOLD_FLAGS)
+            try:
+                os.unlink(path)
+            finally:
+                self._pool.submit(os.close, fd)
+
+    def remove_tree(self, path: str) -> None:
+        with _failures("remove", path), contextlib.suppress(FileNotFoundError):
+            if os.path.islink(path):
+                raise StorageError(f"cannot remove {path}: it is a symbolic link")
+            with os.scandir(path) as listing:
+                entries = list(sliced(listing))
+            for entry in sliced(entries):
+                if entry.is_dir(follow_symlinks=False):
+                    self.remove_tree(entry.path)
+                else:
+                    self.remove(entry.path)
+            os.rmdir(path)
+
+    def rename(self, source: str, target: str) -> None:
+        with _failures("rename", source):
+            os.rename(source, target)
+
+    def file_size(self, path: str) -> int:
+        with _failures("look up", path):
+            return os.stat(path, follow_symlinks=False).st_size
+
+    def modified_ms(self, path: str) -> int:
+        with _failures("look up", path):
+            return os.stat(path, follow_symlinks=False).st_mtime_ns // 1_000_000
+
+    def drop_cached(self, path: str) -> None:
+        if not hasattr(os, "posix_fadvise"):
+            return
+        with contextlib.suppress(OSError):
+            fd = os.open(path, os.O_RDONLY | os.O_NOFOLLOW | os.O_CLOEXEC)
+            try:
+                os.posix_fadvise(fd, 0, 0, os.POSIX_FADV_DONTNEED)
+            finally:
+                os.close(fd)
+
+    def free_bytes(self, path: str) -> int:
+        with _failures("look up", path):
+            status = os.statvfs(path)
+            return status.f_bavail * status.f_frsize
+
+    def total_bytes(self, path: str) -> int:
+        with _failures("look up", path):
+            status = os.statvfs(path)
+            return status.f_blocks * status.f_frsize
+
+    def read_file(self, path: str) -> bytes:
+        with _failures("read", path):
+            fd = self.spare.for_a_moment(lambda: os.open(path, os.O_RDONLY | os.O_NOFOLLOW | os.O_CLOEXEC))
+            with open(fd, "rb", buffering=0) as file:
+                return file.read()
+
+    def write_atomic(self, path: str, data: Bytes) -> None:
+        new = f"{path}.tmp"
+        with _failures("write", path), _removed_on_failure(new):
+            with os.fdopen(self.spare.for_a_moment(lambda: _open_anew(new, 0)), "wb") as file:
+                file.write(data)
+                file.flush()
+                sync_fully(file.fileno())
+            os.rename(new, path)
+        self.sync_dir(os.path.dirname(path))
+
+    async def replace(self, path: str, data: Bytes) -> None:
+        new = f"{path}.new"
+        loop = asyncio.get_running_loop()
+        with _failures("write", path), _removed_on_failure(new):
+            async with aiofiles.open(new, "wb", opener=self._open_anew, executor=self._pool) as file:
+                await file.write(data)
+                await file.flush()
+                await loop.run_in_executor(self._pool, sync_fully, file.fileno())
+            await loop.run_in_executor(self._pool, self._rename_durably, new, path)
+
+    def _open_anew(self, path: str, flags: int) -> int:
+        return self.spare.for_a_moment(lambda: _open_anew(path, flags))
+
+    def _rename_durably(self, source: str, target: str) -> None:
+        os.rename(source, target)
+        self.spare.for_a_moment(lambda: _sync_directory(os.path.dirname(target)))
+
+    def sync_dir(self, path: str) -> None:
+        with _failed_syncs(f"the directory {path}"):
+            self.spare.for_a_moment(lambda: _sync_directory(path))
+
+    async def sync_names(self, path: str) -> None:
+        def sync() -> None:
+            with _failed_syncs(f"the directory {path}"):
+                self.spare.for_a_moment(lambda: _sync_directory(path))
+
+        await self._run(sync)
+
+    def lock(self, path: str) -> OsLock:
+        with _failures("lock", path):
+            fd = os.open(path, os.O_RDWR | os.O_CREAT | os.O_NOFOLLOW | os.O_CLOEXEC, FILE_MODE)
+            try:
+                fcntl.flock(fd, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            except BlockingIOError as error:
+                os.close(fd)
+                raise StartupError(f"{os.path.dirname(path)} is in use by another process (it holds {path})") from error
+            return OsLock(fd)
+
+    def sync(self, files: Sequence[File]) -> Awaitable[None]:
+        return self._sync(files, None)
+
+    def sync_then(self, files: Sequence[File], then: Callable[[BaseException | None], None]) -> None:
+        self._sync(files, then)
+
+    def _sync(self, files: Sequence[File], then: Callable[[BaseException | None], None] | None) -> ThreadWork:
+        held = [file for file in files if isinstance(file, OsFile) and not file.is_closed]
+        descriptors = _held(held)
+        states = [file.state() for file in held]
+        directories = self._directories_to_sync(file.path for file in held if file.is_new)
+
+        def done(failure: BaseException | None) -> None:
+            for file in held:
+                file.let_go()
+            if failure is None:
+                for file, state in zip(held, states, strict=True):
+                    file.note_synced(state)
+                    file.entry_is_durable()
+                self.open_files.synced()
+                self._unsynced_directories.difference_update(directories)
+
+        if not directories:
+            return self._syncs.sync(descriptors, done, then)
+        return self._syncs.run(lambda: self._sync_all(descriptors, directories), done, then)
+
+    def _sync_all(self, descriptors: Sequence[tuple[int, OsFile]], directories: Sequence[str]) -> None:
+        sync_files(descriptors)
+        for directory in directories:
+            with _failed_syncs(f"the directory {directory}"):
+                self.spare.for_a_moment(partial(_sync_directory, directory))
+
+    async def read_cold(self, file: File, position: int, count: int) -> bytes:
+        assert isinstance(file, OsFile)
+        file.hold()
+        try:
+            return await self._run(lambda: file.read(position, count))
+        finally:
+            file.let_go()
+
+    async def read_runs(self, stretches: Sequence[Stretch]) -> list[RunRead]:
+        return await self._readers.read(self._within_room(stretches))
+
+    def read_cached_runs(self, stretches: Sequence[Stretch]) -> list[RunRead | None]:
+        return self._readers.read_cached(self._within_room(stretches))
+
+    def _within_room(self, stretches: Sequence[Stretch]) -> Sequence[Stretch]:
+        room = self.open_files.room_for_regions
+        if room >= len(stretches):
+            return stretches
+        return [(*each[:4], each[4] or at >= room) for at, each in enumerate(stretches)]
+
+    def close(self) -> None:
+        """Stop the threads after they finish their work."""
+        self._readers.close()
+        self._syncs.close()
+        self._pool.shutdown()
+        self.spare.close()
+
+    def close_descriptor(self, fd: int, size_bytes: int) -> None:
+        if size_bytes >= CLOSE_OFF_LOOP_BYTES:
+            with contextlib.suppress(RuntimeError):  # a region may outlive the pool
+                self._pool.submit(os.close, fd)
+                return
+        os.close(fd)
+
+    def _directories_to_sync(self, paths: Iterable[str]) -> list[str]:
+        """Return the directories to sync for new files: each file's parent, and the parent of each new directory."""
+        wanted: dict[str, None] = {}
+        for path in paths:
+            directory = os.path.dirname(os.path.abspath(path))
+            wanted[directory] = None
+            while directory in self._unsynced_directories:
+                directory = os.path.dirname(directory)
+                # The first directory that already existed may be a link, as /tmp is on macOS.
+                wanted[self.real_path(directory)] = None
+        return list(wanted)
+
+    async def _run(self, call: Callable[[], _T]) -> _T:
+        """Run `call` in the pool. A cancelled caller still waits for the thread, which may be using descriptors."""
+        future = asyncio.get_running_loop().run_in_executor(self._pool, call)
+        try:
+            return await asyncio.shield(future)
+        except asyncio.CancelledError:
+            await asyncio.wait([future])
+            if (failure := future.exception()) is not None:
+                raise failure from None
+            raise
+
+
+def _open_anew(path: str, _flags: int) -> int:
+    """Remove any leftover file, which could be a planted link, and create the file exclusively."""
+    with contextlib.suppress(FileNotFoundError):
+        os.unlink(path)
+    return os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_NOFOLLOW | os.O_CLOEXEC, FILE_MODE)
+
+
+@contextlib.contextmanager
+def _removed_on_failure(path: str) -> Iterator[None]:
+    """Remove a partly written file, which would waste space on a full disk."""
+    try:
+        yield
+    except OSError:
+        with contextlib.suppress(OSError):
+            os.unlink(path)
+        raise
+
+
+def _held(files: Sequence[OsFile]) -> list[tuple[int, OsFile]]:
+    """Hold all files and return them with their descriptors. On failure, hold none."""
+    held: list[tuple[int, OsFile]] = []
+    try:
+        for file in files:
+            held.append((file.hold(), file))  # noqa: PERF401 - a failure must release the files held so far
+    except StorageError:
+        for _, file in held:
+            file.let_go()
+        raise
+    return held
+
+
+def _sync_directory(path: str) -> None:
+    fd = os.open(path, os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW | os.O_CLOEXEC)
+    try:
+        sync_fully(fd)
+    finally:
+        os.close(fd)

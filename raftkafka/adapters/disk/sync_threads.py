@@ -1,0 +1,230 @@
+"""The threads that run syncs, at the cost of one queue operation and one wake-up of the loop per sync.
+
+Layer 4. A `concurrent.futures` pool costs a lock, two futures and three loop turns per call, which every produce would
+pay with `log.flush.policy=group`. If `_syncs.c` is compiled, plain file syncs run in workers, which never take the
+GIL; otherwise the loop and the thread contend for it twice. Invariant: started work finishes even if the caller stops
+waiting.
+
+A forked child inherits none of the threads. Pending work stays with the parent, and the child starts its own threads.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import os
+import select
+from collections.abc import Callable, Generator, Sequence
+from functools import partial
+from queue import SimpleQueue
+from threading import Thread
+from typing import Any, Final, Protocol
+
+from raftkafka.adapters.disk.device_sync import sync_content
+from raftkafka.adapters.system.forks import forget_in_child
+from raftkafka.model.errors import SyncFailedError
+from raftkafka.model.interpreter import require_suitable
+
+try:
+    require_suitable()
+    from raftkafka.compiled.io import _syncs
+    from raftkafka.compiled.io._workers import Threads
+
+    IS_COMPILED: Final = True
+except ImportError:  # not compiled for this interpreter or system
+    IS_COMPILED: Final = False  # type: ignore[misc]
+
+
+class ThreadWork(asyncio.Future[None]):
+    """Work that runs in a thread. It cannot be cancelled, so a cancelled caller still waits for it.
+
+    A failure takes precedence over the cancellation, so that a failed sync is never mistaken for one that did not
+    start.
+    """
+
+    def cancel(self, msg: Any | None = None) -> bool:
+        return False
+
+    def __await__(self) -> Generator[Any, None, None]:
+        return self._to_the_end().__await__()
+
+    async def _to_the_end(self) -> None:
+        if self.done():
+            return self.result()
+        try:
+            await asyncio.shield(self)
+        except asyncio.CancelledError:
+            await asyncio.wait([self])
+            if (failure := self.exception()) is not None:
+                raise failure from None
+            raise
+
+
+Done = Callable[[BaseException | None], None]
+"""Called on the loop with the failure, or with None on success."""
+
+REMOVED: Final = "it was removed"
+"""The node closes files before it removes them. A file that another process removed is lost at exit, despite any sync."""
+
+
+class Syncable(Protocol):
+    @property
+    def path(self) -> str: ...
+
+    @property
+    def is_closed(self) -> bool: ...
+
+
+Descriptors = Sequence[tuple[int, Syncable]]
+_Job = tuple[asyncio.AbstractEventLoop, Callable[[], None], Callable[[BaseException | None], None]]
+
+
+class SyncThreads:
+    """Up to `threads` threads, started on demand. Call all methods on the loop's thread."""
+
+    def __init__(self, threads: int, *, compiled: bool = True) -> None:
+        """With `compiled=False`, all work runs in Python threads."""
+        self._threads_max = threads
+        self._threads: list[Thread] = []
+        self._jobs: SimpleQueue[_Job | None] = SimpleQueue()
+        self._under_way = 0
+        # Not the loop's workers: these wait for the device, and finish their jobs even if the loop has closed.
+        self._syncs = Threads(threads) if IS_COMPILED and compiled else None
+        self._syncing = 0
+        self._listening: asyncio.AbstractEventLoop | None = None
+        forget_in_child(self)
+
+    def forget(self) -> None:
+        """Reset after a fork. The reader stays registered with the loop, because the parent shares its epoll instance."""
+        self._threads, self._jobs, self._under_way = [], SimpleQueue(), 0
+        self._listening, self._syncing = None, 0
+        if self._syncs is not None:
+            self._syncs = Threads(self._threads_max)
+
+    def sync(self, descriptors: Descriptors, done: Done, then: Done | None) -> ThreadWork:
+        """Sync the content of each file. Works like `run`; a failure is a `SyncFailedError`."""
+        if self._syncs is None:
+            return self.run(lambda: sync_files(descriptors), done, then)
+        loop = asyncio.get_running_loop()
+        if self._listening is not loop:
+            self._listen(loop)
+        work = ThreadWork(loop=loop)
+        job = _syncs.prepare([descriptor for descriptor, _ in descriptors])
+        self._syncs.submit(job, partial(_synced, job, work, descriptors, done, then))
+        self._syncing += 1
+        return work
+
+    def _listen(self, loop: asyncio.AbstractEventLoop | None) -> None:
+        assert self._syncs is not None
+        if self._listening is not None and not self._listening.is_closed():
+            self._listening.remove_reader(self._syncs.fileno())
+        self._listening = loop
+        if loop is not None:
+            loop.add_reader(self._syncs.fileno(), self._collect)
+
+    def _collect(self) -> None:
+        assert self._syncs is not None
+        assert self._listening is not None
+        ended = self._syncs.collect()
+        self._syncing -= len(ended)
+        # Use separate callbacks, so that an exception in one does not prevent the others.
+        for each in ended[1:]:
+            self._listening.call_soon(each)
+        for each in ended[:1]:
+            each()
+
+    def run(self, call: Callable[[], None], done: Done, then: Done | None = None) -> ThreadWork:
+        """Run `call` in a thread, then call `done` on the loop with the failure or None.
+
+        `then` is called next, in the same turn. If it is given, the future's exception counts as retrieved.
+        """
+        loop = asyncio.get_running_loop()
+        work = ThreadWork(loop=loop)
+
+        def finished(failure: BaseException | None) -> None:
+            self._under_way -= 1
+            _finish(work, failure, done, then)
+
+        self._under_way += 1
+        if self._under_way > len(self._threads) and len(self._threads) < self._threads_max:
+            # A daemon thread does not delay the exit. In a clean shutdown, `close` joins it.
+            thread = Thread(target=_work, args=(self._jobs,), name=f"sync_{len(self._threads)}", daemon=True)
+            self._threads.append(thread)
+            thread.start()
+        self._jobs.put((loop, call, finished))
+        return work
+
+    def close(self) -> None:
+        """Stop the threads after they finish all submitted work."""
+        threads, self._threads = self._threads, []
+        for _ in threads:
+            self._jobs.put(None)
+        for thread in threads:
+            thread.join()
+        if self._syncs is not None and self._listening is not None:
+            somebody = not self._listening.is_closed()
+            self._listen(None)
+            syncs, self._syncs = self._syncs, None
+            poller, ended = select.poll(), list[Callable[[], None]]()
+            poller.register(syncs, select.POLLIN)
+            while len(ended) < self._syncing:
+                poller.poll()
+                ended += syncs.collect()
+            for each in ended if somebody else ():
+                each()
+        self._syncs = None
+
+
+def _synced(job: object, work: ThreadWork, descriptors: Descriptors, done: Done, then: Done | None) -> None:
+    error, at, removed = _syncs.outcome(job)
+    failure = _failed(descriptors[at][1], os.strerror(error)) if error else None
+    for gone in removed:
+        if failure is None and not descriptors[gone][1].is_closed:
+            failure = _failed(descriptors[gone][1], REMOVED)
+    _finish(work, failure, done, then)
+
+
+def _finish(work: ThreadWork, failure: BaseException | None, done: Done, then: Done | None) -> None:
+    done(failure)
+    if failure is None:
+        work.set_result(None)
+    else:
+        work.set_exception(failure)
+    if then is not None:
+        work.exception()  # mark it as retrieved: `then` handles it
+        then(failure)
+
+
+def sync_files(descriptors: Descriptors) -> None:
+    """Sync the content of each file, in order.
+
+    Raises:
+        SyncFailedError: a sync failed; the remaining files are not synced.
+    """
+    for descriptor, file in descriptors:
+        try:
+            sync_content(descriptor)
+            removed = os.fstat(descriptor).st_nlink == 0
+        except OSError as error:
+            raise _failed(file, os.strerror(error.errno or 0)) from error
+        if removed and not file.is_closed:
+            raise _failed(file, REMOVED)
+
+
+def _failed(file: Syncable, why: str) -> SyncFailedError:
+    return SyncFailedError(f"cannot sync {file.path}: {why}")
+
+
+def _work(jobs: SimpleQueue[_Job | None]) -> None:
+    while (job := jobs.get()) is not None:
+        loop, call, finished = job
+        failure: BaseException | None = None
+        try:
+            call()
+        except BaseException as error:  # noqa: BLE001 - every exception is passed to the caller
+            failure = error
+        # If the loop has been closed, no caller is waiting.
+        with contextlib.suppress(RuntimeError):
+            loop.call_soon_threadsafe(finished, failure)
+        # An idle thread must not keep files and errors alive.
+        del job, loop, call, finished, failure

@@ -1,0 +1,1 @@
+"""Layer 4: a node's metrics for Prometheus."""

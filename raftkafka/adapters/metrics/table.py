@@ -1,0 +1,560 @@
+"""The type, labels and meaning of every metric. `/metrics` and `docs/metrics.md` are generated from this table.
+
+Layer 4. Names are part of the public interface and never change after a release. Labels never contain keys, principals
+or client ids, so clients cannot inflate the number of series. Series for topics and groups are capped.
+"""
+
+from __future__ import annotations
+
+from typing import Final, Literal
+
+from raftkafka.model.frozen import frozen
+
+
+@frozen
+class Metric:
+    """`name` is complete, as on the wire (histograms without `_bucket`, `_sum`, `_count`)."""
+
+    name: str
+    kind: Literal["counter", "gauge", "histogram"]
+    labels: tuple[str, ...]
+    meaning: str
+
+    @property
+    def unit(self) -> str:
+        """The unit, taken from the name's suffix by Prometheus convention; `1` for plain counts, as in UCUM."""
+        name = self.name.removesuffix("_total")
+        return next((unit for end, unit in _UNITS if name.endswith(end)), "1")
+
+
+_UNITS: Final = (
+    ("_seconds", "seconds"),
+    ("_bytes", "bytes"),
+    ("_bytes_in", "bytes"),
+    ("_bytes_out", "bytes"),
+    ("_records", "records"),
+    ("_records_in", "records"),
+    ("_offset", "offset"),
+    ("_watermark", "offset"),
+    ("_index", "Raft index"),
+    ("_term", "Raft term"),
+    ("_leader_id", "node id"),
+    ("_entries_behind", "entries"),
+    ("_info", "always 1"),
+    ("_is_leader", "0 or 1"),
+    ("_has_quorum", "0 or 1"),
+    ("_has_vote", "0 or 1"),
+    ("_connected", "0 or 1"),
+    ("_fenced", "0 or 1"),
+    ("_online", "0 or 1"),
+    ("_link_state", "0 or 1"),
+    ("_partition_under_replicated", "0 or 1"),
+    ("_partition_under_min_isr", "0 or 1"),
+)
+
+
+def _row(name: str, kind: Literal["counter", "gauge", "histogram"], meaning: str, *labels: str) -> Metric:
+    return Metric(name=f"raftkafka_{name}", kind=kind, labels=labels, meaning=meaning)
+
+
+CLOCK: Final = _row(
+    "clock_seconds",
+    "gauge",
+    "this node's wall clock, in seconds since the epoch; subtract its `timestamp()` to get the skew against Prometheus",
+)
+BUILD_INFO: Final = _row("build_info", "gauge", "always 1; the labels give the running version", "version")
+NODE_INFO: Final = _row("node_info", "gauge", "always 1; the labels identify this node", "cluster_id", "node_id")
+
+REQUEST_SECONDS: Final = _row(
+    "request_duration_seconds",
+    "histogram",
+    "time from reading the last byte of a request to writing its response to the socket",
+    "api",
+)
+REQUEST_ERRORS: Final = _row("request_errors_total", "counter", "responses with an error code", "api", "error")
+WAITING_REQUESTS: Final = _row("waiting_requests", "gauge", "requests that wait for replicas or for new records")
+
+CONNECTIONS: Final = _row("connections", "gauge", "open connections", "listener")
+CONNECTIONS_OPENED: Final = _row("connections_opened_total", "counter", "connections accepted", "listener")
+KAFKA_CONNECTIONS: Final = _row(
+    "kafka_connections", "gauge", "open connections of clients that use Kafka's protocol", "listener"
+)
+KAFKA_REQUESTS: Final = _row("kafka_requests_total", "counter", "requests received over Kafka's protocol", "api")
+MALFORMED_FRAMES: Final = _row(
+    "malformed_frames_total", "counter", "connections closed because of a malformed request", "listener"
+)
+
+LOGIN_FAILURES: Final = _row("login_failures_total", "counter", "failed client authentications", "listener")
+CERTIFICATE_EXPIRY: Final = _row(
+    "certificate_expiry_timestamp_seconds",
+    "gauge",
+    "expiry time of a listener's certificate, in seconds since the epoch",
+    "listener",
+)
+
+LOG_SYNC_SECONDS: Final = _row("log_sync_seconds", "histogram", "duration of a sync of partition logs to disk")
+LOG_SYNCED_FILES: Final = _row("log_synced_files_total", "counter", "partition log files synced to disk")
+LOOP_DELAY_SECONDS: Final = _row(
+    "event_loop_delay_seconds", "histogram", "how late a timer fired, which shows how long the event loop was blocked"
+)
+BACKGROUND_FAILURES: Final = _row(
+    "background_failures_total",
+    "counter",
+    "unexpected exceptions in background tasks, by the unit that they stop",
+    "task",
+    "unit",
+)
+
+RAFT_COMMIT_SECONDS: Final = _row(
+    "raft_commit_seconds", "histogram", "time from a Raft proposal on this node to its result"
+)
+RAFT_SYNC_SECONDS: Final = _row("raft_sync_seconds", "histogram", "duration of a sync of the Raft journal to disk")
+RAFT_TERM: Final = _row("raft_term", "gauge", "Raft's current term")
+RAFT_IS_LEADER: Final = _row("raft_is_leader", "gauge", "1 on the Raft leader, which is also the controller")
+RAFT_LEADER_ID: Final = _row("raft_leader_id", "gauge", "node id of the Raft leader; -1 when none is known")
+RAFT_COMMIT_INDEX: Final = _row("raft_commit_index", "gauge", "last Raft index known to be committed")
+RAFT_APPLIED_INDEX: Final = _row("raft_applied_index", "gauge", "last Raft index applied to the metadata image")
+
+RAFT_LAST_INDEX: Final = _row("raft_last_index", "gauge", "Raft index of the newest entry in this node's log")
+RAFT_HAS_QUORUM: Final = _row(
+    "raft_has_quorum",
+    "gauge",
+    "1 while this node is a Raft leader in contact with a majority, or is in contact with the leader",
+)
+RAFT_LEADER_SILENCE: Final = _row(
+    "raft_leader_silence_seconds", "gauge", "time since the last message from the Raft leader; 0 on the leader"
+)
+RAFT_BACKOFF: Final = _row(
+    "raft_backoff_seconds",
+    "gauge",
+    "largest time that this node adds to a timeout because it or a peer stalls repeatedly; 0 in a healthy cluster",
+)
+RAFT_LEADER_CHANGES: Final = _row("raft_leader_changes_total", "counter", "Raft leader changes seen by this node")
+RAFT_VOTERS: Final = _row("raft_voters", "gauge", "size of the current voter set, according to this node's log")
+RAFT_VOTER_HAS_VOTE: Final = _row(
+    "raft_voter_has_vote",
+    "gauge",
+    "1 while this voter's vote counts: it is connected and still has the Raft directory that it joined with; on the Raft leader only",
+    "voter",
+)
+RAFT_OBSERVERS: Final = _row("raft_observers", "gauge", "non-voting nodes connected to this node")
+RAFT_PEER_CONNECTED: Final = _row("raft_peer_connected", "gauge", "1 while this voter or observer is connected", "peer")
+RAFT_PEER_BEHIND: Final = _row(
+    "raft_peer_entries_behind", "gauge", "entries that this peer has not acknowledged; on the Raft leader only", "peer"
+)
+
+CLUSTER_BROKERS: Final = _row("cluster_brokers", "gauge", "registered brokers; on the controller only", "state")
+CLUSTER_TOPICS: Final = _row("cluster_topics", "gauge", "topics; on the controller only")
+CLUSTER_PARTITIONS: Final = _row("cluster_partitions", "gauge", "partitions of all topics; on the controller only")
+CLUSTER_LEADERLESS: Final = _row(
+    "cluster_partitions_without_leader", "gauge", "partitions without a leader; on the controller only"
+)
+CLUSTER_RISKS: Final = _row(
+    "cluster_risks",
+    "gauge",
+    "the risks that `rk cluster status` lists: what has `stopped`, is `at_risk` if any one node stops now, or deserves a "
+    "`warning`; all are 0 in a healthy cluster; on the controller only",
+    "kind",
+    "severity",
+)
+CLUSTER_MOVED: Final = _row(
+    "cluster_partitions_off_preferred_leader",
+    "gauge",
+    "partitions whose leader is not the preferred (first) replica; on the controller only",
+)
+
+LOG_DIRECTORY_ONLINE: Final = _row(
+    "log_directory_online",
+    "gauge",
+    "1 while this log directory is usable; 0 if it is missing or has failed since the node started",
+    "directory",
+)
+LOG_DIRECTORY_SIZE: Final = _row(
+    "log_directory_size_bytes", "gauge", "size of the logs in this log directory", "directory"
+)
+LOG_DIRECTORY_FREE: Final = _row(
+    "log_directory_free_bytes", "gauge", "space available to the node on this log directory's file system", "directory"
+)
+LOG_DIRECTORY_CAPACITY: Final = _row(
+    "log_directory_capacity_bytes", "gauge", "size of this log directory's file system", "directory"
+)
+OFFLINE_LOG_DIRECTORIES: Final = _row("offline_log_directories", "gauge", "log directories that are not online")
+
+LEADER_ELECTIONS: Final = _row("leader_elections_total", "counter", "partition leaders chosen by this controller")
+ISR_SHRINKS: Final = _row("isr_shrinks_total", "counter", "replicas removed from an ISR by this leader")
+ISR_EXPANDS: Final = _row("isr_expands_total", "counter", "replicas added to an ISR by this leader")
+
+QUOTA_THROTTLES: Final = _row("quota_throttles_total", "counter", "requests that exceeded a client quota", "quota")
+QUOTA_THROTTLE_SECONDS: Final = _row(
+    "quota_throttle_seconds_total", "counter", "time for which connections were throttled by client quotas", "quota"
+)
+
+FETCH_MEMORY: Final = _row(
+    "fetch_memory_bytes", "gauge", "memory reserved for fetched records, by `consumers` or `followers`", "share"
+)
+FETCH_MEMORY_MAX: Final = _row("fetch_memory_max_bytes", "gauge", "a share of `fetch.memory.max.bytes`", "share")
+FETCH_MEMORY_WAITING: Final = _row("fetch_memory_waiting_requests", "gauge", "fetches that wait for memory", "share")
+FETCH_MEMORY_WAITS: Final = _row("fetch_memory_waits_total", "counter", "fetches that had to wait for memory", "share")
+FETCH_PACED: Final = _row(
+    "fetch_paced_total", "counter", "fetches after which a librdkafka consumer was delayed by `fetch.pacing.enable`"
+)
+FETCH_PACING_SECONDS: Final = _row(
+    "fetch_pacing_seconds_total", "counter", "time for which librdkafka consumers were delayed by `fetch.pacing.enable`"
+)
+
+FENCED: Final = _row("broker_fenced", "gauge", "1 while this broker is fenced and cannot lead partitions")
+PARTITIONS: Final = _row("partitions", "gauge", "replicas on this node")
+LEADER_PARTITIONS: Final = _row("leader_partitions", "gauge", "partitions that this node leads")
+UNDER_REPLICATED: Final = _row(
+    "under_replicated_partitions", "gauge", "partitions led by this node whose ISR is smaller than their replica set"
+)
+UNDER_MIN_ISR: Final = _row(
+    "under_min_isr_partitions",
+    "gauge",
+    "partitions led by this node with fewer replicas in sync than `min.insync.replicas`: acks=all is refused",
+)
+LEADERLESS: Final = _row(
+    "partitions_without_leader",
+    "gauge",
+    "replicas on this node whose partition has no leader, according to this node's metadata",
+)
+OFFLINE_REPLICAS: Final = _row("offline_replicas", "gauge", "replicas on this node that are offline after a failure")
+UNEXPORTED: Final = _row(
+    "partitions_without_series", "gauge", "replicas beyond the first 2000, which the partition metrics leave out"
+)
+
+GROUPS: Final = _row("groups", "gauge", "groups that this node coordinates, share groups included", "state")
+GROUPS_LOADING: Final = _row(
+    "group_partitions_loading",
+    "gauge",
+    "partitions of `__consumer_offsets` that this node is loading as their new coordinator",
+)
+GROUP_MEMBERS: Final = _row("group_members", "gauge", "members of all groups that this node coordinates")
+GROUP_REBALANCES: Final = _row("group_rebalances_total", "counter", "group rebalances completed by this coordinator")
+OFFSET_COMMITS: Final = _row(
+    "offset_commits_total", "counter", "offsets committed through this node, counted once per partition"
+)
+
+GROUP_OFFSETS_UNEXPORTED: Final = _row(
+    "group_offsets_without_series",
+    "gauge",
+    "committed offsets that are not exported because the limit of 2000 is reached, or the group id exceeds 255 characters",
+)
+COMMITTED_OFFSET: Final = _row(
+    "group_committed_offset",
+    "gauge",
+    "the group's committed offset; on its coordinator only",
+    *("group", "topic", "partition"),
+)
+GROUP_LAG: Final = _row(
+    "group_lag_records",
+    "gauge",
+    "records between the committed offset and the high watermark; only if the coordinator has a replica of the partition",
+    *("group", "topic", "partition"),
+)
+
+SHARE_SESSIONS: Final = _row("share_sessions", "gauge", "members of share groups that fetch from this node")
+SHARE_PARTITIONS: Final = _row(
+    "share_partitions_loaded", "gauge", "pairs of a share group and a partition whose records this node delivers"
+)
+SHARE_OUTCOMES: Final = _row(
+    "share_group_records_total",
+    "counter",
+    "records in partitions led by this node, by how a delivery ended: accepted, rejected, released, timed_out or "
+    "abandoned (the member left); exhausted counts those of the last three that reached the delivery limit",
+    *("group", "outcome"),
+)
+DEAD_LETTERS: Final = _row(
+    "share_group_dead_letters_total", "counter", "dead letters written for partitions led by this node", "group"
+)
+BLOCKED_LETTERS: Final = _row(
+    "share_group_dead_letters_blocked",
+    "gauge",
+    "failed records in partitions led by this node that wait because the last attempt to write their letters failed",
+    "group",
+)
+SHARE_OFFSETS_UNEXPORTED: Final = _row(
+    "share_group_offsets_without_series",
+    "gauge",
+    "start offsets that are not exported because the limit of 2000 is reached, or the group id exceeds 255 characters",
+)
+OF_SHARE_PARTITIONS: Final = tuple(
+    [
+        _row(f"share_group_{name}", "gauge", meaning, "group", "topic", "partition")
+        for name, meaning in (
+            ("start_offset", "the offset below which a share group has finished all records; on its coordinator only"),
+            ("next_offset", "the first offset that was not delivered when the group's state was last stored"),
+            ("unfinished_records", "records below the next offset that are neither accepted nor given up"),
+            ("archiving_records", "unfinished records that have failed and wait for their dead letters"),
+            (
+                "lag_records",
+                "records in the log that the group has not finished; only if the coordinator has a replica",
+            ),
+        )
+    ]
+)
+
+OPEN_TRANSACTIONS: Final = _row("open_transactions", "gauge", "open transactions that this node coordinates")
+OLDEST_TRANSACTION: Final = _row(
+    "oldest_open_transaction_seconds",
+    "gauge",
+    "age of the oldest open transaction that this node coordinates; 0 if there is none",
+)
+HANGING_TRANSACTIONS: Final = _row(
+    "partitions_with_hanging_transaction",
+    "gauge",
+    "partitions led by this node with a hanging transaction: one that is still open several seconds after "
+    "`transaction.max.timeout.ms`",
+)
+TRANSACTIONS_ENDED: Final = _row(
+    "transactions_ended_total",
+    "counter",
+    "transactions that this node has ended as their coordinator: committed, aborted or timed_out",
+    "outcome",
+)
+
+LINK_STATE: Final = _row(
+    "link_state", "gauge", "1 for the state of a link: active, paused or promoted", "link", "state"
+)
+LINK_TOPICS: Final = _row(
+    "link_topics",
+    "gauge",
+    "topics of a link that are copying, stopped, promoting, forcing or promoted",
+    "link",
+    "state",
+)
+LINK_SILENCE: Final = _row(
+    "link_source_silence_seconds",
+    "gauge",
+    "time since the source of an active link last answered this controller, or since the controller began to ask",
+    "link",
+)
+LINK_PROBLEMS: Final = _row(
+    "link_problems", "gauge", "problems that `rk link status` reports for a link and its topics", "link"
+)
+LINK_LAG: Final = _row(
+    "link_lag_records", "gauge", "offsets that a link has yet to copy, in the topics whose lag is known", "link"
+)
+LINK_UNKNOWN_LAGS: Final = _row(
+    "link_topics_with_unknown_lag",
+    "gauge",
+    "mirrored topics with a partition whose end is unknown on either side",
+    "link",
+)
+LINK_TOPIC_LAG: Final = _row(
+    "link_topic_lag_records",
+    "gauge",
+    "offsets between the high watermarks of a mirrored topic and the last end offsets seen at its source",
+    *("link", "topic"),
+)
+LINK_TOPICS_UNEXPORTED: Final = _row(
+    "link_topics_without_series",
+    "gauge",
+    "mirrored topics whose lag is not exported because 2000 others lag as much or more",
+)
+
+# Only on nodes with a ZooKeeper port. Its connections are counted under the listener ZOOKEEPER.
+ZOOKEEPER_REQUEST_SECONDS: Final = _row(
+    "zookeeper_request_duration_seconds",
+    "histogram",
+    "time from starting a ZooKeeper request to writing its response to the socket",
+    "operation",
+)
+ZOOKEEPER_REQUEST_ERRORS: Final = _row(
+    "zookeeper_request_errors_total", "counter", "error responses to ZooKeeper clients", "operation", "error"
+)
+ZOOKEEPER_EXPIRED: Final = _row(
+    "zookeeper_sessions_expired_total", "counter", "ZooKeeper sessions that this controller expired after their timeout"
+)
+ZOOKEEPER_OUTSTANDING: Final = _row(
+    "zookeeper_outstanding_requests", "gauge", "ZooKeeper requests on this node that are waiting for a response"
+)
+ZOOKEEPER_WATCHES: Final = _row(
+    "zookeeper_watches", "gauge", "watched paths, summed over this node's ZooKeeper connections"
+)
+ZOOKEEPER_SESSIONS: Final = _row("zookeeper_sessions", "gauge", "ZooKeeper sessions in the whole cluster")
+ZOOKEEPER_NODES: Final = _row("zookeeper_nodes", "gauge", "stored znodes, including those that raftkafka creates")
+ZOOKEEPER_EPHEMERALS: Final = _row("zookeeper_ephemeral_nodes", "gauge", "ephemeral znodes")
+ZOOKEEPER_BYTES: Final = _row("zookeeper_tree_bytes", "gauge", "size of the stored znodes; the limit is 64 MiB")
+SPANS_EXPORTED: Final = _row("trace_spans_exported_total", "counter", "spans accepted by the trace collector")
+SPANS_DROPPED: Final = _row(
+    "trace_spans_dropped_total",
+    "counter",
+    "spans dropped because the export failed or the export queue was full",
+    "reason",
+)
+OF_ZOOKEEPER: Final = (
+    ZOOKEEPER_REQUEST_SECONDS,
+    ZOOKEEPER_REQUEST_ERRORS,
+    ZOOKEEPER_EXPIRED,
+    ZOOKEEPER_OUTSTANDING,
+    ZOOKEEPER_WATCHES,
+    ZOOKEEPER_SESSIONS,
+    ZOOKEEPER_NODES,
+    ZOOKEEPER_EPHEMERALS,
+    ZOOKEEPER_BYTES,
+)
+
+OF_PARTITIONS: Final = (
+    _row("partition_is_leader", "gauge", "1 if this node leads the partition", "topic", "partition"),
+    _row("partition_log_start_offset", "gauge", "first retained offset", "topic", "partition"),
+    _row("partition_high_watermark", "gauge", "offset below which consumers may read", "topic", "partition"),
+    _row("partition_log_end_offset", "gauge", "offset that the next record gets", "topic", "partition"),
+    _row("partition_size_bytes", "gauge", "size of the segments on disk", "topic", "partition"),
+    _row("partition_replicas", "gauge", "replicas assigned", "topic", "partition"),
+    _row("partition_isr_size", "gauge", "in-sync replicas, as seen by this node", "topic", "partition"),
+    _row(
+        "partition_under_replicated",
+        "gauge",
+        "1 on the leader while the ISR is smaller than the replica set",
+        "topic",
+        "partition",
+    ),
+    _row("partition_under_min_isr", "gauge", "1 on the leader while acks=all is refused", "topic", "partition"),
+    _row(
+        "partition_bytes_in_total",
+        "counter",
+        "bytes appended to this replica since the node started",
+        "topic",
+        "partition",
+    ),
+    _row(
+        "partition_records_in_total",
+        "counter",
+        "records appended to this replica since the node started",
+        "topic",
+        "partition",
+    ),
+    _row("partition_bytes_out_total", "counter", "bytes served to consumers and followers", "topic", "partition"),
+)
+
+METRICS: Final = (
+    BUILD_INFO,
+    NODE_INFO,
+    CLOCK,
+    REQUEST_SECONDS,
+    REQUEST_ERRORS,
+    WAITING_REQUESTS,
+    CONNECTIONS,
+    CONNECTIONS_OPENED,
+    KAFKA_CONNECTIONS,
+    KAFKA_REQUESTS,
+    MALFORMED_FRAMES,
+    LOGIN_FAILURES,
+    CERTIFICATE_EXPIRY,
+    LOG_SYNC_SECONDS,
+    LOG_SYNCED_FILES,
+    LOOP_DELAY_SECONDS,
+    BACKGROUND_FAILURES,
+    RAFT_COMMIT_SECONDS,
+    RAFT_SYNC_SECONDS,
+    RAFT_HAS_QUORUM,
+    RAFT_TERM,
+    RAFT_IS_LEADER,
+    RAFT_LEADER_ID,
+    RAFT_LEADER_SILENCE,
+    RAFT_BACKOFF,
+    RAFT_LEADER_CHANGES,
+    RAFT_LAST_INDEX,
+    RAFT_COMMIT_INDEX,
+    RAFT_APPLIED_INDEX,
+    RAFT_VOTERS,
+    RAFT_VOTER_HAS_VOTE,
+    RAFT_OBSERVERS,
+    RAFT_PEER_CONNECTED,
+    RAFT_PEER_BEHIND,
+    CLUSTER_BROKERS,
+    CLUSTER_TOPICS,
+    CLUSTER_PARTITIONS,
+    CLUSTER_LEADERLESS,
+    CLUSTER_MOVED,
+    CLUSTER_RISKS,
+    LEADER_ELECTIONS,
+    ISR_SHRINKS,
+    ISR_EXPANDS,
+    QUOTA_THROTTLES,
+    QUOTA_THROTTLE_SECONDS,
+    FETCH_MEMORY,
+    FETCH_MEMORY_MAX,
+    FETCH_MEMORY_WAITING,
+    FETCH_MEMORY_WAITS,
+    FETCH_PACED,
+    FETCH_PACING_SECONDS,
+    FENCED,
+    LOG_DIRECTORY_ONLINE,
+    LOG_DIRECTORY_SIZE,
+    LOG_DIRECTORY_FREE,
+    LOG_DIRECTORY_CAPACITY,
+    OFFLINE_LOG_DIRECTORIES,
+    PARTITIONS,
+    LEADER_PARTITIONS,
+    UNDER_REPLICATED,
+    UNDER_MIN_ISR,
+    LEADERLESS,
+    OFFLINE_REPLICAS,
+    UNEXPORTED,
+    GROUPS,
+    GROUP_MEMBERS,
+    GROUPS_LOADING,
+    GROUP_REBALANCES,
+    OFFSET_COMMITS,
+    GROUP_OFFSETS_UNEXPORTED,
+    COMMITTED_OFFSET,
+    GROUP_LAG,
+    SHARE_SESSIONS,
+    SHARE_PARTITIONS,
+    SHARE_OUTCOMES,
+    DEAD_LETTERS,
+    BLOCKED_LETTERS,
+    SHARE_OFFSETS_UNEXPORTED,
+    *OF_SHARE_PARTITIONS,
+    OPEN_TRANSACTIONS,
+    OLDEST_TRANSACTION,
+    HANGING_TRANSACTIONS,
+    TRANSACTIONS_ENDED,
+    LINK_STATE,
+    LINK_TOPICS,
+    LINK_SILENCE,
+    LINK_PROBLEMS,
+    LINK_LAG,
+    LINK_UNKNOWN_LAGS,
+    LINK_TOPIC_LAG,
+    LINK_TOPICS_UNEXPORTED,
+    *OF_ZOOKEEPER,
+    SPANS_EXPORTED,
+    SPANS_DROPPED,
+    *OF_PARTITIONS,
+)
+
+_PREAMBLE: Final = """\
+# Metrics
+
+Every node serves these metrics in the Prometheus text format, by default at `http://127.0.0.1:9644/metrics` (`http.listener`).
+It also serves the standard `process_*` metrics. Counters reset when the node restarts. [ops](../ops/README.md) has alerts and dashboards.
+
+A node exports series for at most 2000 partitions, 2000 committed offsets, 2000 start offsets of share groups and 2000 mirrored topics. The
+`*_without_series` metrics count the rest. The series of a deleted topic or group disappear at the next scrape. Apart from
+the names of topics, groups and links, no label contains client input, such as a client id or a principal.
+
+Only the controller exports the series of [links](links.md). A promoted link keeps only its state and its counts of topics.
+
+A node counts the records and dead letters of at most 250 share groups separately, and those of the others under `group=""`.
+These counters stay for an hour after the group last used the node.
+
+This page is generated: `python -m raftkafka.adapters.metrics.table > docs/metrics.md`.
+
+| metric | type | unit | labels | meaning |
+|---|---|---|---|---|
+"""
+
+
+def page() -> str:
+    """The text of `docs/metrics.md`."""
+    return _PREAMBLE + "".join(
+        f"| `{metric.name}` | {metric.kind} | {metric.unit} | {', '.join(metric.labels)} | {metric.meaning} |\n"
+        for metric in METRICS
+    )
+
+
+if __name__ == "__main__":
+    print(page(), end="")  # noqa: T201 - its output is the page

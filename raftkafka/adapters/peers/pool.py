@@ -1,0 +1,223 @@
+"""Implements `ports.peer.Peers`: sends this node's requests to other nodes over the native protocol.
+
+Layer 4. Invariants: there is one connection per node and purpose, mutually authenticated before the first request;
+concurrent callers share one connection attempt; the wait for an unresponsive node is bounded.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from asyncio.tasks import sleep
+from collections.abc import Callable
+from ssl import SSLContext
+from typing import Final
+
+from raftkafka.adapters.peers.connection import PeerConnection
+from raftkafka.adapters.peers.patient_timeout import EXTENSION_MAX_S, PatientTimeout
+from raftkafka.adapters.peers.sliced_connection import SlicedConnection
+from raftkafka.client.connection.connection import (
+    Connection,
+    ConnectionClosedError,
+    ConnectionFailedError,
+    NodeCredentials,
+    RequestTimedOutError,
+)
+from raftkafka.model.api import Request, Response
+from raftkafka.model.api.cluster import ApiVersions
+from raftkafka.model.errors import ApiError
+from raftkafka.model.ids import NodeId
+from raftkafka.ports.peer import FETCH, LISTS_PARTITIONS, PeerUnavailableError
+from raftkafka.ports.tls import Tls
+from raftkafka.wire.busy_poll import BusyPoll
+
+BACKOFF_MIN_S: Final = 0.02
+BACKOFF_MAX_S: Final = 0.5
+
+
+class _PeerConnection:
+    """The connection to one node for one purpose, and its state."""
+
+    __slots__ = ("address", "connection", "failures", "not_before", "opening")
+
+    def __init__(self) -> None:
+        self.connection: Connection | None = None
+        self.address: tuple[str, int] | None = None
+        self.opening: asyncio.Task[Connection] | None = None
+        self.failures = 0
+        self.not_before = 0.0
+
+
+class NodePeers:
+    """`resolve` gives the inter-broker address of a node in the metadata image, None for an unknown node.
+
+    `slack_s` lengthens every timeout for a node that is slow (ADR 38). A node that `is_foreign` gets no requests. A
+    follower connects only to a leader that Raft `vouches_for`, because a response can truncate its log (ADR 48).
+    """
+
+    def __init__(
+        self,
+        *,
+        node_id: NodeId,
+        cluster_secret: bytes,
+        resolve: Callable[[NodeId], tuple[str, int] | None],
+        client_id: str,
+        connect_timeout_s: float = 2.0,
+        cluster_id: Callable[[], str] = lambda: "",
+        slack_s: Callable[[NodeId], float] = lambda _: 0.0,
+        busy_poll: BusyPoll | None = None,
+        tls: Tls | None = None,
+        is_foreign: Callable[[NodeId], bool] = lambda _: False,
+        vouches_for: Callable[[NodeId], bool] = lambda _: True,
+    ) -> None:
+        self._is_foreign = is_foreign
+        self._vouches_for = vouches_for
+        self._node_id = node_id
+        self._tls = tls
+        self._slack_s = slack_s
+        self._secret = cluster_secret
+        self._cluster_id = cluster_id
+        self._resolve = resolve
+        self._client_id = client_id
+        self._connect_timeout_s = connect_timeout_s
+        self._busy_poll = busy_poll
+        self._connections: dict[tuple[NodeId, str], _PeerConnection] = {}
+        self._closed = False
+
+    async def request(
+        self, node_id: NodeId, request: Request, *, timeout_s: float, purpose: str = "control"
+    ) -> Response:
+        """See `ports.peer.Peers.request`. An error in place of a response is raised as ApiError."""
+        try:
+            async with self._timeout(node_id, timeout_s):
+                connection = await self._connection(node_id, purpose)
+                sent_at = asyncio.get_running_loop().time()
+                try:
+                    return await connection.request(request, timeout_s=timeout_s + EXTENSION_MAX_S)
+                except (asyncio.CancelledError, RequestTimedOutError):
+                    # uvloop's clock counts whole milliseconds, so the previous response often has the same time.
+                    if connection.last_received_at <= sent_at and self._overdue(sent_at, timeout_s):
+                        # No byte has arrived since the request, so the node may be suspended. Reconnect to find out.
+                        connection.abort()
+                    raise
+        except TimeoutError as error:
+            raise PeerUnavailableError(f"node {node_id} did not answer within {timeout_s:g} s") from error
+        except (ConnectionFailedError, ConnectionClosedError, RequestTimedOutError) as error:
+            raise PeerUnavailableError(f"node {node_id}: {error}") from error
+
+    def _timeout(self, node_id: NodeId, base_s: float) -> PatientTimeout:
+        return PatientTimeout(base_s, lambda: self._slack_s(node_id))
+
+    @staticmethod
+    def _overdue(sent_at: float, timeout_s: float) -> bool:
+        return asyncio.get_running_loop().time() - sent_at >= timeout_s / 2
+
+    async def probe(self, node_id: NodeId, *, timeout_s: float) -> bool:
+        """Return True if the node answers ApiVersions on a new connection in time.
+
+        A successful connect is not enough: the kernel accepts connections for a suspended process.
+        """
+        address = self._resolve(node_id)
+        if address is None or self._is_foreign(node_id):
+            return False
+        connection: Connection | None = None
+        try:
+            async with self._timeout(node_id, timeout_s):
+                longest_s = timeout_s + EXTENSION_MAX_S
+                connection = await Connection.open(
+                    *address,
+                    client_id=self._client_id,
+                    connect_timeout_s=longest_s,
+                    tls=self._client_tls(),
+                    in_a_hurry=True,
+                )
+                await connection.request(ApiVersions(), timeout_s=longest_s)
+        except (TimeoutError, ConnectionFailedError, ConnectionClosedError, RequestTimedOutError, ApiError):
+            return False
+        else:
+            return True
+        finally:
+            if connection is not None:
+                connection.abort()
+
+    def _client_tls(self) -> SSLContext | None:
+        return None if self._tls is None else self._tls.client_context()
+
+    async def close(self) -> None:
+        self._closed = True
+        peers, self._connections = list(self._connections.values()), {}
+        for peer in peers:
+            if peer.opening is not None:
+                peer.opening.cancel()
+                await asyncio.wait([peer.opening])
+            if peer.connection is not None:
+                peer.connection.abort()
+
+    async def _connection(self, node_id: NodeId, name: str) -> Connection:
+        if self._closed:
+            raise ConnectionClosedError("this node is stopping")
+        address = self._resolve(node_id)
+        if address is None:
+            raise ConnectionFailedError("its address is not known")
+        if self._is_foreign(node_id):
+            raise ConnectionFailedError("it has another history of the cluster")
+        peer = self._connections.setdefault((node_id, name), _PeerConnection())
+        connection = peer.connection
+        if connection is not None and not connection.closed and peer.address == address:
+            return connection
+        if name.startswith(FETCH) and not self._vouches_for(node_id):
+            raise ConnectionFailedError("its history is not known yet")
+        if peer.opening is None:
+            kind = SlicedConnection if name in LISTS_PARTITIONS else PeerConnection
+            peer.opening = asyncio.create_task(self._open(peer, kind, node_id, address))
+            # Retrieve the exception here too: every caller may time out before the attempt fails.
+            peer.opening.add_done_callback(lambda task: task.cancelled() or task.exception())
+        # Shield the attempt: one caller's timeout must not cancel it for the others.
+        opening = peer.opening
+        try:
+            return await asyncio.shield(opening)
+        except asyncio.CancelledError:
+            task = asyncio.current_task()
+            if opening.cancelled() and (task is None or not task.cancelling()):
+                raise ConnectionClosedError("this node is stopping") from None
+            raise
+
+    async def _open(
+        self, peer: _PeerConnection, kind: type[Connection], node_id: NodeId, address: tuple[str, int]
+    ) -> Connection:
+        loop = asyncio.get_running_loop()
+        try:
+            await sleep(max(0.0, peer.not_before - loop.time()))
+            if peer.connection is not None:
+                peer.connection.abort()
+                peer.connection = None
+            connection = await self._log_in(kind, node_id, *address)
+        except ConnectionFailedError:
+            peer.not_before = loop.time() + min(BACKOFF_MAX_S, BACKOFF_MIN_S * 2 ** min(peer.failures, 10))
+            peer.failures += 1
+            raise
+        else:
+            peer.failures = 0
+            peer.connection, peer.address = connection, address
+            return connection
+        finally:
+            peer.opening = None
+
+    async def _log_in(self, kind: type[Connection], node_id: NodeId, host: str, port: int) -> Connection:
+        try:
+            async with self._timeout(node_id, self._connect_timeout_s):
+                return await kind.open(
+                    host,
+                    port,
+                    client_id=self._client_id,
+                    connect_timeout_s=self._connect_timeout_s + EXTENSION_MAX_S,
+                    node_auth=NodeCredentials(
+                        node_id=self._node_id, secret=self._secret, expected=node_id, cluster_id=self._cluster_id()
+                    ),
+                    busy_poll=self._busy_poll,
+                    tls=self._client_tls(),
+                    in_a_hurry=True,
+                )
+        except TimeoutError as error:
+            raise ConnectionFailedError(
+                f"cannot connect to {host}:{port}: no answer within {self._connect_timeout_s:g} s"
+            ) from error

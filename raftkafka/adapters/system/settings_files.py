@@ -1,0 +1,48 @@
+"""Reads settings files with what layer 0 lacks: this process's variables and files, and the mapping rules. Layer 4."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from types import MappingProxyType
+from typing import Final
+
+from raftkafka.adapters.system.surroundings import OsSurroundings
+from raftkafka.model.settings.findings import Finding
+from raftkafka.model.settings.lint import lint
+from raftkafka.model.settings.load import Loaded, load
+from raftkafka.model.settings.reading import Reading
+from raftkafka.model.settings.values import Settings
+from raftkafka.security.principals import notes_on, parse_rules
+
+
+def _check_rules(text: str) -> list[str]:
+    parse_rules(text)
+    return notes_on(text)
+
+
+_CHECKS: Final = {"ssl.principal.mapping.rules": _check_rules}
+
+
+def load_file(content: bytes, *, source: str, overrides: Mapping[str, str] = MappingProxyType({})) -> Loaded:
+    """The settings of a node on this machine. Raises UnusableSettingsError."""
+    return load(content, source=source, overrides=overrides, surroundings=OsSurroundings(), checks=_CHECKS)
+
+
+def read_pairs(
+    pairs: Mapping[str, str], *, origins: Mapping[str, str], defaults: Settings, surroundings: OsSurroundings
+) -> Reading:
+    """Settings that come from no single file. `origins` name the source of each key in messages."""
+    return Reading(
+        "",
+        source="settings",
+        overrides=pairs,
+        origins=origins,
+        defaults=defaults,
+        surroundings=surroundings,
+        checks=_CHECKS,
+    )
+
+
+def lint_files(files: Sequence[tuple[str, bytes]]) -> list[Finding]:
+    """The findings for these (name, content) pairs, which may belong to other machines."""
+    return lint(files, OsSurroundings(), _CHECKS)

@@ -1,0 +1,1 @@
+"""Layer 4: TLS for accepted connections."""

@@ -1,0 +1,156 @@
+"""Decrypts what a socket receives, and encrypts what it sends. It knows no event loop and never blocks. Layer 4.
+
+`_tls.Stream` is the compiled twin, which the workers can use too (ADR 42). In both, OpenSSL does not read the socket
+itself: it would not return for as long as a peer sends records without content, such as key updates.
+"""
+
+from __future__ import annotations
+
+import errno
+import os
+import socket
+import ssl
+from contextlib import suppress
+from typing import Final, TypeAlias
+
+from raftkafka.model.interpreter import require_suitable
+
+try:
+    require_suitable()
+    from raftkafka.compiled.io import _tls
+
+    IS_COMPILED = True
+except ImportError:  # not compiled for this interpreter or system, or Python hides the functions of its OpenSSL
+    IS_COMPILED = False
+
+Buffer = bytes | bytearray | memoryview
+TlsStream: TypeAlias = "PythonStream | _tls.Stream"
+
+PIECE_BYTES: Final = 64 << 10
+"""The size of one read from the socket, and of one write. OpenSSL's buffers for them never shrink."""
+KEPT_MAX_BYTES: Final = 256 << 10
+"""A peer that provokes alerts without reading them is cut off."""
+
+
+def open_stream(connection: socket.socket, context: ssl.SSLContext) -> TlsStream:
+    if not IS_COMPILED:
+        return PythonStream(connection, context)
+    return _tls.Stream(
+        connection.fileno(), lambda: context.wrap_bio(ssl.MemoryBIO(), ssl.MemoryBIO(), server_side=True)
+    )
+
+
+class PythonStream:
+    """The server's end of a connection. Methods raise OSError, which includes `ssl.SSLError`.
+
+    The public attributes are read-only.
+    """
+
+    __slots__ = (
+        "_error", "_incoming", "_is_over", "_kept", "_outgoing", "_socket", "_uncounted", "has_ended", "has_more", "tls",
+    )  # fmt: skip
+
+    cipher: Final = None
+    """What the workers need to use a compiled stream (`_cipher.h`)."""
+
+    def __init__(self, connection: socket.socket, context: ssl.SSLContext) -> None:
+        self._socket = connection
+        self._incoming, self._outgoing = ssl.MemoryBIO(), ssl.MemoryBIO()
+        self.tls = context.wrap_bio(self._incoming, self._outgoing, server_side=True)
+        self._kept = b""  # encrypted, but not yet accepted by the socket
+        self._uncounted = 0  # plain bytes that are encrypted, but that `send` has not reported as sent
+        self._is_over = False
+        self._error: OSError | None = None
+        self.has_more = True
+        """Whether `receive` may have something to report although the socket is not readable."""
+        self.has_ended = False
+        """Whether the peer has closed, and an earlier `receive` has returned the last bytes that it sent."""
+
+    def shake_hands(self) -> None:
+        """Take the next step. It raises `ssl.SSLWantReadError` unless that is the last. The caller then calls `flush`."""
+        with suppress(BlockingIOError):
+            if not self._fill():
+                raise ConnectionResetError("the peer has closed the connection")
+        self.tls.do_handshake()
+
+    def _fill(self) -> int:
+        return self._incoming.write(self._socket.recv(PIECE_BYTES))
+
+    def receive(self, buffer: memoryview, /) -> int:
+        """Decrypt into `buffer`, which must not be empty, and return the number of bytes.
+
+        The end of the stream or a failure is reported only after the bytes before it. They may be requests with acks=0.
+        """
+        filled = 0 if self._is_over else self._decrypt(buffer)
+        if self._outgoing.pending:
+            self._answer_peer()
+        self.has_more = filled == len(buffer) or (self._is_over and filled > 0)
+        if self._is_over and not filled:
+            if self._error is not None:
+                raise self._error
+            self.has_ended = True
+        return filled
+
+    def _decrypt(self, buffer: memoryview) -> int:
+        filled, must_fill = 0, not self.has_more
+        try:
+            while True:
+                before, received = filled, self._fill() if must_fill else PIECE_BYTES
+                self._is_over, must_fill = not received, True
+                with suppress(ssl.SSLWantReadError):
+                    while filled < len(buffer) and not self._is_over:
+                        # Each call returns one record at most.
+                        count: int = self.tls.read(len(buffer) - filled, buffer[filled:])  # type: ignore[assignment]
+                        self._is_over = not count
+                        filled += count
+                # Small records cost far more per byte than large ones, so they get only one read from the socket.
+                is_bulk = received == PIECE_BYTES and filled - before >= PIECE_BYTES // 2
+                if self._is_over or filled == len(buffer) or not is_bulk:
+                    break
+        except BlockingIOError:
+            pass
+        except ssl.SSLZeroReturnError:
+            self._is_over = True
+        except OSError as error:
+            self._is_over, self._error = True, error.with_traceback(None)
+        return filled
+
+    def _answer_peer(self) -> None:
+        """Send what OpenSSL has written by itself, such as an alert. If the socket is full, the next write sends it."""
+        with suppress(OSError):  # the next write fails too
+            self.flush()
+        if len(self._kept) > KEPT_MAX_BYTES:
+            raise OSError(errno.ENOBUFS, os.strerror(errno.ENOBUFS))
+
+    def send(self, plain: Buffer, /) -> int:
+        """Return how many of the bytes are in the socket, which is fewer than all only if it is full.
+
+        The next call must begin with the others, because some of them may be encrypted already.
+        """
+        view, sent = memoryview(plain), 0
+        while self.flush() and sent < len(view):
+            if self._uncounted:
+                count = min(self._uncounted, len(view) - sent)
+                self._uncounted -= count
+                sent += count
+            else:
+                self._uncounted = self.tls.write(view[sent : sent + PIECE_BYTES])
+        return sent
+
+    def flush(self) -> bool:
+        """Send what is encrypted. Return False if the socket is full."""
+        if self._outgoing.pending:
+            self._kept += self._outgoing.read()
+        if self._kept:
+            with suppress(BlockingIOError):
+                self._kept = self._kept[self._socket.send(self._kept) :]
+        return not self._kept
+
+    def say_goodbye(self) -> None:
+        """Write the alert close_notify. The caller then calls `flush`."""
+        with suppress(ssl.SSLError):  # it also looks for the peer's alert, which need not be next
+            self.tls.unwrap()
+
+    def detach(self) -> None:
+        """The caller closes the socket next, so another connection may get the number of its descriptor."""
+        self._kept, self._error = b"", None

@@ -1,0 +1,73 @@
+"""The threads that run the compiled jobs of an event loop: they verify and send bytes without the GIL (ADR 41).
+
+Layer 4. The loop owns its pool through the reader that it has registered, so the threads stop when the loop closes. A
+caller therefore asks `workers` each time and does not keep the pool. A forked child starts a pool of its own.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import os
+from collections.abc import Callable
+from typing import Final
+from weakref import WeakValueDictionary
+
+from raftkafka._cores import usable_cores
+from raftkafka.model.interpreter import require_suitable
+
+try:
+    require_suitable()
+    from raftkafka.compiled.io._workers import Threads
+
+    IS_COMPILED: Final = True
+except ImportError:  # not compiled for this interpreter or system
+    IS_COMPILED: Final = False  # type: ignore[misc]
+
+THREADS_MIN: Final = 2
+"""Even on one core, a job that waits for the device must not stop all others."""
+THREADS_MAX: Final = 8
+
+
+class Workers:
+    """A pool whose threads start on demand. Call it only on the loop's thread."""
+
+    def __init__(self, loop: asyncio.AbstractEventLoop, threads: int) -> None:
+        self._loop = loop
+        self._threads = Threads(threads)
+        loop.add_reader(self._threads.fileno(), self._collect)
+
+    def submit(self, job: object, callback: Callable[[], None]) -> None:
+        """Run `job`, a capsule as in `_workers.h`, and then call `callback` on the loop. A job cannot be cancelled.
+
+        Raises:
+            OSError: the system refuses the first thread.
+        """
+        self._threads.submit(job, callback)
+
+    def _collect(self) -> None:
+        ended = self._threads.collect()
+        # Use separate callbacks, so that an exception in one does not prevent the others.
+        for callback in ended[1:]:
+            self._loop.call_soon(callback)
+        if ended:
+            ended[0]()
+
+
+_pools: WeakValueDictionary[tuple[int, bool], Workers] = WeakValueDictionary()
+"""By the id of the loop, which the pool keeps alive, and by `is_quick`."""
+os.register_at_fork(after_in_child=_pools.clear)
+
+
+def workers(*, is_quick: bool = False) -> Workers:
+    """The pool of the running loop. It needs IS_COMPILED. Quick jobs never read a file, and have a thread of their own,
+    so that they do not wait for a device.
+
+    Raises:
+        OSError: the process has no descriptors left for a new pool.
+    """
+    loop = asyncio.get_running_loop()
+    pool = _pools.get((id(loop), is_quick))
+    if pool is None:
+        threads = 1 if is_quick else min(max(usable_cores(), THREADS_MIN), THREADS_MAX)
+        pool = _pools[id(loop), is_quick] = Workers(loop, threads)
+    return pool

@@ -1,0 +1,1 @@
+"""Layer 3: checks and appends the rows of Produce requests, and waits for their commits."""

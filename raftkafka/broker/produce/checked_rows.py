@@ -1,0 +1,132 @@
+"""Checks the rows of one Produce request, on the event loop or in a thread. Layer 3.
+
+Invariant: a row becomes a `CheckedPartition` without a verdict only if its records may be stored as they are.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from typing import Final, NamedTuple
+
+from raftkafka.broker.partitions.partition import Partition
+from raftkafka.broker.produce.rows import CheckedPartition
+from raftkafka.model.api.produce import ProducePartition
+from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.ids import PartitionIndex, TopicId
+from raftkafka.model.slices import sliced_rows
+from raftkafka.record.compression import Workspace, WorkspaceFullError
+from raftkafka.record.framing import only_batch
+from raftkafka.record.header import COMPRESSION_MASK, HEADER_BYTES, TRANSACTIONAL, BatchHeader
+from raftkafka.record.packed import FULL, OWN_CODECS, ordinary_size, unfolded_size
+from raftkafka.record.produced import Rules, UnusableBatchError, check_produced
+
+Find = Callable[[tuple[TopicId, PartitionIndex]], Partition | None]
+
+_NO_RECORDS: Final = memoryview(b"")
+_FLAGS_AT: Final = 22  # the low byte of the attributes
+
+
+class RowChecks(NamedTuple):
+    """What the checks know of the request."""
+
+    now_ms: int
+    is_kafka: bool
+    has_transactional_id: bool
+    is_compiled: bool
+
+    def run_quick(
+        self, rows: Sequence[ProducePartition], find: Find, room: memoryview
+    ) -> tuple[list[ProducePartition], int]:
+        """Check the leading rows that hold ordinary lz4 or snappy, while their records together fit into `room`.
+
+        Also return the bytes that this has spent. It runs on the event loop, and may pause.
+        """
+        checked: list[ProducePartition] = []
+        now_ms, left = self.now_ms, len(room)
+        mask = COMPRESSION_MASK if self.has_transactional_id else COMPRESSION_MASK | TRANSACTIONAL
+        for row in sliced_rows(rows):
+            records, partition = row.records, find((row.topic_id, row.partition))
+            # These codecs halve typical records, so a larger batch is unlikely to fit.
+            if partition is None or partition.is_read_only or not HEADER_BYTES < len(records) < left >> 1:
+                break
+            codec, rules = records[_FLAGS_AT] & mask, partition.log.config
+            if codec not in OWN_CODECS or (rules.repacks_by is not None and rules.repacks_by != codec):
+                break
+            size = ordinary_size(
+                records,
+                room[:left],
+                -1,
+                rules.message_max_bytes,
+                now_ms,
+                rules.timestamp_before_max_ms,
+                rules.timestamp_after_max_ms,
+                rules.compacts,
+            )
+            if size < 0:
+                left = 0 if size == FULL else left
+                break
+            left -= size
+            checked.append(
+                CheckedPartition(
+                    topic_id=row.topic_id,
+                    partition=row.partition,
+                    leader_epoch=row.leader_epoch,
+                    records=records,
+                    verdict=None,
+                )
+            )
+        return checked, len(room) - left
+
+    def run(self, row: ProducePartition, rules: Rules, workspace: Workspace) -> CheckedPartition:
+        """It uses nothing that the event loop changes, so it may run in a thread. Raises WorkspaceFullError."""
+        records = row.records
+        flags = records[_FLAGS_AT] if self.is_compiled and len(records) > HEADER_BYTES else 0
+        if not flags & COMPRESSION_MASK or (flags & TRANSACTIONAL and not self.has_transactional_id):
+            return self._examined(row, rules, workspace)
+        room = workspace.room
+        size = unfolded_size(records, flags & COMPRESSION_MASK, rules, self.now_ms, room)
+        if size >= 0:
+            workspace.spent_bytes += len(records) + size
+            return CheckedPartition(
+                topic_id=row.topic_id,
+                partition=row.partition,
+                leader_epoch=row.leader_epoch,
+                records=records,
+                verdict=None,
+            )
+        if size == FULL and not workspace.grows:
+            raise WorkspaceFullError
+        checked = self._examined(row, rules, workspace)
+        if checked.verdict is not None:
+            workspace.spent_bytes += len(room)  # the first attempt may have filled it
+        return checked
+
+    def _examined(self, row: ProducePartition, rules: Rules, workspace: Workspace) -> CheckedPartition:
+        # A row that is not one batch loses its bytes, so that it does not add the partition to a transaction.
+        records, verdict = _NO_RECORDS, None
+        try:
+            records = sent = only_batch(row.records) if self.is_kafka else row.records
+            records, headers = check_produced(sent, rules, self.now_ms, workspace)
+            if records is not sent:
+                workspace.spent_bytes += len(sent) + len(records)  # rebuilt
+            if not self.has_transactional_id:
+                _refuse_transactional(headers)
+        except ApiError as error:
+            unusable = isinstance(error, UnusableBatchError) or error.code is ErrorCode.UNSUPPORTED_COMPRESSION_TYPE
+            code = ErrorCode.UNKNOWN_SERVER_ERROR if unusable and self.is_kafka else error.code
+            verdict = ApiError(code, error.message)  # the traceback would keep the decompressed records alive
+        return CheckedPartition(
+            topic_id=row.topic_id,
+            partition=row.partition,
+            leader_epoch=row.leader_epoch,
+            records=records,
+            verdict=verdict,
+        )
+
+
+def _refuse_transactional(headers: list[BatchHeader]) -> None:
+    """Rights are checked on the transactional id. Without it, a user could write into the transaction of another."""
+    for header in headers:
+        if header.attributes & TRANSACTIONAL:
+            text = "a transactional batch needs a transactional id"
+            raise ApiError(ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED, text)

@@ -1,0 +1,189 @@
+"""Checks compressed and unusual batches before a Produce request goes on, and does the heavy work in threads.
+
+Layer 3. The log checks an ordinary uncompressed batch itself, which takes about as long as its checksum. Invariants:
+
+- A request decompresses at most `ON_LOOP_BYTES` on the event loop, or `QUICK_TIMES` as much of lz4 and snappy.
+  The rest of it is copied and checked in a thread.
+- Until all of it is appended, `context.appending` is set and the connection dispatches no later request.
+- At most one batch per core is decompressed in threads. A request gives up its thread after `SLICE_BYTES` and appends
+  what it has, so that it neither starves other clients nor piles up recompressed batches.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import struct
+from collections import deque
+from collections.abc import Callable, Sequence
+from dataclasses import replace
+from typing import Any, Final
+
+from raftkafka._cores import usable_cores
+from raftkafka.broker.partitions.replicas import ReplicaTable
+from raftkafka.broker.produce.checked_rows import RowChecks
+from raftkafka.broker.requests.pending import Outcome, Pending
+from raftkafka.broker.turns import in_slices
+from raftkafka.model.api.produce import Produce, ProducePartition, ProduceResponse
+from raftkafka.model.context import RequestContext
+from raftkafka.model.errors import ErrorCode
+from raftkafka.model.slices import sliced, sliced_rows
+from raftkafka.ports.clock import Clock
+from raftkafka.record import packed
+from raftkafka.record.compiled import COMPILED
+from raftkafka.record.compression import Workspace, WorkspaceFullError
+from raftkafka.record.header import COMPRESSION_MASK, LENGTH_OVERHEAD, MAGIC, TRANSACTIONAL
+from raftkafka.record.produced import Rules
+from raftkafka.storage.append import kernels
+
+ON_LOOP_BYTES: Final = 256 << 10
+"""This takes less than a millisecond with gzip. For less work, handing it to a thread is a large part of the cost."""
+HEAVY_BYTES: Final = ON_LOOP_BYTES // 4
+"""A batch of this size is not tried on the event loop if it has to be decompressed or compressed."""
+QUICK_TIMES: Final = 4
+"""The compiled check of lz4 and snappy may decompress this many times `ON_LOOP_BYTES`, in about the same time."""
+THREADS_MAX: Final = 4
+"""Each thread may hold the records of one batch, which can inflate to hundreds of megabytes."""
+SLICE_BYTES: Final = 4 << 20
+
+_start: Final = struct.Struct(">qi4xb4xh").unpack_from  # base offset, length, magic and attributes
+
+_Rows = deque[tuple[ProducePartition, Rules | None]]
+"""Rows that wait for a thread. Those without rules go on as they are."""
+
+
+class CheckingProduce:
+    """Wraps `append`. Requests with only ordinary uncompressed batches pass straight through."""
+
+    def __init__(
+        self, append: Callable[[RequestContext, Produce], Outcome], *, replicas: ReplicaTable, clock: Clock
+    ) -> None:
+        self._append = append
+        self._find = replicas.find
+        self._clock = clock
+        self._plain_rows = kernels.chosen().plain_rows
+        self._is_compiled = packed.IS_COMPILED and COMPILED.get()
+        self._on_loop = Workspace(ON_LOOP_BYTES, grows=False)
+        self._quick_room = Workspace(QUICK_TIMES * ON_LOOP_BYTES).room
+        # The checks in Python hold the GIL, so more cores would not help them.
+        threads = min(usable_cores(), THREADS_MAX) if self._is_compiled else 2
+        self._idle = [Workspace(SLICE_BYTES) for _ in range(threads)]
+        self._threads = asyncio.Semaphore(threads)
+
+    def __call__(self, context: RequestContext, request: Produce) -> Outcome:
+        unusual = COMPRESSION_MASK if request.transactional_id is not None else COMPRESSION_MASK | TRANSACTIONAL
+        rows = request.partitions
+        plain = self._plain_rows(rows, unusual, HEAVY_BYTES)
+        if plain == len(rows):
+            return self._append(context, request)
+        for row in sliced_rows(rows[plain:]):
+            try:
+                base_offset, length, magic, attributes = _start(row.records)
+            except struct.error:
+                break
+            if attributes & unusual or length + LENGTH_OVERHEAD != len(row.records) or base_offset or magic != MAGIC:
+                break
+            if length >= HEAVY_BYTES and (rules := self._rules(row)) is not None and rules.repacks_by:
+                break
+        else:
+            return self._append(context, request)
+        return self._checked(context, request)
+
+    def _rules(self, row: ProducePartition) -> Rules | None:
+        """None if the row will be refused whatever it holds."""
+        partition = self._find((row.topic_id, row.partition))
+        return None if partition is None or partition.is_read_only else partition.log.config
+
+    def _checked(self, context: RequestContext, request: Produce) -> Outcome:
+        has_id = request.transactional_id is not None
+        checks = RowChecks(self._clock.now_ms(), context.kafka_version >= 0, has_id, self._is_compiled)
+        workspace = self._on_loop
+        rows, spent_bytes = (
+            checks.run_quick(request.partitions, self._find, self._quick_room) if self._is_compiled else ([], 0)
+        )
+        spent_bytes //= QUICK_TIMES
+        for row in sliced_rows(request.partitions[len(rows) :]):
+            if (rules := self._rules(row)) is None:
+                rows.append(row)
+                continue
+            if spent_bytes >= ON_LOOP_BYTES or (len(row.records) >= HEAVY_BYTES and _is_work(row, rules)):
+                break
+            workspace.spent_bytes = spent_bytes  # other requests use the workspace during a pause
+            try:
+                rows.append(checks.run(row, rules, workspace))
+            except WorkspaceFullError:
+                break
+            spent_bytes = workspace.spent_bytes
+        else:
+            return self._append(context, _with_rows(request, rows))
+        # The views of the records are valid only until this returns.
+        left: _Rows = deque([(_copied(row), None) for row in sliced(rows)])
+        left += [(_copied(row), self._rules(row)) for row in sliced(request.partitions[len(rows) :])]
+        appending = asyncio.ensure_future(self._append_in_slices(context, _with_rows(request, ()), checks, left))
+        context.appending = appending
+        return Pending.of(_answer(appending)) if request.acks else None
+
+    async def _append_in_slices(
+        self, context: RequestContext, request: Produce, checks: RowChecks, left: _Rows
+    ) -> list[Any]:
+        """Return the outcome of each slice."""
+        outcomes: list[Any] = []
+        unanswered = ErrorCode.NONE
+        while left:
+            rows = await self._next_slice(checks, left)
+            outcome = await in_slices(self._append, context, _with_rows(request, rows))
+            unanswered = unanswered or context.unanswered
+            outcomes.append(outcome)
+        context.unanswered = unanswered
+        return outcomes
+
+    async def _next_slice(self, checks: RowChecks, left: _Rows) -> list[ProducePartition]:
+        await self._threads.acquire()
+        workspace = self._idle.pop()
+
+        def give_back(_: object) -> None:
+            self._idle.append(workspace)
+            self._threads.release()
+
+        running = asyncio.get_running_loop().run_in_executor(None, _run_slice, checks, left, workspace)
+        # Cancelling does not stop a thread, so the workspace returns only when the thread has finished.
+        running.add_done_callback(give_back)
+        return await asyncio.shield(running)
+
+
+def _is_work(row: ProducePartition, rules: Rules) -> bool:
+    """Whether the row has to be decompressed or compressed."""
+    return bool(rules.repacks_by or _start(row.records)[3] & COMPRESSION_MASK)
+
+
+def _run_slice(checks: RowChecks, left: _Rows, workspace: Workspace) -> list[ProducePartition]:
+    workspace.spent_bytes = 0
+    rows: list[ProducePartition] = []
+    while left and workspace.spent_bytes < SLICE_BYTES:
+        row, rules = left.popleft()
+        rows.append(row if rules is None else checks.run(row, rules, workspace))
+    return rows
+
+
+async def _answer(appending: asyncio.Future[list[Any]]) -> ProduceResponse:
+    responses = [each if isinstance(each, ProduceResponse) else await each for each in await appending]
+    return ProduceResponse(partitions=tuple([row for each in responses for row in each.partitions]))
+
+
+def _copied(row: ProducePartition) -> ProducePartition:
+    records = memoryview(bytearray(row.records))
+    if type(row) is not ProducePartition:
+        return replace(row, records=records)  # slow, but it keeps the verdict
+    return ProducePartition(
+        topic_id=row.topic_id, partition=row.partition, leader_epoch=row.leader_epoch, records=records
+    )
+
+
+def _with_rows(request: Produce, rows: Sequence[ProducePartition]) -> Produce:
+    """`dataclasses.replace` would take ten times as long."""
+    return Produce(
+        acks=request.acks,
+        timeout_ms=request.timeout_ms,
+        partitions=tuple(rows),
+        transactional_id=request.transactional_id,
+        adds_partitions=request.adds_partitions,
+    )

@@ -1,0 +1,1 @@
+"""The compiled append, and the Produce frames that reach it."""

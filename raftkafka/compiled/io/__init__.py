@@ -1,0 +1,1 @@
+"""Compiled reads, syncs, sends and TLS."""

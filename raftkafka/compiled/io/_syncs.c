@@ -1,0 +1,126 @@
+/*
+ * Makes the jobs (_workers.h) that run fdatasync. sync_threads.py uses it.
+ *
+ * Layer 4, optional, Linux only. A Python thread takes the GIL from the loop to start a sync and again to report its
+ * end, so a produce waits for four thread switches. The caller keeps the descriptors open until the job has ended.
+ */
+
+#define PY_SSIZE_T_CLEAN
+#include <Python.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "_job_capsule.h"
+
+typedef struct {
+    Job job;       /* its `error` is that of the first failure */
+    Py_ssize_t at; /* index of the failed descriptor */
+    Py_ssize_t removed, count;
+    int descriptors[]; /* set to REMOVED if the synced file has been unlinked */
+} Sync;
+
+enum { REMOVED = -1 };
+
+/*
+ * Start to write all files before waiting for the first. The device then gets their pages together, and a journal
+ * commits them together. Only fdatasync makes them durable, so a file system may lack this call.
+ */
+static void start_writing(Sync *sync)
+{
+    for (sync->at = 0; sync->at < sync->count; sync->at++)
+        if (sync_file_range(sync->descriptors[sync->at], 0, 0, SYNC_FILE_RANGE_WRITE) != 0 &&
+            (errno == EIO || errno == ENOSPC || errno == EDQUOT)) {
+            sync->job.error = errno;
+            return;
+        }
+}
+
+static void sync_all(Sync *sync)
+{
+    if (sync->count > 1)
+        start_writing(sync);
+    if (sync->job.error)
+        return;
+    for (sync->at = 0; sync->at < sync->count; sync->at++) {
+        struct stat file;
+        int failed;
+        while ((failed = fdatasync(sync->descriptors[sync->at])) != 0 && errno == EINTR)
+            ; /* EINTR is safe to retry; a real failure must never be retried */
+        if (failed || fstat(sync->descriptors[sync->at], &file) != 0) {
+            sync->job.error = errno;
+            return;
+        }
+        if (file.st_nlink == 0) {
+            sync->descriptors[sync->at] = REMOVED;
+            sync->removed++;
+        }
+    }
+}
+
+static JobState sync_run(Job *job, uint8_t *Py_UNUSED(scratch))
+{
+    sync_all((Sync *)job);
+    return JOB_DONE;
+}
+
+static PyObject *prepare(PyObject *Py_UNUSED(module), PyObject *descriptors)
+{
+    PyObject *capsule;
+    Py_ssize_t count = PyList_Size(descriptors);
+    Sync *sync = count < 0 ? NULL : new_job(sizeof(Sync) + (size_t)count * sizeof(int), sync_run, NULL, &capsule);
+    if (sync == NULL)
+        return NULL;
+    for (; sync->count < count; sync->count++) {
+        PyObject *item = PyList_GetItem(descriptors, sync->count);
+        long descriptor = item == NULL ? -1 : PyLong_AsLong(item);
+        if (descriptor < 0 || descriptor > INT_MAX) {
+            Py_DECREF(capsule);
+            return PyErr_Occurred() ? NULL : PyErr_Format(PyExc_OverflowError, "%ld is no descriptor", descriptor);
+        }
+        sync->descriptors[sync->count] = (int)descriptor;
+    }
+    return capsule;
+}
+
+static PyObject *removed_of(const Sync *sync)
+{
+    PyObject *removed = PyTuple_New(sync->removed);
+    for (Py_ssize_t at = 0, place = 0; removed != NULL && place < sync->removed; at++)
+        if (sync->descriptors[at] == REMOVED) {
+            PyObject *number = PyLong_FromSsize_t(at);
+            if (number == NULL)
+                Py_CLEAR(removed);
+            else
+                PyTuple_SET_ITEM(removed, place++, number);
+        }
+    return removed;
+}
+
+static PyObject *outcome(PyObject *Py_UNUSED(module), PyObject *capsule)
+{
+    Sync *sync = job_of(capsule, sync_run);
+    return sync == NULL ? NULL : Py_BuildValue("inN", sync->job.error, sync->at, removed_of(sync));
+}
+
+static PyMethodDef methods[] = {
+    {"prepare", prepare, METH_O,
+     "prepare(descriptors): a job that syncs each, in this order, up to the first that fails."},
+    {"outcome", outcome, METH_O, "Return (errno or 0, failed index, removed indexes) of a job that has ended."},
+    {NULL, NULL, 0, NULL},
+};
+
+static struct PyModuleDef definition = {
+    PyModuleDef_HEAD_INIT,
+    .m_name = "raftkafka.compiled.io._syncs",
+    .m_doc = "Jobs that run fdatasync; see sync_threads.py.",
+    .m_size = -1,
+    .m_methods = methods,
+};
+
+PyMODINIT_FUNC PyInit__syncs(void)
+{
+    return PyModule_Create(&definition);
+}

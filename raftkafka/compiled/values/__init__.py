@@ -1,0 +1,1 @@
+"""Compiled constructors of Python objects."""

@@ -1,0 +1,390 @@
+"""Turns the received bytes of one connection into responses: it decodes, dispatches and encodes. It does no I/O.
+
+Layer 4. Invariants: requests are dispatched in the order of their arrival, and only while the requests in flight and
+the unsent bytes are within their limits. `take` and `encode_answers` run in the job of the connection, so they may pause.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+from collections import deque
+from functools import partial
+from typing import TYPE_CHECKING, Any, Final, Protocol, cast
+
+from raftkafka.broker.requests.pending import Pending
+from raftkafka.listeners.clients.authentication import SASL_APIS, ConnectionAuthentication
+from raftkafka.listeners.clients.hold import Hold
+from raftkafka.listeners.clients.outlet import Outlet
+from raftkafka.listeners.clients.receive_ring import ReceiveRing
+from raftkafka.listeners.clients.request_order import WRITES, is_same_api
+from raftkafka.listeners.clients.responses import ResponseQueue, Slot
+from raftkafka.listeners.clients.surroundings import ConnectionSurroundings
+from raftkafka.listeners.held_bytes import LIGHT_BYTES
+from raftkafka.model.api import Request, Response
+from raftkafka.model.api.cluster import ApiVersions
+from raftkafka.model.api.fetch import FetchResponse
+from raftkafka.model.api.share_fetch import ShareFetchResponse
+from raftkafka.model.context import RequestContext
+from raftkafka.model.errors import ApiError, ErrorCode, ProtocolError
+from raftkafka.model.slices import pause
+from raftkafka.wire.native.versions import API_VERSIONS_RESPONSE
+from raftkafka.wire.opening import speaks_kafka
+from raftkafka.wire.session import Incoming, ServerSession, api_name
+
+if TYPE_CHECKING:
+    from raftkafka.listeners.clients.plain_frames import PlainFrames
+    from raftkafka.wire.kafka.session import KafkaSession
+
+_LOG: Final = logging.getLogger("raftkafka.network")
+
+PARTS_WAITING_MAX: Final = 20_000
+"""A connection stops reading when its unanswered requests have this many partitions and topics. Decoded, they take far
+more memory than on the wire.
+"""
+PLAIN_SCORE_MAX: Final = 16
+"""A step of plain frames adds one to a connection's score, and any other request takes away a quarter of this."""
+
+# The reasons for which no request is dispatched
+APPENDING: Final = "appending"
+CLOSING: Final = "closing"
+HELD: Final = "held"
+LOGGING_IN: Final = "logging in"
+MUTED: Final = "muted"
+
+_NONE: Final = ErrorCode.NONE
+_ANSWERED_HERE: Final = SASL_APIS | {ApiVersions.api_key}
+
+
+class Owner(Protocol):
+    """The connection, as its exchange sees it."""
+
+    def wake(self) -> None: ...
+
+    def is_slice_over(self) -> bool: ...
+
+    def on_login_step(self) -> None: ...
+
+    def mute(self) -> None: ...
+
+    def report_held(self) -> None: ...
+
+    def complain(self, level: int, reason: object) -> None: ...
+
+    def close(self) -> None: ...
+
+
+class Exchange:
+    """The owner adds `CLOSING` and `MUTED` to `waits`, and may move `active_at`. The other attributes are read-only."""
+
+    __slots__ = (
+        "_appending", "_around", "_context", "_dispatch", "_gate", "_hold", "_login", "_now", "_outlet",
+        "_owner", "_plain", "_plain_score", "_responses", "_ring", "_session", "_settings", "active_at", "answered", "appending_bytes",
+        "authentication", "has_request", "is_mostly_plain", "speaks_kafka", "waits",
+    )  # fmt: skip
+
+    def __init__(
+        self,
+        owner: Owner,
+        around: ConnectionSurroundings,
+        context: RequestContext,
+        *,
+        ring: ReceiveRing,
+        responses: ResponseQueue,
+        outlet: Outlet,
+    ) -> None:
+        self._owner = owner
+        self._around = around
+        self._settings = around.settings
+        self._dispatch = around.dispatch.__call__  # CPython calls a bound method faster than a callable object
+        self._gate = around.gate
+        self._context = context
+        self._ring = ring
+        self._responses = responses
+        self._outlet = outlet
+        self._now = asyncio.get_running_loop().time
+        self._session: ServerSession | KafkaSession = ServerSession(request_max_bytes=around.first_request_max_bytes)
+        self._plain: PlainFrames | None = None
+        self._hold = Hold(context, resume=partial(self.resume, HELD), give_up=owner.close)
+        self._appending: asyncio.Future[object] | None = None  # see `RequestContext.appending`
+        self.authentication = ConnectionAuthentication(around, context, owner.complain)
+        self._login = self.authentication.state
+        self.waits: set[str] = set()
+        self.answered: deque[Slot] = deque()
+        """Their responses have arrived and are not encoded yet."""
+        self.appending_bytes = 0
+        self.speaks_kafka = False
+        self.has_request = False
+        self._plain_score = 0
+        self.is_mostly_plain = False
+        """Each request updates it, and the owner may reset it."""
+        self.active_at = self._now()
+
+    def is_full(self) -> bool:
+        """Whether the next request has to wait."""
+        responses = self._responses
+        if self.waits or responses.bytes + self._outlet.backlog_bytes >= self._settings.unsent_max_bytes:
+            return True
+        if not responses.slots:
+            return False
+        if len(responses.slots) >= self._settings.in_flight_max or responses.parts >= PARTS_WAITING_MAX:
+            return True
+        pending = responses.slots[-1].incoming.api_key
+        return pending in WRITES and self.speaks_kafka and not is_same_api(self._ring.unread(), pending)
+
+    def resume(self, wait: str) -> None:
+        self.waits.discard(wait)
+        self._owner.wake()
+
+    def cancel_append(self) -> None:
+        if self._appending is not None:
+            self._appending.cancel()
+
+    def cancel_hold(self) -> None:
+        self._hold.cancel()
+
+    def drop_responses(self) -> None:
+        self.answered.clear()
+        self._responses.drop()
+        plain, self._plain = self._plain, None
+        if plain is not None:
+            plain.detach()
+
+    # Requests
+
+    def take(self) -> bool:
+        """Dispatch the received requests within the limits and the slice. True if requests may be left."""
+        ring = self._ring
+        if not self.has_request and not self._session.opened:
+            self._choose_protocol()
+        plain = self._plain
+        while not self.is_full():
+            view = ring.unread()
+            if plain is not None and plain.is_plain(view) and (consumed := self._take_plain(plain, view)):
+                ring.consume(consumed)
+                self._plain_score = min(self._plain_score + 1, PLAIN_SCORE_MAX)
+            elif (is_left := self._take_one(view)) is not None:
+                return is_left
+            elif self._plain_score > 0:
+                self._plain_score -= PLAIN_SCORE_MAX // 4
+            self.is_mostly_plain = self._plain_score >= PLAIN_SCORE_MAX // 2
+            if not ring.unread_bytes:
+                return False
+            if self._owner.is_slice_over():
+                break
+        return True
+
+    def _take_plain(self, plain: PlainFrames, view: memoryview) -> int:
+        """The first request and one after a hold go to the dispatch, which notes the client and ends the hold."""
+        session: KafkaSession = self._session  # type: ignore[assignment]
+        self.active_at = now = self._now()
+        if now >= self._login.served_until or session.bare_tokens or not self.has_request or self._hold.passed:
+            return 0
+        frames_max = self._settings.in_flight_max - len(self._responses.slots)
+        return plain.take(view, session.request_max_bytes, frames_max, now)
+
+    def plain_until(self, end: float) -> tuple[PlainFrames, int] | None:
+        """If plain frames need no check by this class before `end`: what serves them, and their largest size."""
+        session: KafkaSession = self._session  # type: ignore[assignment]
+        if self._plain is None or end >= self._login.served_until or session.bare_tokens or self._hold.passed:
+            return None
+        return None if self.is_full() else (self._plain, session.request_max_bytes)
+
+    def _take_one(self, view: memoryview) -> bool | None:
+        """None if bytes were consumed. Otherwise the result of `take`."""
+        try:
+            requests, consumed, needed = self._session.receive(view, 1)
+        except ProtocolError as error:
+            self._refuse(error)
+            return False
+        if not consumed:
+            self._ring.reserve(needed)
+            return False
+        if requests and not self._answer(requests[0]):
+            return True
+        # Only now: a Produce request holds views of the bytes.
+        self._ring.consume(consumed)
+        if self._context.appending is not None:
+            self._await_append(requests[0], consumed)
+        return None
+
+    def _answer(self, incoming: Incoming) -> bool:
+        """False if the request must stay in the receive buffer."""
+        context, request = self._context, incoming.request
+        # First the session: even the wait of a held request would tell a stranger which topics exist.
+        self.active_at = now = self._now()
+        if now >= self._login.served_until and not self._admits_without_session(incoming):
+            return False
+        if self._gate is not None and request is not None:
+            hold = self._hold
+            wait = self._gate(context, request, self.speaks_kafka, incoming.names_unknown, hold.passed)
+            if wait is not None:
+                self.waits.add(HELD)
+                hold.begin(wait)
+                return False
+            hold.passed = 0
+        self.has_request = True
+        context.client_id = incoming.client_id
+        context.kafka_version = incoming.kafka_version
+        if request is None or incoming.api_key in _ANSWERED_HERE:
+            self._answer_here(incoming, request)
+            return True
+        try:
+            response = self._dispatch(context, request)
+        except ApiError as error:
+            self._ready(incoming, error, None)
+        except Exception as error:  # noqa: BLE001 - a bug in a handler is logged and closes only this connection
+            self._on_bug(incoming, error)
+        else:
+            if type(response) is Pending:
+                self._await(incoming, response)
+            elif response is not None:
+                self._ready(incoming, response, None)  # type: ignore[arg-type]
+            else:
+                self._on_unanswered(incoming)
+            if context.throttled_s:
+                self._owner.mute()
+        return True
+
+    def _on_unanswered(self, incoming: Incoming) -> None:
+        error, self._context.unanswered = self._context.unanswered, _NONE
+        if self._session.must_close(incoming, error):
+            self._owner.close()
+
+    def _await_append(self, incoming: Incoming, request_bytes: int) -> None:
+        """Dispatch nothing until the handler has appended its copy of the request."""
+        self._appending = cast("asyncio.Future[object]", self._context.appending)
+        self._context.appending = None
+        self._appending.add_done_callback(partial(self._on_appended, incoming))
+        self.waits.add(APPENDING)
+        self.appending_bytes = request_bytes
+        if request_bytes >= LIGHT_BYTES:
+            self._owner.report_held()
+
+    def _on_appended(self, incoming: Incoming, done: asyncio.Future[object]) -> None:
+        self._appending, self.appending_bytes = None, 0
+        if done.cancelled():
+            self._owner.close()
+        elif (error := done.exception()) is not None:
+            self._on_bug(incoming, error)
+        elif self._context.unanswered is not _NONE:
+            self._on_unanswered(incoming)
+        self.resume(APPENDING)
+
+    def _choose_protocol(self) -> None:
+        around = self._around
+        if around.names is None or not speaks_kafka(self._ring.unread()):
+            return
+        # Loaded with the first Kafka client.
+        from raftkafka.listeners.clients import plain_frames
+        from raftkafka.wire.kafka.session import KafkaSession
+
+        self._session = KafkaSession(
+            request_max_bytes=self._session.request_max_bytes,
+            names=around.names if around.names_for is None else around.names_for(self._context),
+            listener=around.listener,
+        )
+        if around.plain_writes is not None and plain_frames.is_available():
+            self._plain = plain_frames.PlainFrames(
+                around.plain_writes,
+                self._context,
+                responses=self._responses,
+                probe=around.probe,
+                wake=self._owner.wake,
+                close=self._owner.close,
+            )
+        self._context.software = ("", "")
+        self.speaks_kafka = True
+        around.probe.kafka_connections(around.listener, 1)
+
+    def _refuse(self, error: ProtocolError) -> None:
+        self._around.probe.malformed_frame(self._around.listener)
+        self._owner.complain(logging.WARNING, error)
+        self._owner.close()
+
+    def _admits_without_session(self, incoming: Incoming) -> bool:
+        """Otherwise the connection closes."""
+        if self.authentication.needs_no_session(incoming):
+            return True
+        self._context.client_id = incoming.client_id
+        if (error := self.authentication.refuse(incoming)) is not None:
+            self._ready(incoming, error, None)
+        self._owner.close()
+        return False
+
+    def _answer_here(self, incoming: Incoming, request: Request | None) -> None:
+        if request is None:
+            assert incoming.error is not None
+            self._ready(incoming, incoming.error, None)
+        elif isinstance(request, ApiVersions):
+            if request.client_software_name:
+                self._context.software = request.client_software_name, request.client_software_version
+            self._ready(incoming, API_VERSIONS_RESPONSE, None)
+        else:
+            self.waits.add(LOGGING_IN)
+            answer = Pending.of(self.authentication.answer(incoming, self._session))
+            self._await(incoming, answer)
+            answer.listen(self._on_login_step)
+
+    def _on_login_step(self, done: Pending[Response]) -> None:
+        if self.authentication.must_close:
+            self._owner.close()
+        self.waits.discard(LOGGING_IN)
+        self._owner.on_login_step()
+
+    # Responses
+
+    def _await(self, incoming: Incoming, pending: Pending[Any]) -> None:
+        pending.listen(partial(self._on_answer, self._responses.reserve(incoming, pending)))
+
+    def _on_answer(self, slot: Slot, pending: Pending[Response]) -> None:
+        """It only notes the answer, because its caller may be in the middle of changing a partition."""
+        if pending.cancelled():
+            self._owner.close()  # if the node is stopping, this notifies the client
+        else:
+            self.answered.append(slot)
+            self._owner.wake()
+
+    def encode_answers(self) -> None:
+        answered = self.answered
+        while answered:
+            slot = answered.popleft()
+            assert slot.pending is not None
+            response: Response | ApiError
+            try:
+                response = slot.pending.result()
+            except ApiError as error:
+                response = error
+            except Exception as error:  # noqa: BLE001 - a bug in a handler is logged and closes only this connection
+                self._on_bug(slot.incoming, error)
+                continue
+            if self._context.throttled_s and CLOSING not in self.waits:
+                self._owner.mute()
+            self._ready(slot.incoming, response, slot)
+            if self._responses.bytes >= LIGHT_BYTES:
+                self._owner.report_held()
+            if answered:
+                pause()
+
+    def _ready(self, incoming: Incoming, response: Response | ApiError, slot: Slot | None) -> None:
+        """Encode a response into its slot, or else to the end of the queue."""
+        try:
+            frame = self._session.encode_response(incoming, response)
+        except Exception as error:  # noqa: BLE001 - a response that cannot be written is a handler's bug like any other
+            self._on_bug(incoming, error)
+            return
+        if type(response) is FetchResponse or type(response) is ShareFetchResponse:
+            self._outlet.add_fetched(incoming, frame, response.reserved, slot)
+        elif slot is None:
+            self._responses.add(incoming, frame)
+        else:
+            self._responses.fill(slot, frame)
+
+    def _on_bug(self, incoming: Incoming, error: BaseException) -> None:
+        _LOG.error(
+            "closing %s: its %s failed by a fault of this node",
+            self._context.client_address,
+            api_name(incoming.api_key),
+            exc_info=error,
+        )
+        self._owner.close()

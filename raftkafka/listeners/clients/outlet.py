@@ -1,0 +1,262 @@
+"""Sends the responses of one connection, and closes its transport. Layer 4.
+
+The transport writes small responses at once, unless the loop is so busy that they join a group. Large ones and regions
+of files go to the sender (ADR 41). Invariants: only one of the three has unsent bytes at any time, so the bytes leave in
+order. While one is busy, responses stay in the queue, where they count against the budget.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+from collections.abc import Callable
+from typing import Any, Final
+
+from raftkafka.listeners.clients.responses import ResponseQueue, Slot, copy_tail
+from raftkafka.listeners.clients.send_groups import SendGroups
+from raftkafka.listeners.held_bytes import LIGHT_BYTES
+from raftkafka.model.errors import StorageError
+from raftkafka.model.fetch_memory import Reserved
+from raftkafka.model.file_region import FileRegion
+from raftkafka.model.slices import pause
+from raftkafka.ports.sender import Sender, Sending
+from raftkafka.storage.read.runs import sound_run
+from raftkafka.wire.session import Incoming
+
+_LOG: Final = logging.getLogger("raftkafka.network")
+
+WRITE_MAX_BYTES: Final = 1 << 20
+TRANSPORT_MAX_BYTES: Final = 64 << 10
+"""While the transport holds more, responses stay in the queue: what the transport sends later is outside the budget."""
+SENDER_MIN_BYTES: Final = LIGHT_BYTES
+"""Writing fewer bytes takes less time than waking a thread and being woken by it."""
+PROGRESS_EVERY_S: Final = 1.0
+
+
+class Outlet:
+    """`wake` asks the connection to call `send` again. The public attributes are read-only."""
+
+    __slots__ = (
+        "_groups",
+        "_has_regions",
+        "_is_grouped",
+        "_is_tls",
+        "_progress",
+        "_responses",
+        "_sender",
+        "_sending",
+        "_socket",
+        "_transport",
+        "_transport_max_bytes",
+        "_wake",
+        "backlog_bytes",
+        "is_closed",
+    )  # fmt: skip
+
+    def __init__(
+        self,
+        responses: ResponseQueue,
+        *,
+        is_tls: bool,
+        unsent_max_bytes: int,
+        wake: Callable[[], None],
+        sender: Sender | None,
+        groups: SendGroups | None = None,
+    ) -> None:
+        self._responses = responses
+        self._is_tls = is_tls
+        self._wake = wake
+        self._sender = sender
+        self._sending: Sending | None = None
+        self._groups = groups
+        self._is_grouped = False  # a group has unsent bytes of this connection
+        self._socket = -1  # the transport's descriptor, valid while the transport is not closing
+        self._transport: asyncio.Transport | None = None
+        self._progress: asyncio.TimerHandle | None = None
+        self._has_regions = False  # the queue may hold some
+        self._transport_max_bytes = max(1, min(TRANSPORT_MAX_BYTES, unsent_max_bytes))
+        self.backlog_bytes = 0
+        """What the transport or the sender counts against the limit on unsent bytes: 0 unless responses must wait."""
+        self.is_closed = False
+        """True once no more responses are sent."""
+
+    def attach(self, transport: asyncio.Transport) -> None:
+        self._transport = transport
+        if self._sender is not None and (socket := transport.get_extra_info("socket")) is not None:
+            self._socket = socket.fileno()
+        transport.set_write_buffer_limits(high=self._transport_max_bytes)
+
+    def detach(self) -> None:
+        """The connection is lost. `send` discards the responses from now on."""
+        self.is_closed = True
+        self._transport = None
+        if self._progress is not None:
+            self._progress.cancel()
+        if self._sending is not None:
+            self._sending.interrupt()
+
+    @property
+    def unsent_bytes(self) -> int:
+        """The bytes that have left the queue, but not the process."""
+        if self._transport is None:
+            return 0
+        return self._transport.get_write_buffer_size() or self.backlog_bytes
+
+    def add_fetched(self, incoming: Incoming, frame: list[Any], reserved: Reserved | None, slot: Slot | None) -> None:
+        """Put the response to a fetch into its slot, or else at the end of the queue. No other frame has regions."""
+        if FileRegion in map(type, frame):
+            self._has_regions = True
+        elif reserved is not None and self._sender is None and not self._is_tls and reserved.size_bytes > LIGHT_BYTES:
+            # The memory of a fetch is released when the transport holds no more than the tail of its frame.
+            copy_tail(frame, self._transport_max_bytes)
+        if slot is None:
+            self._responses.add(incoming, frame, reserved)
+        else:
+            self._responses.fill(slot, frame, reserved)
+
+    def send(self) -> None:
+        """Responses that are ready together leave together, and large ones in pieces. It may pause."""
+        responses, transport = self._responses, self._transport
+        if (
+            self.backlog_bytes
+            or self.is_closed
+            or self._has_regions
+            or responses.reserved
+            or responses.sendable_bytes > TRANSPORT_MAX_BYTES
+            or transport is None
+            or transport.is_closing()
+        ):
+            self._send_in_steps()
+            return
+        out: list[Any] = responses.take_all()
+        content, groups = b"".join(out), self._groups
+        if (
+            groups is not None
+            and groups.waiting
+            and content
+            and not transport.get_write_buffer_size()
+            and groups.add(self, self._socket, content)
+        ):
+            self._is_grouped, self.backlog_bytes = True, len(content)
+        else:
+            transport.write(content)
+
+    def on_group_sent(self, rest: bytes) -> None:
+        # The connection may have stopped for this backlog. If so, it has more responses or the backlog was at its limit.
+        must_wake = self._responses.bytes or self.backlog_bytes >= self._transport_max_bytes
+        self._is_grouped, self.backlog_bytes = False, 0
+        transport = self._transport
+        if rest and transport is not None and not transport.is_closing():
+            transport.write(rest)
+        if self.is_closed and transport is not None:
+            transport.close()
+        elif must_wake:
+            self._wake()
+
+    def _send_in_steps(self) -> None:
+        responses = self._responses
+        while responses.sendable_bytes and (self.is_closed or not self.backlog_bytes):
+            transport = self._transport
+            if transport is None or self.is_closed or transport.is_closing():
+                responses.take_all()
+                return
+            if (self._has_regions or responses.sendable_bytes >= SENDER_MIN_BYTES) and self._hand_over(transport):
+                return
+            out: list[Any] = responses.take(WRITE_MAX_BYTES)
+            if self._has_regions:
+                self._write_regions(transport, out)
+            elif len(out) == 1:
+                transport.write(out[0])
+            else:
+                transport.writelines(out)
+            if responses.reserved and not self.backlog_bytes:
+                responses.confirm_sent()
+            if responses.sendable_bytes:
+                pause()
+
+    def _hand_over(self, transport: asyncio.Transport) -> bool:
+        """Give all sendable bytes to the sender, or wait for the transport to drain first. False without a sender."""
+        if self._sender is None:
+            return False
+        if transport.get_write_buffer_size():
+            transport.set_write_buffer_limits(high=0)  # it pauses now, and resumes when it is empty
+            return True
+        responses = self._responses
+        try:
+            self._sending = self._sender(self._socket, responses.sendable, self._on_sent)
+        except OSError:
+            return False  # out of descriptors or threads; the transport needs neither
+        self.backlog_bytes = responses.sendable_bytes
+        responses.take_all()
+        self._has_regions &= responses.bytes > 0
+        return True
+
+    def _on_sent(self, unsent_bytes: int, failure: Exception | None) -> None:
+        if unsent_bytes and failure is None:
+            self._responses.note_progress()
+            return
+        self._sending, self.backlog_bytes = None, 0
+        if failure is not None:
+            self._fail(failure)
+            return
+        self._responses.confirm_sent()
+        if not self.is_closed:
+            self._wake()
+        elif self._transport is not None:
+            self._transport.close()
+
+    def _write_regions(self, transport: asyncio.Transport, out: list[Any]) -> None:
+        """Read the regions on the loop. This is rare: the sender has refused them."""
+        self._has_regions = self._responses.bytes > 0
+        try:
+            transport.writelines([_verified(part) if type(part) is FileRegion else part for part in out])
+        except StorageError as error:
+            self._fail(error)
+
+    def _fail(self, failure: Exception) -> None:
+        """A part of the frame may have left, so it cannot become an error response. The client fetches again."""
+        if isinstance(failure, StorageError):
+            _LOG.warning("closing a connection: %s", failure)
+        self.abort()
+
+    def pause_writing(self) -> None:
+        self.backlog_bytes = self._transport_max_bytes
+        if self._is_tls and self._progress is None:
+            self._watch_progress(self.unsent_bytes)
+
+    def _watch_progress(self, before_bytes: int) -> None:
+        """A TLS transport resumes only when a whole write is sent. A slow client must not count as stalled until then."""
+        self._progress = None
+        if self.backlog_bytes and self._responses.reserved:
+            unsent_bytes = self.unsent_bytes
+            if unsent_bytes < before_bytes:
+                self._responses.note_progress()
+            self._progress = asyncio.get_running_loop().call_later(PROGRESS_EVERY_S, self._watch_progress, unsent_bytes)
+
+    def resume_writing(self) -> None:
+        self.backlog_bytes = 0
+        if self._sender is not None and self._transport is not None and not self._transport.is_closing():
+            self._transport.set_write_buffer_limits(high=self._transport_max_bytes)  # see `_hand_over`
+        self._responses.confirm_sent()
+        self._wake()
+
+    def close(self) -> None:
+        """Close once the bytes that have left the queue are sent."""
+        if not self.is_closed and self._transport is not None:
+            self.is_closed = True
+            if self._sending is None and not self._is_grouped:
+                self._transport.close()
+
+    def abort(self) -> None:
+        self.is_closed = True
+        if self._sending is not None:
+            self._sending.interrupt()
+        if self._transport is not None:
+            self._transport.abort()
+
+
+def _verified(region: FileRegion) -> bytes:
+    content = bytes(region)
+    if sound_run(content, region.rules)[0] != len(content):
+        raise StorageError(f"{region.path} was damaged before its records were sent")
+    return content

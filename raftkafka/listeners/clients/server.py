@@ -1,0 +1,138 @@
+"""One client listener and its connections.
+
+Layer 4. Invariant: the connection limits hold, in total and per address. A connection above a limit is closed unread.
+"""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Callable
+from typing import Final
+
+from raftkafka.broker.access.audit import Refusals
+from raftkafka.broker.produce.plain_writes import PlainWrites
+from raftkafka.listeners.clients.arrivals import Arrivals
+from raftkafka.listeners.clients.connection import ServerConnection
+from raftkafka.listeners.clients.direct_sockets import DirectSockets
+from raftkafka.listeners.clients.hold import Gate
+from raftkafka.listeners.clients.inlet import LargeFrames
+from raftkafka.listeners.clients.read_budget import ReadBudget
+from raftkafka.listeners.clients.receive_ring import SpareBuffers
+from raftkafka.listeners.clients.send_groups import SendGroups
+from raftkafka.listeners.clients.surroundings import ConnectionSurroundings, Dispatch
+from raftkafka.listeners.held_bytes import HELD_MAX_BYTES, HeldBytes
+from raftkafka.listeners.listening_socket import ListeningSocket
+from raftkafka.listeners.log_limit import LimitedLog
+from raftkafka.model.context import RequestContext
+from raftkafka.model.ids import NodeId
+from raftkafka.model.settings.values import Listener, NetworkSettings
+from raftkafka.ports.logins import Logins
+from raftkafka.ports.probe import Probe
+from raftkafka.ports.receiver import Receiver
+from raftkafka.ports.sender import Sender, SendGroup
+from raftkafka.ports.tls import Tls
+from raftkafka.wire.busy_poll import BusyPoll
+from raftkafka.wire.kafka.api import TopicNames
+
+_LOG: Final = logging.getLogger("raftkafka.network")
+
+
+class BrokerServer:
+    """`authentication_required`: before a node has proved itself, only ApiVersions and SASL are answered."""
+
+    def __init__(
+        self,
+        *,
+        listener: Listener,
+        dispatch: Dispatch,
+        settings: NetworkSettings,
+        node_id: NodeId,
+        cluster_secret: bytes,
+        probe: Probe,
+        cluster_id: Callable[[], str] = lambda: "",
+        authentication_required: bool = False,
+        held_max_bytes: int = HELD_MAX_BYTES,
+        busy_poll: BusyPoll | None = None,
+        names: TopicNames | None = None,
+        tls: Tls | None = None,
+        logins: Logins | None = None,
+        names_for: Callable[[RequestContext], TopicNames] | None = None,
+        arrivals: Arrivals | None = None,
+        on_closed: Callable[[RequestContext, str], None] | None = None,
+        plain_writes: PlainWrites | None = None,
+        direct_sockets: DirectSockets | None = None,
+        gate: Gate | None = None,
+        sender: Sender | None = None,
+        new_group: Callable[[], SendGroup] | None = None,
+        receiver: Receiver | None = None,
+    ) -> None:
+        if tls is not None and not tls.suits_workers:
+            sender = receiver = None
+        self._arrivals = arrivals
+        self._tls = tls
+        self._handshake_timeout_s = settings.handshake_timeout_ms / 1000
+        self._socket: ListeningSocket[ServerConnection] = ListeningSocket(
+            listener=listener, limits=settings, overrides=settings.connections_per_ip_overrides, log=_LOG
+        )
+        self._surroundings = ConnectionSurroundings(
+            listener=listener.name,
+            dispatch=dispatch,
+            settings=settings,
+            node_id=node_id,
+            cluster_secret=cluster_secret,
+            cluster_id=cluster_id,
+            probe=probe,
+            authentication_required=authentication_required or logins is not None,
+            admit=self._socket.admit,
+            gone=self._socket.left,
+            names=names,
+            held=HeldBytes(held_max_bytes),
+            reads=ReadBudget(),
+            spare=SpareBuffers(),
+            complaints=LimitedLog(_LOG),
+            busy_poll=busy_poll,
+            principal_of=None if tls is None else tls.principal_of,
+            logins=logins,
+            refusals=Refusals(),
+            names_for=names_for,
+            on_closed=on_closed,
+            plain_writes=plain_writes,
+            direct_sockets=direct_sockets if tls is None else None,
+            gate=gate,
+            sender=sender,
+            large_frames=LargeFrames(receiver) if receiver is not None else None,
+            groups=SendGroups(new_group) if new_group is not None and sender is not None else None,
+            # With TLS the rate limit delays the handshake, which is the expensive step.
+            arrivals=arrivals if tls is None else None,
+        )
+
+    async def start(self) -> None:
+        """Listen.
+
+        Raises:
+            StartupError: the port is in use, or the address is not ours.
+        """
+        await self._socket.open(
+            lambda: ServerConnection(self._surroundings),
+            tls=self._tls,
+            handshake_timeout_s=self._handshake_timeout_s,
+            **({} if self._arrivals is None else {"delay_s": self._arrivals.delay_s}),
+        )
+
+    @property
+    def port(self) -> int:
+        """The bound port, even if the listener asked for port 0."""
+        return self._socket.port
+
+    @property
+    def connections(self) -> int:
+        return len(self._socket)
+
+    @property
+    def held_bytes(self) -> int:
+        """The total that connections with large buffers have reported; see `held_bytes.HeldBytes`."""
+        return self._surroundings.held.total
+
+    async def stop(self) -> None:
+        """Stop listening, send what is ready, close all connections; returns within about a second."""
+        await self._socket.close()

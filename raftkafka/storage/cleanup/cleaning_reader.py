@@ -1,0 +1,185 @@
+"""Reads a segment for compaction in steps of bounded size, and decides where each kind of work runs.
+
+Layer 2. Python code in a thread would keep the event loop waiting for the interpreter lock, and would itself wait for
+the lock after every call of a codec. So the work per batch runs on the loop in slices. A thread gets only long calls
+that release the lock: the compiled key map, and the codecs for large batches. It sees bytes and the key map, never the
+log or its files, so a cleaning can be abandoned at any time.
+"""
+
+from __future__ import annotations
+
+from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
+from functools import partial
+from typing import Final, Protocol, TypeVar
+
+from crc32c import crc32c
+
+from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode
+from raftkafka.model.slices import sliced
+from raftkafka.ports.disk import Disk
+from raftkafka.record.compression import UNFOLDED_BYTES_MAX, lazy_buffer
+from raftkafka.record.header import (
+    COMPRESSION_MASK,
+    CRC_START,
+    GZIP,
+    HEADER,
+    HEADER_BYTES,
+    LENGTH_OVERHEAD,
+    LZ4,
+    SNAPPY,
+    ZSTD,
+    BatchHeader,
+    Buffer,
+    read_header,
+)
+from raftkafka.record.packed import unfold_into
+from raftkafka.record.rewrite import section_of
+from raftkafka.record.sifting import Plain
+from raftkafka.storage.batches import BATCH_BYTES_MAX
+from raftkafka.storage.segment.segment import Segment
+from raftkafka.storage.segment.segments import Segments
+
+READ_BYTES: Final = 16 << 20
+"""Each step waits for two threads and the loop, which takes long on a busy machine. Large steps make up for that."""
+STEP_BATCHES_MAX: Final = 4096
+STEP_UNFOLDED_BYTES: Final = 16 << 20
+"""A step ends with the batch that reaches this decompressed size."""
+ROOM_AHEAD_BYTES: Final = 8 << 20
+"""A batch that decompresses to more gets a buffer of its own."""
+THREAD_FROM_BYTES: Final = {GZIP: 4 << 10, ZSTD: 4 << 10, SNAPPY: 64 << 10, LZ4: 64 << 10}
+"""For each codec, the stored size from which a batch is worth the switches between threads."""
+LOOP_UNFOLDED_BYTES_MAX: Final = 256 << 10
+"""A batch with more is never decompressed or compressed on the loop."""
+
+_T = TypeVar("_T")
+
+Batch = tuple[BatchHeader, memoryview]
+
+
+class Workers(Protocol):
+    """Runs the work of a cleaning."""
+
+    @property
+    def compiled(self) -> bool:
+        """Whether to use the compiled key map."""
+        ...
+
+    def in_slices(self, work: Callable[[], _T], /) -> Awaitable[_T]: ...
+
+    def in_thread(self, work: Callable[[], _T], /) -> Awaitable[_T]: ...
+
+
+class CleaningReader:
+    """`check` is called after every wait, and raises if the cleaning was stopped."""
+
+    def __init__(self, disk: Disk, segments: Segments, workers: Workers, check: Callable[[], None]) -> None:
+        self._disk = disk
+        self._segments = segments
+        self._workers = workers
+        self._check = check
+        self._room = lazy_buffer(STEP_UNFOLDED_BYTES + ROOM_AHEAD_BYTES)
+        """Every step reuses it, because fresh memory costs more than decompressing into it."""
+
+    async def run(self, work: Callable[[], _T], *, in_thread: bool = False) -> _T:
+        result = await (self._workers.in_thread if in_thread else self._workers.in_slices)(work)
+        self._check()
+        return result
+
+    async def batches(self, segment: Segment) -> AsyncIterator[list[Batch]]:
+        """Yield the batches of a segment and verify each one, so that damage is never copied (I15)."""
+        position, expected, chunk = 0, segment.base_offset, memoryview(b"")
+        while position < segment.size:
+            if len(chunk) < (size := _first_size(chunk)):
+                if size > min(BATCH_BYTES_MAX, segment.size - position):
+                    break
+                self._segments.touch(segment)
+                count = min(max(READ_BYTES, size), segment.size - position)
+                chunk = memoryview(await self._disk.read_cold(segment.opened(), position, count))
+                self._check()
+                if len(chunk) < count:
+                    break
+                continue
+            batches, size = await self.run(partial(_verified, chunk, expected, segment.next_offset))
+            if not batches:
+                break
+            yield batches
+            position, expected, chunk = position + size, batches[-1][0].next_offset, chunk[size:]
+        if position < segment.size:
+            raise CorruptionError(f"{segment.path} is damaged at position {position}")
+
+    async def unfolded(
+        self, segment: Segment, wanted: Callable[[BatchHeader], bool]
+    ) -> AsyncIterator[tuple[list[Batch], list[Plain]]]:
+        """Like `batches`, and also yield the decompressed records of the `wanted` ones, valid until the next step."""
+        async for batches in self.batches(segment):
+            rest, in_thread = batches, are_large(batches)
+            while rest:
+                max_bytes = UNFOLDED_BYTES_MAX if in_thread else LOOP_UNFOLDED_BYTES_MAX
+                count, plain = await self.run(
+                    partial(_unfold, rest, wanted, self._room, max_bytes), in_thread=in_thread
+                )
+                if count:
+                    yield rest[:count], plain
+                rest, in_thread = rest[count:], in_thread or not count
+
+
+def are_large(batches: Sequence[Batch]) -> bool:
+    """Whether the codecs should run in a thread."""
+    large = [len(content) >= THREAD_FROM_BYTES.get(header.compression, BATCH_BYTES_MAX) for header, content in batches]
+    return 2 * sum(large) > len(batches)
+
+
+def _first_size(chunk: memoryview) -> int:
+    """The bytes that are needed to verify the first batch."""
+    if len(chunk) < HEADER_BYTES:
+        return HEADER_BYTES
+    length: int = HEADER.unpack_from(chunk)[1]
+    return length + LENGTH_OVERHEAD
+
+
+def _verified(chunk: memoryview, expected: int, end: int) -> tuple[list[Batch], int]:
+    """The intact batches at the start of `chunk`, and their size. The checksum does not cover their offsets."""
+    batches: list[Batch] = []
+    at = 0
+    for _ in sliced(range(STEP_BATCHES_MAX)):
+        try:
+            header = read_header(chunk, at)
+        except CorruptionError:
+            break
+        stop = at + header.batch_length + LENGTH_OVERHEAD
+        if stop > len(chunk) or not expected <= header.base_offset < end - header.last_offset_delta:
+            break
+        if crc32c(chunk[at + CRC_START : stop]) != header.crc:
+            break
+        batches.append((header, chunk[at:stop]))
+        at, expected = stop, header.base_offset + header.last_offset_delta + 1
+    return batches, at
+
+
+def _unfold(
+    batches: list[Batch], wanted: Callable[[BatchHeader], bool], room: memoryview, max_bytes: int
+) -> tuple[int, list[Plain]]:
+    """How many batches make up the next step, and the records of the wanted ones."""
+    plain: list[Plain] = []
+    size = 0
+    for count, (header, content) in enumerate(sliced(batches)):
+        if size >= STEP_UNFOLDED_BYTES:
+            return count, plain
+        if not wanted(header):
+            continue
+        section: Buffer | None = content[HEADER_BYTES:]
+        if header.attributes & COMPRESSION_MASK:
+            # The checksum is valid, so records that are too large or malformed were sent that way.
+            try:
+                free = room[size : size + min(max_bytes, ROOM_AHEAD_BYTES)]
+                filled = unfold_into(header.compression, content[HEADER_BYTES:], free)
+                section = free[:filled] if filled >= 0 else section_of(content, header, max_bytes=max_bytes)
+                size += len(section)
+            except CorruptionError:
+                section = None
+            except ApiError as error:
+                if error.code is ErrorCode.RECORD_LIST_TOO_LARGE and max_bytes < UNFOLDED_BYTES_MAX:
+                    return count, plain
+                section = None
+        plain.append((header, section))
+    return len(batches), plain

@@ -1,0 +1,1 @@
+"""Layer 2: a log directory, its checkpoints and its inventory."""

@@ -1,0 +1,318 @@
+"""The producer table of one log and its snapshots, `<20-digit offset>.snapshot` beside the segments, in Kafka's format.
+
+Layer 2. A snapshot holds the table as of its offset. One is written when a segment rolls and when the log closes, and
+is included in the log's next group sync. A torn snapshot fails its checksum and is skipped. Invariants: snapshots above
+the log end are durably removed before the log grows again. After an unclean shutdown, only snapshots at or below the
+first rescanned segment are used, because a truncation may have outdated later ones.
+
+Bytes, big-endian: `version i16 = 1 | crc u32 (CRC32C of what follows) | count i32`, then per row `producer id i64,
+epoch i16, last sequence i32, last offset i64, offset delta i32, timestamp i64, coordinator epoch i32, first offset of
+the open transaction i64`, -1 for none.
+
+Kafka writes one row per producer. This module writes a row for each of the last five batches, so all five survive a
+restart. The newest comes last, because Kafka keeps the last row that it reads. A producer known only from a marker has
+one row with last offset -1.
+"""
+
+from __future__ import annotations
+
+from bisect import bisect_left
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import suppress
+from functools import partial
+from struct import Struct, error
+from typing import Final, NamedTuple
+
+from crc32c import crc32c
+
+from raftkafka.model.errors import CorruptionError, DiskFullError, NoDescriptorError
+from raftkafka.model.frozen import frozen_tuple
+from raftkafka.model.slices import sliced
+from raftkafka.ports.disk import Disk, File
+from raftkafka.record.header import CONTROL, HEADER_BYTES, TRANSACTIONAL, Buffer
+from raftkafka.record.markers import read_marker
+from raftkafka.replica.aborted import Aborted, AbortedTransactions
+from raftkafka.replica.producer_entry import HEAD, WRITTEN, with_batch
+from raftkafka.replica.producers import SEQUENCE_MAX, ProducerTable
+from raftkafka.storage.batches import StoredBatch, shape_at
+from raftkafka.storage.producers.snapshot_entries import SNAPSHOT_ROW, snapshot_rows
+from raftkafka.storage.segment.segment import NAME_DIGITS, Segment, file_name
+from raftkafka.storage.steps import RunsSteps
+
+SNAPSHOT_SUFFIX: Final = ".snapshot"
+VERSION: Final = 1
+CHUNK_BYTES: Final = 128 << 10
+"""At most 2,000 batches, which are replayed in one step."""
+
+_HEAD: Final = Struct(">hI")
+_COUNT: Final = Struct(">i")
+
+
+@frozen_tuple
+class Row(NamedTuple):
+    """One batch of a producer. `last_offset` is -1 if the producer is known only from a marker."""
+
+    producer_id: int
+    epoch: int
+    last_sequence: int
+    last_offset: int
+    offset_delta: int
+    timestamp_ms: int
+    coordinator_epoch: int
+    open_from: int
+
+
+def encode(table: ProducerTable) -> bytes:
+    """The table as a snapshot."""
+    encoded = snapshot_rows(table.packed)
+    count = _COUNT.pack(len(encoded) // SNAPSHOT_ROW.size)
+    return _HEAD.pack(VERSION, crc32c(encoded, crc32c(count))) + count + encoded
+
+
+def rows(content: bytes) -> Iterator[Row] | None:
+    """The rows of a snapshot in order, or None if `content` is not a complete snapshot."""
+    if len(content) < _HEAD.size + _COUNT.size:
+        return None
+    version, crc = _HEAD.unpack_from(content)
+    start = _HEAD.size + _COUNT.size
+    (count,) = _COUNT.unpack_from(content, _HEAD.size)
+    if version != VERSION or len(content) != start + count * SNAPSHOT_ROW.size or crc32c(content[_HEAD.size :]) != crc:
+        return None
+    return map(Row._make, SNAPSHOT_ROW.iter_unpack(content[start:]))
+
+
+def decode(content: bytes, end: int, *, may_pause: bool = False) -> ProducerTable | None:
+    """The table as of `end`; None for anything that is not a whole snapshot."""
+    found = rows(content)
+    if found is None:
+        return None
+    entries: dict[int, bytes] = {}
+    for producer_id, epoch, sequence, offset, delta, timestamp, marked_by, open_from in (
+        sliced(found) if may_pause else found
+    ):
+        before = entries.pop(producer_id, None)
+        if offset < 0:
+            entries[producer_id] = HEAD.pack(epoch, marked_by, open_from, timestamp)
+            continue
+        try:
+            batch = WRITTEN.pack((sequence - delta) & SEQUENCE_MAX, sequence, offset - delta, offset, timestamp)
+        except error:
+            return None  # no log has such an offset
+        entries[producer_id] = with_batch(before, epoch, marked_by, open_from, batch)
+    return ProducerTable(end, entries.items())
+
+
+def snapshot_offsets(names: Iterable[str]) -> list[int]:
+    """The offsets of the snapshots in a directory listing, in ascending order."""
+    stems = (name.removesuffix(SNAPSHOT_SUFFIX) for name in names if name.endswith(SNAPSHOT_SUFFIX))
+    return sorted(int(stem) for stem in stems if len(stem) == NAME_DIGITS and stem.isdecimal() and stem.isascii())
+
+
+def note_batch(table: ProducerTable, batch: StoredBatch, buffer: Buffer) -> Aborted | None:
+    """Apply the log's next batch to `table`, unless already applied. Return the transaction that it aborts, if any.
+
+    `buffer` holds the batch at its position. A control batch must be complete.
+    """
+    if batch.base_offset < table.end:
+        return None
+    aborted = None
+    if batch.base_sequence >= 0:
+        table.note(
+            batch.producer_id,
+            batch.producer_epoch,
+            batch.base_sequence,
+            batch.base_offset,
+            batch.last_offset,
+            batch.max_timestamp,
+            batch.attributes & TRANSACTIONAL != 0,
+        )
+    elif batch.attributes & CONTROL and (marker := read_marker(buffer, batch.position)) is not None:
+        aborted = table.note_marker(
+            batch.producer_id,
+            batch.producer_epoch,
+            batch.base_offset,
+            batch.max_timestamp,
+            commits=marker.commits,
+            coordinator_epoch=marker.coordinator_epoch,
+        )
+    table.end = batch.last_offset + 1
+    return aborted
+
+
+class ProducerState:
+    """Keeps the snapshots of `directory` in step with the table."""
+
+    def __init__(
+        self,
+        disk: Disk,
+        directory: str,
+        table: ProducerTable,
+        offsets: Iterable[int],
+        aborted: AbortedTransactions | None = None,
+    ) -> None:
+        """`offsets` are the offsets of the existing snapshots."""
+        self.table = table
+        self.aborted = AbortedTransactions() if aborted is None else aborted
+        self._disk = disk
+        self._directory = directory
+        self._offsets = sorted(offsets)
+        self._unsynced: list[int] = []
+        self._syncing: dict[int, File] = {}
+        """Files are open only during a sync, because many segments may roll between two syncs."""
+
+    def note(self, records: Buffer, note_ordinary: Callable[[ProducerTable, Buffer], int]) -> None:
+        """Apply appended batches. `note_ordinary` is `Kernels.note`, and those that it leaves are applied here."""
+        table, rest = self.table, memoryview(records)
+        while left := note_ordinary(table, rest):
+            rest = rest[-left:]
+            batch = shape_at(rest, 0)
+            assert batch is not None
+            if batch.producer_id >= 0 and (aborted := note_batch(table, batch, rest)) is not None:
+                self.aborted.add(aborted)
+            table.end = batch.last_offset + 1
+            rest = rest[batch.size :]
+
+    # Snapshots
+
+    def take_snapshot(self, segment_bases: Iterable[int]) -> None:
+        """Write a snapshot if the log has grown since the last one. Remove older snapshots that are not at a segment
+        base.
+
+        On a full disk the snapshot is skipped, because the table can be rebuilt from the log. Even a removal may need
+        space. It is then left to the next call, because the append that rolled the segment has already been written.
+        """
+        offset = self.table.end
+        if self._offsets and self._offsets[-1] == offset:
+            return  # producers that have expired since are recognized by their timestamps
+        path = self._path(offset)
+        try:
+            self._disk.remove(path)
+            file = self._disk.open(path, create=True)
+            try:
+                file.append((encode(self.table),))
+            finally:
+                file.close()
+        except DiskFullError:
+            with suppress(DiskFullError):  # a torn snapshot fails its checksum
+                self._remove([offset])
+            return
+        self._unsynced.append(offset)
+        self._offsets.append(offset)
+        keep = {offset, *segment_bases}
+        with suppress(DiskFullError):
+            self._remove([old for old in self._offsets if old not in keep])
+
+    def drop_above(self, end: int) -> None:
+        """Durably remove the snapshots above `end` before the log is truncated there."""
+        outdated = [offset for offset in self._offsets if offset > end]
+        if outdated:
+            self._remove(outdated)
+            self._disk.sync_dir(self._directory)
+
+    def drop_below(self, start: int) -> None:
+        """Remove the snapshots of the deleted segments below `start`."""
+        self._remove(self._offsets[: bisect_left(self._offsets, start)])
+
+    def _remove(self, offsets: list[int]) -> None:
+        for offset in offsets:
+            if offset in self._syncing:
+                self._syncing.pop(offset).close()
+            if offset in self._unsynced:
+                self._unsynced.remove(offset)
+            self._disk.remove(self._path(offset))
+            at = bisect_left(self._offsets, offset)
+            if self._offsets[at : at + 1] == [offset]:
+                del self._offsets[at]
+
+    def _path(self, offset: int) -> str:
+        return f"{self._directory}/{file_name(offset, SNAPSHOT_SUFFIX)}"
+
+    # Durability
+
+    def begin_sync(self) -> list[File]:
+        """The snapshots that no sync has covered, to be synced with the log's files."""
+        self.close()
+        # If no descriptor is free, the snapshots wait for the next sync. Records have priority.
+        with suppress(NoDescriptorError):
+            for offset in self._unsynced:
+                self._syncing[offset] = self._disk.open(self._path(offset))
+        return list(self._syncing.values())
+
+    def end_sync(self, files: Sequence[File]) -> None:
+        """`files` were synced; a snapshot written or removed meanwhile is not among them."""
+        for offset, file in list(self._syncing.items()):
+            if file in files:
+                file.close()
+                del self._syncing[offset]
+                self._unsynced.remove(offset)
+
+    def close(self) -> None:
+        for file in self._syncing.values():
+            file.close()
+        self._syncing = {}
+
+    # Truncation
+
+    def newest_table(self, upto: int, *, may_pause: bool = False) -> ProducerTable:
+        """The table of the newest checkpoint or whole snapshot at or below `upto`; empty, as of offset 0, without one."""
+        for offset in reversed([offset for offset in self._offsets if offset <= upto]):
+            table = self.table.checkpoint(offset, upto) or decode(
+                self._disk.read_file(self._path(offset)), offset, may_pause=may_pause
+            )
+            if table is not None:
+                return table
+        return self.table.checkpoint(0, upto) or ProducerTable(0)
+
+    def clear(self, end: int) -> None:
+        """Reset the state for an empty log that starts at `end`."""
+        self.drop_above(-1)
+        self.table.clear(end)
+        self.aborted.truncate(0)
+
+
+async def load(
+    disk: Disk, directory: str, offsets: Sequence[int], segments: Sequence[Segment], *, upto: int, run: RunsSteps
+) -> ProducerTable:
+    """Build the table from the newest valid snapshot in `offsets`, then replay later batch headers up to `upto`.
+
+    The snapshot may be above `upto`. Damage in a segment is not reported here, but when the segment is checked.
+    """
+    newest = offsets[-1] if offsets else 0
+    state = ProducerState(disk, directory, ProducerTable(0), offsets)
+    table = await run(partial(state.newest_table, newest, may_pause=True))
+    for at, segment in enumerate(segments):
+        if segment.base_offset >= upto:
+            break
+        if at + 1 == len(segments) or segments[at + 1].base_offset > table.end:
+            await _read_headers(disk, segment, table, upto, run)
+    table.end = max(table.end, upto)
+    return table
+
+
+async def _read_headers(disk: Disk, segment: Segment, table: ProducerTable, upto: int, run: RunsSteps) -> None:
+    if table.end >= upto:
+        return
+    try:
+        file = segment.opened()
+    except CorruptionError:
+        return
+    position = 0
+    while position < segment.size:
+        chunk = await disk.read_cold(file, position, min(CHUNK_BYTES, segment.size - position))
+        if not (within := await run(partial(_note_headers, table, chunk, upto))):
+            return
+        position += within
+
+
+def _note_headers(table: ProducerTable, chunk: bytes, upto: int) -> int:
+    """Return the distance to the next batch, or 0 if there is none to read."""
+    within = 0
+    while within + HEADER_BYTES <= len(chunk):
+        batch = shape_at(chunk, within)
+        if batch is None or batch.base_offset >= upto:
+            return 0
+        if batch.attributes & CONTROL and within + batch.size > len(chunk) and within:
+            break  # its record is in the next chunk
+        note_batch(table, batch, chunk)
+        within += batch.size
+    return within

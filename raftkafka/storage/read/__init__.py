@@ -1,0 +1,1 @@
+"""Layer 2: finds and verifies batches, by offset and by time."""

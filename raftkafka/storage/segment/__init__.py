@@ -1,0 +1,1 @@
+"""Layer 2: the segments of a log and their indexes."""

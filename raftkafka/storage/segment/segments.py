@@ -1,0 +1,311 @@
+"""The ordered segments of one log: rolls, syncs, truncates and removes them.
+
+Layer 2. Invariants:
+- Base offsets increase, and only the last (active) segment grows.
+- A sync covers older segments before newer ones.
+- A closed segment ends where the next one begins, even after compaction.
+- Only a few closed segments keep files open and indexes in memory.
+"""
+
+from __future__ import annotations
+
+from bisect import bisect_right
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import suppress
+from typing import Final
+
+from crc32c import crc32c
+
+from raftkafka.model.errors import DiskFullError, InvariantViolationError
+from raftkafka.ports.disk import Bytes, Disk, File
+from raftkafka.record.header import HEADER_BYTES
+from raftkafka.storage.append import kernels
+from raftkafka.storage.append.appending import NO_ROOM, Appended, room_of
+from raftkafka.storage.cleanup import swap
+from raftkafka.storage.config import LogConfig
+from raftkafka.storage.read import lookup
+from raftkafka.storage.segment.index import RELATIVE_MAX
+from raftkafka.storage.segment.open_segments import OpenSegments
+from raftkafka.storage.segment.segment import Segment
+
+CLOSED_LOADED_MAX: Final = 4
+"""Closed segments of one log whose file is open and whose indexes are in memory."""
+
+UNSYNCED_MAX: Final = 4
+"""Segments of one log that wait for a sync, with their files open; Kafka syncs at every roll."""
+
+
+class Segments:
+    """Always holds at least one segment."""
+
+    __slots__ = ("__dict__", "active", "room")  # see `Log.__slots__`
+
+    def __init__(
+        self,
+        disk: Disk,
+        directory: str,
+        config: LogConfig,
+        segments: list[Segment],
+        *,
+        sparse: bool = False,
+        open_segments: OpenSegments | None = None,
+    ) -> None:
+        self._disk = disk
+        self._directory = directory
+        self._config = config
+        self._segments = segments
+        self._dirty = [segment for segment in segments if segment.is_dirty]
+        self._loaded: dict[Segment, None] = {}
+        self._open_segments = OpenSegments() if open_segments is None else open_segments
+        self.active = segments[-1]
+        self.on_replaced: Callable[[], None] = lambda: None
+        self.before_roll: Callable[[Segment], None] = lambda segment: None
+        """Called with the active segment before it is rolled."""
+        self.has_full_abort_index: Callable[[Segment], bool] = lambda segment: False
+        self.sparse = sparse
+        """Compaction may have removed batches: offsets increase from batch to batch but need not be consecutive."""
+        self._index = kernels.chosen().index
+        self.room = NO_ROOM
+        """What the kernels may append without this class. It is computed by `append`, and given up when the active
+        segment or the settings change.
+        """
+
+    def reconfigure(self, config: LogConfig) -> None:
+        """Use `config` for new segments."""
+        self._config = config
+        self.room = NO_ROOM
+
+    def __len__(self) -> int:
+        return len(self._segments)
+
+    def __getitem__(self, at: int) -> Segment:
+        return self._segments[at]
+
+    def __iter__(self) -> Iterator[Segment]:
+        return iter(self._segments)
+
+    @property
+    def first(self) -> Segment:
+        return self._segments[0]
+
+    @property
+    def size_bytes(self) -> int:
+        return sum(segment.size for segment in self._segments)
+
+    def covering(self, offset: int) -> Segment:
+        """The segment in whose range `offset` lies; the first one for anything below."""
+        return self._segments[max(0, bisect_right(self._segments, offset, key=_base_offset) - 1)]
+
+    def after(self, segment: Segment) -> Segment | None:
+        at = bisect_right(self._segments, segment.base_offset, key=_base_offset)
+        return self._segments[at] if at < len(self._segments) else None
+
+    def touch(self, segment: Segment) -> None:
+        """Mark `segment` as recently read, and unload the least recently used closed segments."""
+        if segment is self.active:
+            return
+        self._loaded.pop(segment, None)
+        self._loaded[segment] = None
+        while len(self._loaded) > CLOSED_LOADED_MAX:
+            oldest = next(iter(self._loaded))
+            del self._loaded[oldest]
+            self._open_segments.forget(oldest)
+            if oldest is not self.active:
+                oldest.unload()
+        self._open_segments.touch(segment)
+
+    # Appending
+
+    def append(self, records: Bytes, batches: Appended, now_ms: int) -> None:
+        """Append `batches`, whose bytes are `records`, with one write. Roll first if the active segment is full or old.
+
+        Raises:
+            DiskFullError, StorageError: nothing was appended.
+        """
+        active = self._make_room(batches, now_ms)
+        file = active.opened()
+        if file.size != active.size:
+            raise InvariantViolationError(f"{active.path} has {file.size} bytes, its log counts {active.size}")
+        file.append((records,))
+        if not active.size:
+            active.created_ms = now_ms
+            active.note_first(records[:HEADER_BYTES])
+        active.last_append_ms = now_ms
+        self._index(active, records)
+        self._list_active()
+
+    def _list_active(self) -> None:
+        """List the active segment as unsynced. The kernels write to it without doing so."""
+        if not self._dirty or self._dirty[-1] is not self.active:
+            self._dirty.append(self.active)
+
+    def _make_room(self, batches: Appended, now_ms: int) -> Segment:
+        """Return the segment for `batches`, and compute the room for later appends."""
+        active, config = self.active, self._config
+        self.room = NO_ROOM
+        if active.size and self._must_roll(active, batches, now_ms):
+            active = self.roll()
+        reserved = active.reserve(batches.bytes, config.preallocate_bytes)
+        if active.size and active.first_timestamp is not None and active.first_timestamp >= 0:
+            indexed = active.size + active.index_room_bytes(config.index_size_max_bytes)
+            self.room = room_of(
+                config,
+                size_max_bytes=min(config.segment_bytes, reserved, indexed),
+                timestamp_max_ms=active.first_timestamp + config.roll_ms - self._jitter_ms(active),
+                offset_max=active.base_offset + RELATIVE_MAX,
+            )
+        return active
+
+    def _must_roll(self, active: Segment, batches: Appended, now_ms: int) -> bool:
+        config = self._config
+        return (
+            active.size + batches.bytes > config.segment_bytes
+            or _span_ms(active, batches.max_timestamp, now_ms) > config.roll_ms - self._jitter_ms(active)
+            or batches.last_offset - active.base_offset > RELATIVE_MAX
+            or active.index_is_full(config.index_size_max_bytes)
+            or self.has_full_abort_index(active)
+        )
+
+    def _jitter_ms(self, segment: Segment) -> int:
+        """How much earlier `segment` rolls. The value is below the limit and constant for each segment."""
+        limit = min(self._config.segment_jitter_ms, self._config.roll_ms)
+        return crc32c(segment.path.encode()) % limit if limit else 0
+
+    def roll(self) -> Segment:
+        """Start a new active segment. The next group sync covers the old one."""
+        old = self.active
+        self.before_roll(old)
+        new = Segment.create(
+            self._disk, self._directory, old.next_offset, index_interval_bytes=self._config.index_interval_bytes
+        )
+        self._segments.append(new)
+        self.active, self.room = new, NO_ROOM
+        try:
+            old.seal()
+        except DiskFullError:
+            # Only the index files are incomplete. They are rebuilt on demand.
+            old.unload()
+        if old.is_dirty and old not in self._dirty:
+            self._dirty.append(old)
+        self.touch(old)
+        return new
+
+    # Durability
+
+    @property
+    def wants_sync(self) -> bool:
+        """True if unsynced segments hold too many descriptors, regardless of the flush policy."""
+        return len(self._dirty) > UNSYNCED_MAX
+
+    @property
+    def uncertain_from(self) -> int | None:
+        """The base offset of the first segment with an unsynced truncation, or None.
+
+        After a crash the truncated bytes may reappear among newer ones, so recovery must check this segment.
+        """
+        if not self._dirty:
+            return None
+        return min((segment.base_offset for segment in self._dirty if not segment.cut_is_synced), default=None)
+
+    def begin_sync(self) -> list[File]:
+        """The files with unsynced bytes, oldest segment first."""
+        if self.active.is_dirty:
+            self._list_active()
+        return [file for segment in self._dirty for file in segment.begin_sync()]
+
+    def end_sync(self, files: Sequence[File]) -> None:
+        """`files` were synced; what was written or cut since `begin_sync` stays dirty."""
+        for segment in self._dirty:
+            if segment.file in files:
+                segment.end_sync()
+                held = segment is self.active or (segment in self._loaded and segment in self._open_segments)
+                if not segment.is_dirty and not held:
+                    # Unloading was deferred until the segment was synced.
+                    segment.unload()
+        self._dirty = [segment for segment in self._dirty if segment.is_dirty]
+
+    # Truncation
+
+    def cut(self, segment: Segment, position: int, next_offset: int) -> None:
+        """Truncate `segment` at `position`, where `next_offset` begins, and make it the active segment.
+
+        Later segments are removed newest first, and durably before the next write, so a crash leaves no hole.
+        """
+        if segment is not self.active:
+            while self._segments[-1] is not segment:
+                self._remove(self._segments.pop())
+            self._disk.sync_dir(self._directory)
+        self._forget(segment)
+        self.active, self.room = segment, NO_ROOM
+        lookup.cut(segment, position, next_offset)
+        if segment not in self._dirty:
+            self._dirty.append(segment)
+
+    def begin_anew(self, base_offset: int) -> None:
+        """Remove all segments and go on with an empty one at `base_offset`."""
+        self.room = NO_ROOM
+        while self._segments:
+            self._remove(self._segments.pop())
+        self._disk.sync_dir(self._directory)
+        self.active = Segment.create(
+            self._disk, self._directory, base_offset, index_interval_bytes=self._config.index_interval_bytes
+        )
+        self._segments.append(self.active)
+
+    def remove_first(self) -> None:
+        """Remove the oldest segment, which is not the active one."""
+        assert self._segments[0] is not self.active
+        self._remove(self._segments.pop(0))
+
+    def replace(self, group: list[Segment], compacted: Segment) -> None:
+        """Replace the adjacent closed segments `group` with `compacted`, whose `.swap` files are complete."""
+        at = self._segments.index(group[0])
+        assert self._segments[at : at + len(group)] == group
+        assert self.active not in group
+        for old in group[1:]:
+            self._remove(old)
+        first = group[0]
+        # With a descriptor open, the blocks are freed when it is closed and not during the rename.
+        first.opened()
+        swap.rename_all(self._disk, self._directory, first.base_offset, swap.SWAP_SUFFIX, "")
+        first.close()
+        self._forget(first)
+        self._segments[at : at + len(group)] = [compacted]
+        self.on_replaced()
+
+    def close(self, *, write_indexes: bool) -> None:
+        if write_indexes:
+            # On a full disk the index files are incomplete. They are rebuilt on demand.
+            with suppress(DiskFullError):
+                self.active.seal()
+        for segment in self._segments:
+            self._open_segments.forget(segment)
+            segment.close()
+
+    def _remove(self, segment: Segment) -> None:
+        if segment in self._dirty:
+            self._dirty.remove(segment)
+        self._forget(segment)
+        segment.delete()
+
+    def _forget(self, segment: Segment) -> None:
+        self._loaded.pop(segment, None)
+        self._open_segments.forget(segment)
+
+
+def _span_ms(active: Segment, newest_ms: int, now_ms: int) -> int:
+    """The time between the first batch of `active` and `newest_ms`, by record timestamps (KIP-33).
+
+    This keeps old and new records in separate segments, regardless of send times and restarts. If the first batch has
+    no timestamp, the broker's clock is used.
+    """
+    first = active.first_timestamp
+    if first is None:
+        first = lookup.first_timestamp(active)
+    if first < 0:
+        return now_ms - active.created_ms
+    return newest_ms - first
+
+
+def _base_offset(segment: Segment) -> int:
+    return segment.base_offset
