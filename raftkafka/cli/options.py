@@ -81,7 +81,9 @@ def timeout_option(command: Command) -> Command:
 
 def json_option(command: Command) -> Command:
     """`json`: a flag."""
-    return click.option("--json", is_flag=True, help="Print JSON (documented in docs/cli.md) instead of text.")(command)
+    return click.option(
+        "--json", is_flag=True, help="Print JSON (documented in docs/reference/cli.md) instead of text."
+    )(command)
 
 
 def topic_partition(text: str, hint: str) -> tuple[str, int]:

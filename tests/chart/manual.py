@@ -1,4 +1,4 @@
-"""Runs the commands of docs/kubernetes.md. Each block that installs the chart gets a new namespace."""
+"""Runs the commands of docs/operations/kubernetes.md. Each block that installs the chart gets a new namespace."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ def manual(it: Installation) -> None:
     (directory / "ca.crt").write_bytes(authority.pem)
     for user in ("admin", "alice"):
         (directory / f"{user}.txt").write_text(f"the password of {user}\n")
-    for number, block in enumerate(blocks(REPOSITORY / "docs" / "kubernetes.md")):
+    for number, block in enumerate(blocks(REPOSITORY / "docs" / "operations" / "kubernetes.md")):
         if number and re.search("helm (install|template)", block.text):
             it.finish()
             it = Installation(it.kubelet, f"manual-{number}")

@@ -27,7 +27,9 @@ for name in ("OpenSSL", "jks"):
 from kazoo.testing import harness  # noqa: E402 - it needs those
 
 NODES = 3
-_COUNTS_OBJECTS = "counts objects of the test process, in which this plugin starts the nodes; see docs/zookeeper.md"
+_COUNTS_OBJECTS = (
+    "counts objects of the test process, in which this plugin starts the nodes; see docs/reference/zookeeper.md"
+)
 NOT_FOR_US = {
     "TestSSLClient": "this cluster runs without TLS",
     "TestReconfig": "reconfig is not served: voters are changed by rk cluster",

@@ -1,4 +1,4 @@
-"""The differences from Apache Kafka that stay, each with its reason. `docs/kafka-differences.md` is made from this list.
+"""The differences from Apache Kafka that stay, each with its reason. `docs/reference/kafka-differences.md` is made from this list.
 
 Prefer a change to the product over a new entry. An entry that histories can reach has a matcher in `expected/`, which
 computes raftkafka's answer, and an example with a wrong answer in `examples/`.

@@ -7,7 +7,7 @@ from typing import Final
 
 from tests.histories.known import KNOWN
 
-PAGE: Final = Path(__file__).parents[2] / "docs" / "kafka-differences.md"
+PAGE: Final = Path(__file__).parents[2] / "docs" / "reference" / "kafka-differences.md"
 
 _HEAD: Final = """\
 <!-- Generated from tests/histories/known.py by `python -m tests.histories.page`. -->

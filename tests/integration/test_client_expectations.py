@@ -1,4 +1,4 @@
-"""Behavior of Apache Kafka that the test suites of Python clients rely on; see docs/client-suites.md."""
+"""Behavior of Apache Kafka that the test suites of Python clients rely on; see docs/internals/client-suites.md."""
 
 from __future__ import annotations
 

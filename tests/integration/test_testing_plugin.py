@@ -17,7 +17,7 @@ pytest_plugins = ["pytester"]
 pytestmark = pytest.mark.integration
 
 ROOT: Final = Path(__file__).parents[2]
-PAGE: Final = ROOT / "docs" / "testing.md"
+PAGE: Final = ROOT / "docs" / "guides" / "testing.md"
 BLOCKS: Final = re.findall(r"```python\n(.*?)```", PAGE.read_text(encoding="utf-8"), re.DOTALL)
 IN_CI: Final = 1
 """The number of examples that CI runs."""

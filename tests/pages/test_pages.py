@@ -19,10 +19,10 @@ from tests.pages.terminal import Machine, Terminal
 from tests.runbooks.pages import _commands, not_printed
 
 ELSEWHERE: Final = {
-    "docs/kubernetes.md": "tests/chart/manual.py",
-    "docs/systemd.md": "tests/systemd/story.py",
-    "docs/testing.md": "tests/integration/test_testing_plugin.py",
-    "docs/tutorial.md": "tests/pages/test_tutorial.py",
+    "docs/operations/kubernetes.md": "tests/chart/manual.py",
+    "docs/operations/systemd.md": "tests/systemd/story.py",
+    "docs/guides/testing.md": "tests/integration/test_testing_plugin.py",
+    "docs/guides/tutorial.md": "tests/pages/test_tutorial.py",
 }
 """Pages whose blocks another test runs."""
 

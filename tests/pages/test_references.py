@@ -47,7 +47,7 @@ def test_both_readmes_link_to_every_page():
 
 
 def test_every_cited_invariant_is_defined_once():
-    defined = re.findall(r"^\| ([IT]\d+) \|", prose(ROOT / "docs" / "invariants.md"), re.MULTILINE)
+    defined = re.findall(r"^\| ([IT]\d+) \|", prose(ROOT / "docs" / "internals" / "invariants.md"), re.MULTILINE)
     assert len(defined) == len(set(defined))
     cited = {
         number: path
@@ -67,6 +67,6 @@ def commands() -> Iterator[tuple[str, list[str]]]:
 
 
 def test_the_table_of_commands_is_complete():
-    table = prose(ROOT / "docs" / "cli.md").partition("\n## ")[0]
+    table = prose(ROOT / "docs" / "reference" / "cli.md").partition("\n## ")[0]
     rows = re.findall(r"^\| `rk (\w+)` \|([^|]*)\|", table, re.MULTILINE)
     assert {name: sorted(re.findall(r"[\w-]+", cell)) for name, cell in rows} == dict(commands())

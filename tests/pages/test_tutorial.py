@@ -1,4 +1,4 @@
-"""docs/tutorial.md, typed on three machines with the addresses of the tutorial."""
+"""docs/guides/tutorial.md, typed on three machines with the addresses of the tutorial."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from tests.clusters import ROOT
 from tests.pages.terminal import Terminal
 from tests.runbooks.pages import Command, _commands, not_printed
 
-PAGE: Final = ROOT / "docs" / "tutorial.md"
+PAGE: Final = ROOT / "docs" / "guides" / "tutorial.md"
 SERVERS: Final = {
     "bin/rk up --nodes 3": "try: rk topic create",
     "bin/kafka-server-start.sh config/server.properties": r"listens on \*:9092",

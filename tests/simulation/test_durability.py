@@ -1,4 +1,4 @@
-"""Checks each cell of docs/durability.md: guaranteed records survive, and the other cases really lose records.
+"""Checks each cell of docs/operations/durability.md: guaranteed records survive, and the other cases really lose records.
 
 The second check detects a documented guarantee that could be stronger.
 """
@@ -14,7 +14,7 @@ from raftkafka.model.settings.load import load
 from raftkafka.model.settings.values import FlushPolicy, LogSettings
 from tests.simulation.durability import BLOWS, Case, lost_records
 
-PAGE = Path(__file__).parents[2] / "docs" / "durability.md"
+PAGE = Path(__file__).parents[2] / "docs" / "operations" / "durability.md"
 SEEDS = (1, 2, 3)
 seeds = pytest.mark.parametrize(
     "seed", [SEEDS[0], *[pytest.param(seed, marks=pytest.mark.release) for seed in SEEDS[1:]]]

@@ -19,7 +19,7 @@ ROOT: Final = Path(__file__).parents[2]
 TITLE: Final = "A systemd walkthrough"
 INTRODUCTION: Final = """
 This transcript follows three nodes from installation to removal, in a container that runs systemd without network access.
-`make test-systemd TRANSCRIPT=docs/systemd.md` checks every step and generates this page.
+`make test-systemd TRANSCRIPT=docs/operations/systemd.md` checks every step and generates this page.
 [The deployment guide](../deploy/README.md) explains the units.
 """
 

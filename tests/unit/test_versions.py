@@ -1,4 +1,4 @@
-"""Every place that states a release agrees with the package. docs/releasing.md says how to change each.
+"""Every place that states a release agrees with the package. docs/internals/releasing.md says how to change each.
 
 tests/chart/test_sources.py checks the chart.
 """
@@ -21,7 +21,7 @@ def found(pattern, name):
 
 
 def table_of_releases():
-    return found(rf"^\| ({VERSION}) \| `?([\w ]+)`? \| (\d+) \|$", "docs/compatibility.md")
+    return found(rf"^\| ({VERSION}) \| `?([\w ]+)`? \| (\d+) \|$", "docs/operations/compatibility.md")
 
 
 def test_the_changelog_has_every_release_and_begins_with_this_one():
@@ -48,4 +48,4 @@ def test_the_upgrades_start_from_the_first_and_the_previous_release():
 
 
 def test_the_transcript_installs_this_version():
-    assert set(found(rf"raftkafka[- ]({VERSION})", "docs/systemd.md")) == {__version__}
+    assert set(found(rf"raftkafka[- ]({VERSION})", "docs/operations/systemd.md")) == {__version__}

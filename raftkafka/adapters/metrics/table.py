@@ -1,4 +1,4 @@
-"""The type, labels and meaning of every metric. `/metrics` and `docs/metrics.md` are generated from this table.
+"""The type, labels and meaning of every metric. `/metrics` and `docs/reference/metrics.md` are generated from this table.
 
 Layer 4. Names are part of the public interface and never change after a release. Labels never contain keys, principals
 or client ids, so clients cannot inflate the number of series. Series for topics and groups are capped.
@@ -541,7 +541,7 @@ Only the controller exports the series of [links](links.md). A promoted link kee
 A node counts the records and dead letters of at most 250 share groups separately, and those of the others under `group=""`.
 These counters stay for an hour after the group last used the node.
 
-This page is generated: `python -m raftkafka.adapters.metrics.table > docs/metrics.md`.
+This page is generated: `python -m raftkafka.adapters.metrics.table > docs/reference/metrics.md`.
 
 | metric | type | unit | labels | meaning |
 |---|---|---|---|---|
@@ -549,7 +549,7 @@ This page is generated: `python -m raftkafka.adapters.metrics.table > docs/metri
 
 
 def page() -> str:
-    """The text of `docs/metrics.md`."""
+    """The text of `docs/reference/metrics.md`."""
     return _PREAMBLE + "".join(
         f"| `{metric.name}` | {metric.kind} | {metric.unit} | {', '.join(metric.labels)} | {metric.meaning} |\n"
         for metric in METRICS

@@ -25,7 +25,7 @@ _RANGES_SHOWN: Final = 5
 
 
 class Cause(NamedTuple):
-    """`name` is for programs, and docs/cli.md lists them. `partition` is None if the cause concerns the whole group."""
+    """`name` is for programs, and docs/reference/cli.md lists them. `partition` is None if the cause concerns the whole group."""
 
     name: str
     partition: TopicPartition | None

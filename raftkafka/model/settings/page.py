@@ -1,4 +1,4 @@
-"""Generates `docs/configuration.md` from the table of keys and the defaults in `values`.
+"""Generates `docs/reference/configuration.md` from the table of keys and the defaults in `values`.
 
 Layer 0. A test keeps the committed page current. To regenerate it: `python -m raftkafka.model.settings.page`.
 """
@@ -23,7 +23,7 @@ whole cluster. [Sizing and tuning](sizing.md) and [durability](durability.md) he
 The file uses Java properties syntax, in UTF-8, ISO 8859-1 or UTF-16. Spaces around values are ignored, and booleans are case-insensitive. If a key is repeated,
 the last value wins. A finer unit overrides a coarser one, so `log.retention.ms` overrides `log.retention.hours`.
 
-This page is generated: `python -m raftkafka.model.settings.page > docs/configuration.md`.
+This page is generated: `python -m raftkafka.model.settings.page > docs/reference/configuration.md`.
 
 ## Keys
 

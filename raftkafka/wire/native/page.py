@@ -1,6 +1,6 @@
-"""Generates the list of APIs in docs/protocol.md from the message classes.
+"""Generates the list of APIs in docs/reference/protocol.md from the message classes.
 
-Layer 2. A test keeps the committed page current. To regenerate it: `python -m raftkafka.wire.native.page docs/protocol.md`.
+Layer 2. A test keeps the committed page current. To regenerate it: `python -m raftkafka.wire.native.page docs/reference/protocol.md`.
 """
 
 from __future__ import annotations
@@ -18,7 +18,9 @@ from raftkafka.model.shape import field_of, native_fields
 
 _LINE_MAX: Final = 150
 FIRST_OF_OURS: Final = 10_001
-BEGIN: Final = "<!-- From here on the page is generated: python -m raftkafka.wire.native.page docs/protocol.md -->\n"
+BEGIN: Final = (
+    "<!-- From here on the page is generated: python -m raftkafka.wire.native.page docs/reference/protocol.md -->\n"
+)
 
 
 def renewed(page: str) -> str:

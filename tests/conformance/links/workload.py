@@ -93,7 +93,7 @@ class Writer(Client):
 class TransactionalWriter(Writer):
     """Aborts a third of its transactions. Each one also commits an offset for the group with the writer's name.
 
-    The idle timeout ends a hang of librdkafka in that call after a broker has died (docs/programs.md).
+    The idle timeout ends a hang of librdkafka in that call after a broker has died (docs/reference/programs.md).
     """
 
     def run(self) -> None:

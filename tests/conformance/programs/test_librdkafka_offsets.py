@@ -1,4 +1,4 @@
-"""With the setting from docs/programs.md, librdkafka sends offsets after the group's coordinator has died.
+"""With the setting from docs/reference/programs.md, librdkafka sends offsets after the group's coordinator has died.
 
 A producer caches the coordinator of a group. When that broker leaves the metadata, librdkafka ends the broker's thread
 but keeps the cache entry. `send_offsets_to_transaction` then ignores its timeout, and looks for the coordinator only

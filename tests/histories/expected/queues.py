@@ -1,6 +1,6 @@
 """A model of a share group's progress, built from the records that its members have acquired and acknowledged.
 
-It follows docs/share-groups.md, and reads no start offset and no lag from any answer.
+It follows docs/guides/share-groups.md, and reads no start offset and no lag from any answer.
 """
 
 from __future__ import annotations

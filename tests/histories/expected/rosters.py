@@ -1,7 +1,7 @@
 """A model of a group with the consumer protocol (KIP-848): what its members send, and how they move to their targets.
 
 A *frame* is the description of the group after a step, as in an answer. The model reads the members, the subscriptions,
-the targets and the group's epochs from it, and computes the rest by the rules in docs/consumer-groups.md.
+the targets and the group's epochs from it, and computes the rest by the rules in docs/guides/consumer-groups.md.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""The invariants G1 to G9 (docs/invariants.md). Each check yields the violations in the history of one group."""
+"""The invariants G1 to G9 (docs/internals/invariants.md). Each check yields the violations in the history of one group."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""C2: no node deletes the last copy of an acknowledged record (docs/invariants.md).
+"""C2: no node deletes the last copy of an acknowledged record (docs/internals/invariants.md).
 
 The check runs whenever a process removes, shortens or replaces a segment. It knows only what producers were told and
 what the disks have synced. No client of the scenario deletes anything, and no record is old enough for retention.

@@ -1,4 +1,4 @@
-"""C1 on a disk: it refuses no write because of the replicas that were moved to it (docs/invariants.md).
+"""C1 on a disk: it refuses no write because of the replicas that were moved to it (docs/internals/invariants.md).
 
 Any copy brings forward the day on which a disk is full, so the rule needs a horizon. The shares below are the promise
 to operators, and deliberately not imported from the code under test.

@@ -1,4 +1,4 @@
-"""Users log in to both clusters and try to use the shared topic while their ACLs change (A1 to A3 of docs/invariants.md).
+"""Users log in to both clusters and try to use the shared topic while their ACLs change (A1 to A3 of docs/internals/invariants.md).
 
 All other clients are super users. The operator changes ACLs only at the source, and the link copies them.
 """

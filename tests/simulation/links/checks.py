@@ -1,4 +1,4 @@
-"""The invariants L1 to L10 of docs/invariants.md, checked on the history of a run."""
+"""The invariants L1 to L10 of docs/internals/invariants.md, checked on the history of a run."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The invariants S1 to S9 of docs/invariants.md. A check reads one partition's history, and yields its violations."""
+"""The invariants S1 to S9 of docs/internals/invariants.md. A check reads one partition's history, and yields its violations."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""T1 to T12, the invariants of transactions, over the history of a run. docs/invariants.md lists them."""
+"""T1 to T12, the invariants of transactions, over the history of a run. docs/internals/invariants.md lists them."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The checkers of U1 to U8 (docs/invariants.md). They read only the history, and share no code with the controller."""
+"""The checkers of U1 to U8 (docs/internals/invariants.md). They read only the history, and share no code with the controller."""
 
 from __future__ import annotations
 

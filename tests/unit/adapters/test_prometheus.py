@@ -339,8 +339,10 @@ def test_every_metric_has_a_unit_that_its_name_says() -> None:
 
 
 def test_the_page_is_current() -> None:
-    committed = Path(__file__).parents[3] / "docs" / "metrics.md"
-    assert committed.read_text() == page(), "run: python -m raftkafka.adapters.metrics.table > docs/metrics.md"
+    committed = Path(__file__).parents[3] / "docs" / "reference" / "metrics.md"
+    assert committed.read_text() == page(), (
+        "run: python -m raftkafka.adapters.metrics.table > docs/reference/metrics.md"
+    )
 
 
 @given(st.lists(st.floats(min_value=0, max_value=100, allow_nan=False)))

@@ -15,7 +15,7 @@ import pytest
 from raftkafka import client
 from raftkafka.client.admin import offset_resets
 
-PAGE = Path(__file__).parents[3] / "docs" / "client.md"
+PAGE = Path(__file__).parents[3] / "docs" / "guides" / "client.md"
 
 
 def classes_in(hint: object) -> set[type]:

@@ -1,4 +1,4 @@
-"""A client written from docs/protocol.md authenticates as a node. It reads each message layout from that page."""
+"""A client written from docs/reference/protocol.md authenticates as a node. It reads each message layout from that page."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ import pytest
 
 from raftkafka.model.api.cluster import DescribeClusterResponse
 
-PAGE = (Path(__file__).parents[3] / "docs" / "protocol.md").read_text(encoding="utf-8")
+PAGE = (Path(__file__).parents[3] / "docs" / "reference" / "protocol.md").read_text(encoding="utf-8")
 SECTION = PAGE.partition("## Node authentication\n")[2].partition("\n## ")[0]
 SECRET = b"secret of the cluster"
 

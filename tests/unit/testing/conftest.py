@@ -47,7 +47,9 @@ class KafkaPython:
 
     def consume(self, servers, topics, group, into, done):
         consumer = kafka.KafkaConsumer(*topics, bootstrap_servers=servers, group_id=group, auto_offset_reset="earliest")
-        consumer.partitions_for_topic(topics[0])  # avoids a second join; see "Troubleshooting" in docs/kafka-clients.md
+        consumer.partitions_for_topic(
+            topics[0]
+        )  # avoids a second join; see "Troubleshooting" in docs/guides/kafka-clients.md
         while not done.is_set():
             into += [each.value for records in consumer.poll(200).values() for each in records]
         consumer.close()

@@ -1,4 +1,4 @@
-"""docs/protocol.md is the specification: its example decodes, and it lists every message with its fields in order."""
+"""docs/reference/protocol.md is the specification: its example decodes, and it lists every message with its fields in order."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ TOPIC = TopicId(bytes(range(16)))
 
 @pytest.fixture(scope="module")
 def page() -> str:
-    return (Path(__file__).parents[3] / "docs" / "protocol.md").read_text(encoding="utf-8")
+    return (Path(__file__).parents[3] / "docs" / "reference" / "protocol.md").read_text(encoding="utf-8")
 
 
 def test_every_message_is_listed_with_its_fields_in_order(page, message_classes):
@@ -49,4 +49,4 @@ def test_the_example_is_what_goes_over_the_wire(page):
 
 
 def test_the_list_of_apis_is_current(page):
-    assert page == renewed(page), "run: python -m raftkafka.wire.native.page docs/protocol.md"
+    assert page == renewed(page), "run: python -m raftkafka.wire.native.page docs/reference/protocol.md"

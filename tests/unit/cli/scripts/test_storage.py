@@ -112,7 +112,7 @@ def test_feature_levels(capsys: pytest.CaptureFixture[str]) -> None:
 
 
 def test_each_release_of_the_manual_maps_to_its_level(capsys: pytest.CaptureFixture[str]) -> None:
-    page = (Path(__file__).parents[4] / "docs" / "compatibility.md").read_text(encoding="utf-8")
+    page = (Path(__file__).parents[4] / "docs" / "operations" / "compatibility.md").read_text(encoding="utf-8")
     rows = re.findall(r"^\| (\d+\.\d+\.\d+) \| .* \| (\d+) \|$", page, re.MULTILINE)
     assert [version for version, _ in rows] == list(RELEASES)
     for version, level in rows:

@@ -8,5 +8,7 @@ from raftkafka.model.settings.page import page
 
 
 def test_the_page_is_current() -> None:
-    committed = Path(__file__).parents[4] / "docs" / "configuration.md"
-    assert committed.read_text() == page(), "run: python -m raftkafka.model.settings.page > docs/configuration.md"
+    committed = Path(__file__).parents[4] / "docs" / "reference" / "configuration.md"
+    assert committed.read_text() == page(), (
+        "run: python -m raftkafka.model.settings.page > docs/reference/configuration.md"
+    )

@@ -1,4 +1,4 @@
-"""The example and the capture recipe in docs/schema-registry.md."""
+"""The example and the capture recipe in docs/guides/schema-registry.md."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from tests.pages.blocks import blocks
 
 
 def test_the_example_passes(rk_cluster):
-    [example] = [each for each in blocks(ROOT / "docs/schema-registry.md") if each.language == "python"]
+    [example] = [each for each in blocks(ROOT / "docs/guides/schema-registry.md") if each.language == "python"]
     names = {}
     exec(example.text, names)
     names["test_orders"](rk_cluster)
