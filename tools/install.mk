@@ -19,7 +19,7 @@ PIP_INSTALL := $(PIP) install --no-deps --no-compile --use-pep517
 install_set = $(call pins,$(1),requirements.lock) | \
 	PIP_CONSTRAINT=requirements.lock PIP_BUILD_CONSTRAINT=requirements.lock $(PIP_INSTALL) --requirement /dev/stdin
 
-ADDITIONS := $(addprefix $(VENV)/.installed-,test dev browser coverage kazoo wheels)
+ADDITIONS := $(addprefix $(VENV)/.installed-,test dev browser coverage docs kazoo wheels)
 PACKAGE_C := $(shell find raftkafka -name '*.[ch]')
 
 ifeq ($(RAFTKAFKA_INSTALL),no)
