@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from typing import TYPE_CHECKING, Final, cast
+from typing import Final, cast
 
 from raftkafka.broker.turns import turns
 from raftkafka.listeners.clients.exchange import APPENDING, CLOSING, MUTED, Exchange
@@ -23,17 +23,14 @@ from raftkafka.listeners.held_bytes import LIGHT_BYTES
 from raftkafka.model.context import RequestContext
 from raftkafka.model.hosts import host_of
 
-if TYPE_CHECKING:
-    from raftkafka.listeners.clients.direct_sockets import DirectSocket
-
 _LOG: Final = logging.getLogger("raftkafka.network")
 
 
 class ServerConnection(asyncio.BufferedProtocol):
-    """Implements `direct_sockets.Owner`, `exchange.Owner` and `held_bytes.Holder`."""
+    """Implements `exchange.Owner` and `held_bytes.Holder`."""
 
     __slots__ = (
-        "_admitted", "_around", "_busy_poll", "_complaint", "_context", "_direct", "_exchange", "_has_ended",
+        "_admitted", "_around", "_busy_poll", "_complaint", "_context", "_exchange", "_has_ended",
         "_inlet", "_is_changing", "_is_lost", "_job", "_loop", "_muted", "_muted_until", "_outlet", "_read_ahead_bytes",
         "_reads", "_responses", "_ring", "_stalled", "_timer", "_transport", "_turns", "_waits",
     )  # fmt: skip
@@ -44,7 +41,6 @@ class ServerConnection(asyncio.BufferedProtocol):
         self._loop = asyncio.get_running_loop()
         self._busy_poll = surroundings.busy_poll
         self._reads = surroundings.reads
-        self._direct: DirectSocket | None = None
         self._inlet: Inlet | None = None
         self._read_ahead_bytes = min(LIGHT_BYTES, settings.receive_ring_bytes // 2)
         self._context = RequestContext(listener=surroundings.listener, client_address="", cut=self.cut)
@@ -109,27 +105,6 @@ class ServerConnection(asyncio.BufferedProtocol):
         if not (is_open and inlet is not None and inlet.takes_over()):
             self._set_stalled(False)
 
-    def _go_direct(self) -> None:
-        """Let the listener read the socket in place of the transport, until `on_released`."""
-        self._exchange.is_mostly_plain = False
-        sockets, transport = self._around.direct_sockets, self._transport
-        if self._is_changing or self._job.worker is not None:  # after a pause, the ring may hold new frames
-            return
-        if sockets is not None and transport is not None and not transport.is_closing():
-            self._direct = sockets.adopt(self, transport, self._exchange, self._ring, self._outlet)
-            if self._direct is not None:
-                self._set_stalled(True)
-                self.report_held()
-
-    def on_released(self) -> None:
-        self._direct = None
-        self._exchange.active_at = self._loop.time()
-        self.wake()
-
-    def _release(self) -> None:
-        if self._direct is not None:
-            self._direct.release()
-
     def mute(self) -> None:
         """Stop reading for the throttle time. Requests in flight are still answered."""
         seconds, self._context.throttled_s = self._context.throttled_s, 0.0
@@ -139,7 +114,6 @@ class ServerConnection(asyncio.BufferedProtocol):
                 return
             self._muted.cancel()
         self._waits.add(MUTED)
-        self._release()
         self._muted_until = at
         self._muted = self._loop.call_at(at, self._unmute)
 
@@ -171,7 +145,7 @@ class ServerConnection(asyncio.BufferedProtocol):
         try:
             if exchange.answered:
                 exchange.encode_answers()
-            has_requests_left = self._direct is None and self._ring.unread_bytes and exchange.take()
+            has_requests_left = self._ring.unread_bytes and exchange.take()
             if responses.bytes >= LIGHT_BYTES:
                 self._outlet.send()
                 self.report_held()
@@ -180,14 +154,12 @@ class ServerConnection(asyncio.BufferedProtocol):
         except Exception:  # noqa: BLE001 - a bug is logged and closes only this connection
             self.on_bug()
             has_requests_left = False
-        if exchange.is_mostly_plain and not has_requests_left:
-            self._go_direct()
         if has_requests_left:
             if exchange.is_full():
                 self._set_stalled(True)  # the end of each wait wakes the job
             else:
                 self.wake()
-        elif self._stalled and self._direct is None and not self._job.is_woken:
+        elif self._stalled and not self._job.is_woken:
             self._read_on()
             self.report_held()
         if self._is_changing and not self._job.is_woken:
@@ -264,7 +236,6 @@ class ServerConnection(asyncio.BufferedProtocol):
             return
         self._set_stalled(True)
         self._waits.add(CLOSING)
-        self._release()
         self._is_changing = True
         if self._job.function is None and not self._responses.sendable_bytes:
             self._outlet.close()
@@ -273,7 +244,6 @@ class ServerConnection(asyncio.BufferedProtocol):
 
     def abort(self) -> None:
         self._waits.add(CLOSING)
-        self._release()
         self._exchange.cancel_append()
         self._outlet.abort()
 
@@ -284,7 +254,6 @@ class ServerConnection(asyncio.BufferedProtocol):
 
     def connection_lost(self, exc: Exception | None) -> None:
         self._outlet.detach()
-        self._release()
         if self._inlet is not None:
             self._inlet.detach()
             self._inlet = None
@@ -343,7 +312,7 @@ class ServerConnection(asyncio.BufferedProtocol):
             self.abort()
             return
         left_s = idle_s = self._around.settings.idle_timeout_ms / 1000
-        if not self._responses.slots and self._muted is None and self._direct is None:
+        if not self._responses.slots and self._muted is None:
             left_s += exchange.active_at - self._loop.time()
         if left_s <= 0:
             _LOG.info("closing %s: idle for %g s", self._context.client_address, idle_s)

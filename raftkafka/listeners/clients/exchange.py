@@ -42,8 +42,6 @@ PARTS_WAITING_MAX: Final = 20_000
 """A connection stops reading when its unanswered requests have this many partitions and topics. Decoded, they take far
 more memory than on the wire.
 """
-PLAIN_SCORE_MAX: Final = 16
-"""A step of plain frames adds one to a connection's score, and any other request takes away a quarter of this."""
 
 # The reasons for which no request is dispatched
 APPENDING: Final = "appending"
@@ -79,8 +77,8 @@ class Exchange:
 
     __slots__ = (
         "_appending", "_around", "_context", "_dispatch", "_gate", "_hold", "_login", "_now", "_outlet",
-        "_owner", "_plain", "_plain_score", "_responses", "_ring", "_session", "_settings", "active_at", "answered", "appending_bytes",
-        "authentication", "has_request", "is_mostly_plain", "speaks_kafka", "waits",
+        "_owner", "_plain", "_responses", "_ring", "_session", "_settings", "active_at", "answered", "appending_bytes",
+        "authentication", "has_request", "speaks_kafka", "waits",
     )  # fmt: skip
 
     def __init__(
@@ -115,9 +113,6 @@ class Exchange:
         self.appending_bytes = 0
         self.speaks_kafka = False
         self.has_request = False
-        self._plain_score = 0
-        self.is_mostly_plain = False
-        """Each request updates it, and the owner may reset it."""
         self.active_at = self._now()
 
     def is_full(self) -> bool:
@@ -162,12 +157,8 @@ class Exchange:
             view = ring.unread()
             if plain is not None and plain.is_plain(view) and (consumed := self._take_plain(plain, view)):
                 ring.consume(consumed)
-                self._plain_score = min(self._plain_score + 1, PLAIN_SCORE_MAX)
             elif (is_left := self._take_one(view)) is not None:
                 return is_left
-            elif self._plain_score > 0:
-                self._plain_score -= PLAIN_SCORE_MAX // 4
-            self.is_mostly_plain = self._plain_score >= PLAIN_SCORE_MAX // 2
             if not ring.unread_bytes:
                 return False
             if self._owner.is_slice_over():
@@ -182,13 +173,6 @@ class Exchange:
             return 0
         frames_max = self._settings.in_flight_max - len(self._responses.slots)
         return plain.take(view, session.request_max_bytes, frames_max, now)
-
-    def plain_until(self, end: float) -> tuple[PlainFrames, int] | None:
-        """If plain frames need no check by this class before `end`: what serves them, and their largest size."""
-        session: KafkaSession = self._session  # type: ignore[assignment]
-        if self._plain is None or end >= self._login.served_until or session.bare_tokens or self._hold.passed:
-            return None
-        return None if self.is_full() else (self._plain, session.request_max_bytes)
 
     def _take_one(self, view: memoryview) -> bool | None:
         """None if bytes were consumed. Otherwise the result of `take`."""

@@ -13,7 +13,6 @@ from raftkafka.broker.access.audit import Refusals
 from raftkafka.broker.produce.plain_writes import PlainWrites
 from raftkafka.listeners.clients.arrivals import Arrivals
 from raftkafka.listeners.clients.connection import ServerConnection
-from raftkafka.listeners.clients.direct_sockets import DirectSockets
 from raftkafka.listeners.clients.hold import Gate
 from raftkafka.listeners.clients.inlet import LargeFrames
 from raftkafka.listeners.clients.read_budget import ReadBudget
@@ -60,7 +59,6 @@ class BrokerServer:
         arrivals: Arrivals | None = None,
         on_closed: Callable[[RequestContext, str], None] | None = None,
         plain_writes: PlainWrites | None = None,
-        direct_sockets: DirectSockets | None = None,
         gate: Gate | None = None,
         sender: Sender | None = None,
         new_group: Callable[[], SendGroup] | None = None,
@@ -97,7 +95,6 @@ class BrokerServer:
             names_for=names_for,
             on_closed=on_closed,
             plain_writes=plain_writes,
-            direct_sockets=direct_sockets if tls is None else None,
             gate=gate,
             sender=sender,
             large_frames=LargeFrames(receiver) if receiver is not None else None,

@@ -10,7 +10,6 @@ from raftkafka.broker.access.audit import Refusals
 from raftkafka.broker.produce.plain_writes import PlainWrites
 from raftkafka.broker.requests.pending import Outcome
 from raftkafka.listeners.clients.arrivals import Arrivals
-from raftkafka.listeners.clients.direct_sockets import DirectSockets
 from raftkafka.listeners.clients.hold import Gate
 from raftkafka.listeners.clients.inlet import LargeFrames
 from raftkafka.listeners.clients.read_budget import ReadBudget
@@ -72,8 +71,6 @@ class ConnectionSurroundings:
     """Called with the reason for which the node closed the connection, or with an empty string."""
     plain_writes: PlainWrites | None
     """None where every Produce request must reach the dispatch."""
-    direct_sockets: DirectSockets | None
-    """None where the transports read all plain frames."""
     gate: Gate | None
     """None where no request waits for the node."""
     sender: Sender | None

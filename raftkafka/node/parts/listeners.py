@@ -18,7 +18,6 @@ from raftkafka.broker.requests.client_quotas import ClientQuotas
 from raftkafka.broker.requests.dispatch import Dispatch
 from raftkafka.broker.requests.services import Services
 from raftkafka.listeners.clients.arrivals import Arrivals
-from raftkafka.listeners.clients.direct_sockets import DirectSockets
 from raftkafka.listeners.clients.hold import Gate
 from raftkafka.listeners.clients.server import BrokerServer
 from raftkafka.listeners.clients.surroundings import Dispatch as AnyDispatch
@@ -74,17 +73,10 @@ def build_listeners(
         dispatch = interceptor.wrap(dispatch, services)
     if tracing is not None:
         dispatch = _traced(given, dispatch, tracing)
-    plain_writes = direct_sockets = None
+    plain_writes = None
     if tracing is None:  # spans need each request
         may_write = None if security.authorizer is None else security.authorizer.is_known_writer
         plain_writes = PlainWrites(services, quotas=quotas, may_write=may_write, watcher=interceptor)
-        direct_sockets = DirectSockets(
-            plain_writes,
-            probe=given.probe,
-            busy_poll=given.busy_poll,
-            in_flight_max=settings.network.in_flight_max,
-            has_second_core=usable_cores() > 1,
-        )
 
     return tuple(
         [
@@ -104,7 +96,6 @@ def build_listeners(
                 arrivals=_arrivals(given, listener),
                 on_closed=None if interceptor is None else interceptor.closed,
                 plain_writes=plain_writes,
-                direct_sockets=direct_sockets,
                 gate=gate,
                 sender=SENDER,
                 receiver=RECEIVER if usable_cores() > 1 else None,

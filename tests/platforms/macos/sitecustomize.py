@@ -82,5 +82,4 @@ sys.modules["raftkafka.compiled.io._sender"] = None
 sys.modules["raftkafka.compiled.io._receiver"] = None
 sys.modules["raftkafka.compiled.io._verifier"] = None
 sys.modules["raftkafka.compiled.io._tls"] = None
-sys.modules["raftkafka.compiled.append._direct"] = None
 sys.addaudithook(hide_proc)

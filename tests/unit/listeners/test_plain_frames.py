@@ -71,7 +71,6 @@ class Client(NullProbe):
             probe=self,
             names=Orders(),
             plain_writes=writes,
-            direct_sockets=self.direct_sockets(writes, NetworkSettings(**network).in_flight_max),
         )
         self.connection = ServerConnection(self.server._surroundings)
         self.connection.connection_made(self)
@@ -82,9 +81,6 @@ class Client(NullProbe):
         await client.send(bytes(framed(built(REQUESTS[18], 0))))
         client.written = b""
         return client
-
-    def direct_sockets(self, writes, in_flight_max):
-        return None
 
     def produce(self, context, request):
         self.dispatched += 1

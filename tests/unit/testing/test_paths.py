@@ -2,14 +2,13 @@
 
 import socket
 import struct
-import sys
 from collections import Counter
 
 import pytest
 
 from raftkafka.broker.requests.dispatch import Dispatch
 from raftkafka.broker.requests.pending import Pending
-from raftkafka.listeners.clients import direct_sockets, plain_frames
+from raftkafka.listeners.clients import plain_frames
 from raftkafka.model.api.fetch import Fetch
 from raftkafka.model.api.produce import Produce
 from raftkafka.model.errors import ErrorCode
@@ -18,7 +17,7 @@ from raftkafka.testing import BlockingCluster
 from raftkafka.testing.faults.injection import Injection
 from tests.kafka_link import PATIENCE_MS, Link, batch
 
-pytestmark = pytest.mark.skipif(not direct_sockets.IS_COMPILED, reason="direct sockets are not compiled")
+pytestmark = pytest.mark.skipif(not plain_frames.is_available(), reason="plain frames are not compiled")
 
 
 @pytest.fixture(autouse=True)
@@ -31,12 +30,11 @@ def ways(monkeypatch):
         return dispatch(self, context, request)
 
     def shown(*arguments):
-        counts[sys._getframe(1).f_globals["__name__"].rpartition(".")[2]] += 1
+        counts["plain_frames"] += 1
         show(*arguments)
 
     monkeypatch.setattr(Dispatch, "__call__", dispatched)
     monkeypatch.setattr(plain_frames, "_show", shown)
-    monkeypatch.setattr(direct_sockets, "PERIOD_S", 3_600.0)
     return counts
 
 
@@ -56,13 +54,11 @@ def link(broker):
         yield link
 
 
-def go_direct(link, ways):
-    """Write until the socket is direct, without the dispatch. Return the next offset."""
+def write_plain(link, ways):
+    """Write once without the dispatch. Return the next offset."""
     ways.clear()
-    while not ways["direct_sockets"]:
-        code, offset = link.produce("orders")
-        assert (code, ways["dispatch"]) == (0, 0)
-        assert ways["plain_frames"] < 500
+    code, offset = link.produce("orders")
+    assert (code, ways["plain_frames"], ways["dispatch"]) == (0, 1, 0)
     return offset + 1
 
 
@@ -74,41 +70,39 @@ def write(link, records, timeout_ms=PATIENCE_MS):
 
 @pytest.mark.parametrize("broker", ["group", "os"], indirect=True)
 def test_writes_skip_the_dispatch_and_the_story_counts_each(broker, link, ways):
-    count = go_direct(link, ways) + 3
+    count = write_plain(link, ways) + 3
     for acks in (0, 1, -1):
         link.produce("orders", acks=acks)
-    assert ways["plain_frames"]
-    assert (ways["direct_sockets"], ways["dispatch"]) == (4, 0)
+    assert (ways["plain_frames"], ways["dispatch"]) == (4, 0)
     assert f"client shop writes to orders ({count} times)" in broker.story()
     assert len(broker.records("orders")) == count
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("is_direct", [False, True])
 @pytest.mark.parametrize("ending", ["times", "cancel", "heal"])
-def test_a_fault_hits_an_open_connection_and_leaves_no_trace(broker, link, ways, ending, is_direct):
-    offset = go_direct(link, ways) if is_direct else 2
+def test_a_fault_hits_an_open_connection_and_leaves_no_trace(broker, link, ways, ending):
+    offset = write_plain(link, ways)
     fault = broker.fail("Produce", "NOT_ENOUGH_REPLICAS", times=2 if ending == "times" else None)
     assert [link.produce("orders")[0] for _ in range(2)] == [ErrorCode.NOT_ENOUGH_REPLICAS] * 2
     if ending == "cancel":
         fault.cancel()
     elif ending == "heal":
         broker.heal()
-    assert go_direct(link, ways) == offset + ways.total()
+    assert write_plain(link, ways) == offset + ways.total()
     assert fault.hits == 2
 
 
-def test_a_delay_hits_a_direct_socket(broker, link, ways):
-    offset = go_direct(link, ways)
+def test_a_delay_hits_a_plain_frame(broker, link, ways):
+    offset = write_plain(link, ways)
     with broker.delay("Produce", 1) as fault:
         assert link.produce("orders") == (0, offset)
         assert fault.hits == 1
-    go_direct(link, ways)
+    write_plain(link, ways)
 
 
 def test_faults_of_other_apis_leave_the_writes_alone(broker, link, ways):
     with broker.hold("orders"), broker.fail("OffsetCommit", "NOT_COORDINATOR"):
-        go_direct(link, ways)
+        write_plain(link, ways)
 
 
 @pytest.mark.parametrize("next_epoch", [0, 1])
@@ -121,13 +115,13 @@ def test_no_batch_overtakes_a_failed_first_one(broker, link, ways, next_epoch):
     assert write(link, numbered(1)) == ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER
     with Link(broker.bootstrap) as other:
         other.produce("orders")
-        go_direct(other, ways)
+        write_plain(other, ways)
     assert write(link, numbered(0, next_epoch)) == ErrorCode.NONE
-    go_direct(link, ways)
+    write_plain(link, ways)
 
 
 def test_the_story_has_a_compiled_write_that_is_not_committed(broker, link, ways, monkeypatch):
-    count = go_direct(link, ways)
+    count = write_plain(link, ways)
     with monkeypatch.context() as patch:
         patch.setattr("raftkafka.broker.partitions.partition.Partition.announce", lambda _: None)
         assert write(link, batch(), timeout_ms=1) == ErrorCode.REQUEST_TIMED_OUT

@@ -16,13 +16,12 @@ from raftkafka.model.settings.values import FlushPolicy
 from raftkafka.record.build import encode_records
 from tests.fuzz.compiled.inputs import FITS_LENGTH, KEEPS_CHECKSUMS, exact
 from tests.unit.broker.partitions.test_rows import Node, lead
-from tests.unit.listeners.test_direct_sockets import SocketClient
 from tests.unit.listeners.test_plain_frames import Client, frame, plain
 from tests.unit.storage.conftest import Logs
 from tests.unit.storage.test_kernels import NOW_MS
 
-MODULES = ("raftkafka.compiled.append._frames", "raftkafka.compiled.append._direct")
-_SYNCS, _IS_REPLICATED, _IS_DIRECT = 4, 8, 16
+MODULES = ("raftkafka.compiled.append._frames",)
+_SYNCS, _IS_REPLICATED = 4, 8
 _RING_BYTES = 1 << 16
 
 
@@ -32,7 +31,7 @@ def seeds():
         return [(1, encode_records(records, producer_id=5, producer_epoch=0, base_sequence=sequence))]
 
     for version in range(3, 14):
-        flags = version % 8 * _SYNCS
+        flags = version % 4 * _SYNCS
         yield bytes([flags | FITS_LENGTH]) + frame(plain(0), plain(1, 2), version=version)
         yield bytes([flags]) + b"".join(frame(numbered(at), version=version, acks=at - 1) for at in range(3))
 
@@ -64,17 +63,11 @@ async def _history(flags, frames, takes_frames):
         lead(node.partitions[1], replicas=(1, 2), isr=(1, 2))
     for _ in range(2):
         node.produce(node.plain_rows())
-    is_direct = takes_frames and flags & _IS_DIRECT
-    client_class = SocketClient if is_direct else Client
-    client = await client_class.connect(node, takes_frames=takes_frames, receive_ring_bytes=_RING_BYTES)
+    client = await Client.connect(node, takes_frames=takes_frames, receive_ring_bytes=_RING_BYTES)
     # The receive buffer is a mapping, in which AddressSanitizer would notice no access beyond a frame or its end.
-    if is_direct:
-        ring = client.connection._ring
-        ring._view = ring._ring = memoryview(bytearray(_RING_BYTES))
-    elif takes_frames:
+    if takes_frames:
         exchange, taking = client.connection._exchange, client.connection._exchange._plain
         exchange._plain = SimpleNamespace(is_plain=_on_copy(taking.is_plain), take=_on_copy(taking.take))
-    await client.send(frame(plain(2)))  # after it, the socket is direct
     await client.send(frames)
     state = repr(client.state())
     for each in node.partitions:
