@@ -51,26 +51,6 @@ FROM_DEPLOY: Final = (
     "sysusers.conf",
     "tmpfiles.conf",
 )
-COMPILED: Final = (
-    "raftkafka/record/_codec.",
-    "raftkafka/record/_sift.",
-    "raftkafka/record/_packed.",
-    "raftkafka/storage/_appending.",
-    "raftkafka/storage/_rolling.",
-    "raftkafka/storage/_runs.",
-    "raftkafka/wire/kafka/_produce.",
-    "raftkafka/broker/partitions/_rows.",
-    "raftkafka/listeners/_frames.",
-    "raftkafka/listeners/_direct.",
-    "raftkafka/client/producer/_fast.",
-    "raftkafka/model/_frozen.",
-    "raftkafka/adapters/_syncs.",
-    "raftkafka/adapters/_workers.",
-    "raftkafka/adapters/_sender.",
-    "raftkafka/adapters/_receiver.",
-    "raftkafka/adapters/_verifier.",
-    "raftkafka/adapters/_tls.",
-)
 EPOCH: Final = 1577836800
 """The timestamp of all files: the start of 2020, which every zip tool accepts."""
 
@@ -139,7 +119,8 @@ def version_of(wheels: Path, *, compiled: bool = True) -> str:
         names = wheel.namelist()
     if missing := sorted(_files() - set(names)):
         raise DistError(f"the wheel lacks {missing[0]}" + (f" and {len(missing) - 1} more" if missing[1:] else ""))
-    for prefix in COMPILED if compiled else ():
+    for source in sorted(ROOT.glob("raftkafka/compiled/*/*.c")) if compiled else ():
+        prefix = source.relative_to(ROOT).as_posix().removesuffix("c")
         if not any(name.startswith(prefix) and name.endswith(".so") for name in names):
             raise DistError(
                 f"{prefix}c was not compiled: a C compiler and Python's headers are needed (apt install gcc python3-dev)"

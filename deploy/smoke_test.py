@@ -4,28 +4,21 @@ from __future__ import annotations
 
 import subprocess
 import sys
-from importlib import import_module
 from pathlib import Path
 
 import raftkafka
-from raftkafka.adapters.disk import sync_threads
-from raftkafka.client.producer import compiled as producer
+from raftkafka import compiled
 from raftkafka.console.static_files import StaticFiles
-from raftkafka.model import frozen
-from raftkafka.model.interpreter import suits_compiled
-from raftkafka.record import compiled as codec
 from raftkafka.testing import BlockingCluster
 
 
 def main() -> None:
     assert Path(raftkafka.__file__).is_relative_to(sys.prefix), f"{raftkafka.__file__} is not the installed package"
-    for module in (sync_threads, producer, frozen, codec):
-        assert module.IS_COMPILED is suits_compiled(), f"{module.__name__} has not loaded its compiled module"
-    package = Path(raftkafka.__file__).parent
-    for file in package.rglob("_*.so"):
-        name = ".".join([*file.parent.relative_to(package.parent).parts, file.name.partition(".")[0]])
-        if name != "raftkafka.compiled.io._tls":  # it does not load in a Python that hides its OpenSSL
-            import_module(name)
+    assert compiled.modules(), "the stubs of the compiled modules are missing"
+    for name in compiled.modules() if compiled.suits_interpreter() else ():
+        obstacle = compiled.obstacle(name)
+        # A Python that hides its OpenSSL is not the wheel's fault.
+        assert obstacle is None or "OpenSSL 3" in obstacle, f"{name}: {obstacle}"
     StaticFiles()
     lines = b"".join([b"record %d\n" % number for number in range(1_000)])
     with BlockingCluster(processes=True, topics={"smoke": 1}) as cluster:

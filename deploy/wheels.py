@@ -35,7 +35,7 @@ def build(name: str, interpreter: Path, *, output: Path) -> str:
     with tempfile.TemporaryDirectory(prefix=f"raftkafka-{name}-") as directory:
         scratch = Path(directory)
         python = create_environment(interpreter, scratch / "environment")
-        compiled = _suits_compiled(python)
+        compiled = _suits_interpreter(python)
         try:
             make_wheels(scratch / "source", scratch / "built", "--no-deps", python=python)
             version_of(scratch / "built", compiled=compiled)
@@ -50,9 +50,9 @@ def build(name: str, interpreter: Path, *, output: Path) -> str:
         return os.path.relpath(shutil.copy(wheel, output))
 
 
-def _suits_compiled(python: Path) -> bool:
-    program = "import runpy, sys; print(runpy.run_path(sys.argv[1])['suits_compiled']())"
-    rule = ROOT / "raftkafka" / "model" / "interpreter.py"
+def _suits_interpreter(python: Path) -> bool:
+    program = "import runpy, sys; print(runpy.run_path(sys.argv[1])['suits_interpreter']())"
+    rule = ROOT / "raftkafka" / "compiled" / "__init__.py"
     return subprocess.check_output([python, "-c", program, rule], text=True).strip() == "True"
 
 

@@ -14,15 +14,11 @@ from dataclasses import MISSING, dataclass, field, fields
 from operator import attrgetter
 from typing import Any, Final, TypeVar, dataclass_transform
 
-from raftkafka.model.interpreter import require_suitable
+from raftkafka.compiled import load
 
-try:
-    require_suitable()
+IS_COMPILED: Final = load("values._frozen")
+if IS_COMPILED:
     from raftkafka.compiled.values._frozen import quicken
-
-    IS_COMPILED: Final = True
-except ImportError:  # the extension was not built for this interpreter
-    IS_COMPILED: Final = False  # type: ignore[misc]
 
 _T = TypeVar("_T")
 _Tuple = TypeVar("_Tuple", bound=tuple[object, ...])

@@ -8,18 +8,17 @@ codec is therefore the reference, the fallback and the only source of error mess
 from __future__ import annotations
 
 from collections.abc import Sequence
-from contextvars import ContextVar
 from typing import TYPE_CHECKING, Final, TypeVar
 
-from raftkafka.model.interpreter import require_suitable
+from raftkafka.compiled import load
 
 if TYPE_CHECKING:
     from raftkafka.record.layout import RecordFields
 
 _Record = TypeVar("_Record", bound=tuple[object, ...])
 
-try:
-    require_suitable()
+IS_COMPILED: Final = load("records._codec")
+if IS_COMPILED:
     from raftkafka.compiled.records._codec import (
         lay_out_records,
         lay_out_values,
@@ -27,10 +26,7 @@ try:
         read_records,
         read_values,
     )
-
-    IS_COMPILED: Final = True
-except ImportError:  # the module was not compiled for this interpreter
-    IS_COMPILED: Final = False  # type: ignore[misc]
+else:
 
     def lay_out_values(values: Sequence[bytes], /) -> bytearray | None:
         """Encode the values as records with null keys and one timestamp, after space for the header."""
@@ -74,11 +70,7 @@ except ImportError:  # the module was not compiled for this interpreter
         return None
 
 
-COMPILED: Final = ContextVar("compiled", default=True)
-"""Whether new logs use compiled code where there is some. Tests turn this off to compare it with the Python twins."""
-
 __all__ = [
-    "COMPILED",
     "IS_COMPILED",
     "lay_out_records",
     "lay_out_values",

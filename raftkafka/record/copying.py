@@ -9,10 +9,11 @@ from collections.abc import Iterator
 from struct import Struct
 from typing import Final
 
+from raftkafka.compiled import COMPILED
 from raftkafka.model.errors import CorruptionError
 from raftkafka.model.slices import pause
 from raftkafka.record.assembling import blank_header
-from raftkafka.record.compiled import COMPILED, IS_COMPILED
+from raftkafka.record.compiled import IS_COMPILED
 from raftkafka.record.fetched import converted
 from raftkafka.record.header import BATCH_LENGTH_MIN, DELETE_HORIZON, LENGTH_OVERHEAD, MAGIC, BatchHeader
 from raftkafka.record.markers import STAND_IN_SEQUENCE

@@ -8,19 +8,16 @@ from __future__ import annotations
 
 from typing import Final
 
+from raftkafka.compiled import load
 from raftkafka.model.errors import CorruptionError
-from raftkafka.model.interpreter import require_suitable
 from raftkafka.record.codecs import UnfoldsTooFarError, stream_into
 from raftkafka.record.header import GZIP, HEADER_BYTES, LZ4, SNAPPY, ZSTD
 from raftkafka.record.produced import Rules
 
-try:
-    require_suitable()
+IS_COMPILED: Final = load("records._packed")
+if IS_COMPILED:
     from raftkafka.compiled.records._packed import ordinary_size, unfold
-
-    IS_COMPILED: Final = True
-except ImportError:  # not compiled for this interpreter
-    IS_COMPILED: Final = False  # type: ignore[misc]
+else:
 
     def ordinary_size(*_: object) -> int:  # type: ignore[misc]
         return DECLINED

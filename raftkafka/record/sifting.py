@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Final, Protocol
 
-from raftkafka.model.interpreter import require_suitable
+from raftkafka.compiled import load
 from raftkafka.model.slices import sliced
 from raftkafka.record.header import BatchHeader, Buffer
 from raftkafka.record.rewrite import RawRecord, delete_horizon_ms, raw_records
@@ -195,14 +195,11 @@ def _retimed(content: bytes, record: RawRecord, shift_ms: int) -> bytes:
     return encode_varint(len(body)) + body
 
 
-try:
-    require_suitable()
+IS_COMPILED: Final = load("records._sift")
+if IS_COMPILED:
     from raftkafka.compiled.records._sift import KeyMap as CompiledKeyMap
     from raftkafka.compiled.records._sift import find_time
-
-    IS_COMPILED = True
-except ImportError:  # the module was not compiled for this interpreter
-    IS_COMPILED = False
+else:
     find_time = find_time_in_python
 
 

@@ -17,7 +17,7 @@ from deploy.interpreters import create_environment, interpreter_name, pip_instal
 CORE: Final = (
     # Object layout and the compiled modules.
     "tests/unit/model/test_frozen.py",
-    "tests/unit/model/test_interpreter.py",
+    "tests/unit/test_compiled_modules.py",
     "tests/unit/record",
     "tests/unit/client/producer",
     # Codecs that are derived from annotations.

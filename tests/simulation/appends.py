@@ -12,7 +12,7 @@ from itertools import zip_longest
 from typing import Any, TypeVar
 from unittest.mock import patch
 
-from raftkafka.record.compiled import COMPILED
+from raftkafka.compiled import COMPILED
 from tests.simulation import loop
 from tests.simulation.disk import SimFile
 from tests.simulation.world import World

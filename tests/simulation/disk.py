@@ -14,9 +14,9 @@ from collections.abc import Callable, Sequence
 from random import Random
 from typing import Any
 
+from raftkafka.compiled import COMPILED
 from raftkafka.model.errors import DiskFullError, StartupError, StorageError, SyncFailedError
 from raftkafka.ports.disk import Bytes, File, RunRead, Stretch
-from raftkafka.record.compiled import COMPILED
 from raftkafka.storage.read.runs import sound_run, sound_run_in_python
 from tests.simulation.loop import Incarnation
 from tests.sync_then import SyncsThen

@@ -1,44 +1,39 @@
 """The C modules are optional, so a failed build or import would only make their tests skip. These tests fail instead."""
 
 import ctypes
+import os
+import runpy
 import shutil
 import ssl
+import subprocess
 import sys
 import sysconfig
 from importlib import import_module
 from pathlib import Path
 
 import pytest
+import setuptools
 
 import raftkafka
-from raftkafka.model.interpreter import suits_compiled
+from raftkafka import compiled
 
 PACKAGE = Path(raftkafka.__file__).parent
 CAN_COMPILE = shutil.which("cc") is not None and Path(sysconfig.get_path("include"), "Python.h").exists()
 
-# For each C module, the Python module beside it that chooses it, and the attribute that holds the choice.
-PORTABLE = {
-    "compiled.append._rows": ("rows", "FASTEST"),
-    "compiled.values._fast": ("compiled", "IS_COMPILED"),
-    "compiled.append._frames": ("plain_frames", "_IS_COMPILED"),
-    "compiled.values._frozen": ("frozen", "IS_COMPILED"),
-    "compiled.records._codec": ("compiled", "IS_COMPILED"),
-    "compiled.records._packed": ("packed", "IS_COMPILED"),
-    "compiled.records._sift": ("sifting", "IS_COMPILED"),
-    "compiled.append._appending": ("kernels", "FASTEST"),
-    "compiled.append._rolling": ("rolling", "IS_COMPILED"),
-    "compiled.io._runs": ("runs", "IS_COMPILED"),
-    "compiled.append._produce": ("produce_frames", "FASTEST"),
+UNSUITABLE = {
+    "3.16": lambda patch: patch.setattr(sys, "version_info", (3, 16, 0, "final", 0)),
+    "3.10": lambda patch: patch.setattr(sys, "version_info", (3, 10, 0, "final", 0)),
+    "a free-threaded build": lambda patch: patch.setattr(sys, "abiflags", "t"),
+    "without its lock": lambda patch: patch.setattr(sys, "_is_gil_enabled", lambda: False, raising=False),
+    "PyPy": lambda patch: patch.setattr(sys.implementation, "name", "pypy"),
 }
-ALL = PORTABLE | {
-    "compiled.io._receiver": ("receiver", "RECEIVER"),
-    "compiled.io._sender": ("sender", "SENDER"),
-    "compiled.io._syncs": ("sync_threads", "IS_COMPILED"),
-    "compiled.io._tls": ("tls_stream", "IS_COMPILED"),
-    "compiled.io._verifier": ("run_reading", "_HAS_VERIFIER"),
-    "compiled.io._workers": ("workers", "IS_COMPILED"),
-    "compiled.append._direct": ("direct_sockets", "IS_COMPILED"),
-}
+
+IMPORT_ALL_USERS = """
+import importlib, sys
+for name in sys.argv[1:]:
+    importlib.import_module(name)
+print(*[name.split(".", 2)[2] for name in sys.modules if name.startswith("raftkafka.compiled.") and "._" in name])
+"""
 
 
 def exposes_openssl_3():
@@ -46,17 +41,52 @@ def exposes_openssl_3():
     return ssl.OPENSSL_VERSION.startswith("OpenSSL 3.") and hasattr(library, "OpenSSL_version")
 
 
-def test_every_c_file_is_listed():
-    assert {".".join(each.relative_to(PACKAGE).with_suffix("").parts) for each in PACKAGE.rglob("*.c")} == set(ALL)
+def built(monkeypatch):
+    found = []
+    monkeypatch.setattr(setuptools, "setup", lambda ext_modules, **_: found.extend(each.name for each in ext_modules))
+    runpy.run_path(str(PACKAGE.with_name("setup.py")))
+    return {name.removeprefix("raftkafka.compiled.") for name in found}
+
+
+def test_every_c_file_is_a_module_with_a_stub():
+    expected = {PACKAGE / "compiled" / f"{name.replace('.', '/')}.c" for name in compiled.modules("linux")}
+    assert set(PACKAGE.rglob("*.c")) == expected
 
 
 @pytest.mark.skipif(not CAN_COMPILE, reason="needs a C compiler: apt install gcc python3-dev")
-@pytest.mark.parametrize("name", ALL if sys.platform == "linux" else PORTABLE)
-def test_a_c_module_is_used_wherever_it_can_be_built(name):
-    is_expected = suits_compiled() and (name != "compiled.io._tls" or exposes_openssl_3())
-    if is_expected:
-        import_module(f"raftkafka.{name}")  # its error says why
-    beside, attribute = ALL[name]
-    user = import_module(f"raftkafka.{name.rpartition('.')[0]}.{beside}")
-    is_used = getattr(user, attribute) not in (False, None, getattr(user, "IN_PYTHON", None))
-    assert is_used is is_expected
+@pytest.mark.parametrize("name", compiled.modules())
+def test_a_module_loads_wherever_it_can_be_built(name):
+    is_expected = compiled.suits_interpreter() and (name != "io._tls" or exposes_openssl_3())
+    assert compiled.load(name) is is_expected, compiled.obstacle(name)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("switch", ["0", "1"])
+def test_the_package_uses_every_module_unless_the_switch_is_off(switch):
+    users = [each for each in PACKAGE.rglob("*.py") if "from raftkafka.compiled." in each.read_text()]
+    names = [".".join(each.relative_to(PACKAGE.parent).with_suffix("").parts) for each in users]
+    command = [sys.executable, "-c", IMPORT_ALL_USERS, *names]
+    loaded = subprocess.check_output(command, env=os.environ | {compiled.SWITCH: switch}, text=True).split()
+    assert set(loaded) == {name for name in compiled.modules() if switch == "1" and compiled.load(name)}
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("minor", [11, 12, 13, 14, 15])
+def test_a_supported_version_builds_the_modules_of_its_platform(monkeypatch, minor):
+    monkeypatch.setattr(sys, "version_info", (3, minor, 0, "final", 0))
+    monkeypatch.setattr(sys, "abiflags", "")
+    monkeypatch.setattr(sys, "_is_gil_enabled", lambda: True, raising=False)
+    monkeypatch.setattr(sys, "platform", "linux")
+    assert built(monkeypatch) == {f"{each.parent.name}.{each.stem}" for each in PACKAGE.rglob("*.c")}
+    monkeypatch.setattr(sys, "platform", "darwin")
+    assert built(monkeypatch) & {"records._codec", "io._syncs", "io._tls"} == {"records._codec"}
+
+
+@pytest.mark.parametrize("why", UNSUITABLE)
+def test_other_interpreters_build_none_and_load_none(monkeypatch, why):
+    names = compiled.modules()
+    with monkeypatch.context() as patch:
+        UNSUITABLE[why](patch)
+        assert built(patch) == set()
+        assert not any(map(compiled.load, names))
+        assert "install CPython" in compiled.obstacle(names[0])

@@ -15,17 +15,15 @@ from typing import Any, Final
 
 from raftkafka.adapters.disk.sync_threads import SyncThreads
 from raftkafka.adapters.workers import threads as workers
+from raftkafka.compiled import load
 from raftkafka.model.errors import StorageError
 from raftkafka.model.file_region import FileRegion
 from raftkafka.ports.disk import Run, RunRead, Stretch
 from raftkafka.storage.read import runs
 
-try:
+_HAS_VERIFIER: Final = workers.IS_COMPILED and load("io._verifier")
+if _HAS_VERIFIER:
     from raftkafka.compiled.io import _verifier
-
-    _HAS_VERIFIER = workers.IS_COMPILED
-except ImportError:  # not compiled for this interpreter or system
-    _HAS_VERIFIER = False
 
 _Outcome = tuple[Run, bytes | None] | Exception
 _NEVER: Final = -math.inf

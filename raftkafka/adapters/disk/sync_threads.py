@@ -22,17 +22,13 @@ from typing import Any, Final, Protocol
 
 from raftkafka.adapters.disk.device_sync import sync_content
 from raftkafka.adapters.system.forks import forget_in_child
+from raftkafka.compiled import load
 from raftkafka.model.errors import SyncFailedError
-from raftkafka.model.interpreter import require_suitable
 
-try:
-    require_suitable()
+IS_COMPILED: Final = load("io._syncs") and load("io._workers")
+if IS_COMPILED:
     from raftkafka.compiled.io import _syncs
     from raftkafka.compiled.io._workers import Threads
-
-    IS_COMPILED: Final = True
-except ImportError:  # not compiled for this interpreter or system
-    IS_COMPILED: Final = False  # type: ignore[misc]
 
 
 class ThreadWork(asyncio.Future[None]):

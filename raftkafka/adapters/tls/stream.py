@@ -13,15 +13,11 @@ import ssl
 from contextlib import suppress
 from typing import Final, TypeAlias
 
-from raftkafka.model.interpreter import require_suitable
+from raftkafka.compiled import load
 
-try:
-    require_suitable()
+IS_COMPILED: Final = load("io._tls")
+if IS_COMPILED:
     from raftkafka.compiled.io import _tls
-
-    IS_COMPILED = True
-except ImportError:  # not compiled for this interpreter or system, or Python hides the functions of its OpenSSL
-    IS_COMPILED = False
 
 Buffer = bytes | bytearray | memoryview
 TlsStream: TypeAlias = "PythonStream | _tls.Stream"

@@ -6,14 +6,12 @@ from collections.abc import Callable
 from typing import Final
 
 from raftkafka.adapters.workers.threads import IS_COMPILED, workers
+from raftkafka.compiled import load
 from raftkafka.ports.receiver import Receiver
 
-try:
+_IS_USABLE: Final = IS_COMPILED and load("io._receiver")
+if _IS_USABLE:
     from raftkafka.compiled.io import _receiver
-
-    _IS_USABLE = IS_COMPILED
-except ImportError:  # not compiled for this interpreter or system
-    _IS_USABLE = False
 
 
 class WorkerReceiving:

@@ -12,16 +12,14 @@ from functools import partial
 from typing import Final
 
 from raftkafka.adapters.workers.threads import IS_COMPILED, workers
+from raftkafka.compiled import load
 from raftkafka.model.errors import StorageError
 from raftkafka.model.file_region import TRUSTED_S, FileRegion
 from raftkafka.ports.sender import FramePart, Progress, Sender, SendGroup
 
-try:
+_IS_USABLE: Final = IS_COMPILED and load("io._sender")
+if _IS_USABLE:
     from raftkafka.compiled.io import _sender
-
-    _IS_USABLE = IS_COMPILED
-except ImportError:  # not compiled for this interpreter or system
-    _IS_USABLE = False
 
 _ERRORS_OF_FILES: Final = frozenset({errno.EIO, errno.EINVAL, errno.EBADF, errno.ESTALE})
 """These errors of `sendfile` do not mean that the client has left, so an operator must see them."""

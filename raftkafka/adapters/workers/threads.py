@@ -13,15 +13,11 @@ from typing import Final
 from weakref import WeakValueDictionary
 
 from raftkafka._cores import usable_cores
-from raftkafka.model.interpreter import require_suitable
+from raftkafka.compiled import load
 
-try:
-    require_suitable()
+IS_COMPILED: Final = load("io._workers")
+if IS_COMPILED:
     from raftkafka.compiled.io._workers import Threads
-
-    IS_COMPILED: Final = True
-except ImportError:  # not compiled for this interpreter or system
-    IS_COMPILED: Final = False  # type: ignore[misc]
 
 THREADS_MIN: Final = 2
 """Even on one core, a job that waits for the device must not stop all others."""

@@ -23,13 +23,13 @@ from raftkafka.broker.partitions.replicas import ReplicaTable
 from raftkafka.broker.produce.checked_rows import RowChecks
 from raftkafka.broker.requests.pending import Outcome, Pending
 from raftkafka.broker.turns import in_slices
+from raftkafka.compiled import COMPILED
 from raftkafka.model.api.produce import Produce, ProducePartition, ProduceResponse
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.slices import sliced, sliced_rows
 from raftkafka.ports.clock import Clock
 from raftkafka.record import packed
-from raftkafka.record.compiled import COMPILED
 from raftkafka.record.compression import Workspace, WorkspaceFullError
 from raftkafka.record.header import COMPRESSION_MASK, LENGTH_OVERHEAD, MAGIC, TRANSACTIONAL
 from raftkafka.record.produced import Rules

@@ -12,12 +12,11 @@ from functools import partial
 from typing import Any, Final
 
 from raftkafka.broker.partitions.partition import Partition
+from raftkafka.compiled import COMPILED, load
 from raftkafka.model.api.produce import ProducePartition, ProducePartitionResponse
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import PartitionIndex, TopicId
-from raftkafka.model.interpreter import require_suitable
-from raftkafka.record.compiled import COMPILED
 
 LARGE_BYTES: Final = 128 << 10
 """A row of this size is not plain. Its bytes take far longer than the Python code does."""
@@ -64,13 +63,12 @@ def _leads_all(partitions: Partitions, rows: tuple[Any, ...]) -> bool:
 
 IN_PYTHON: Final = RowKernels(append_plain=lambda *_: None, leads_all=_leads_all)
 
-try:
-    require_suitable()
+if load("append._rows"):
     from raftkafka.compiled.append import _rows
 
     _MODELS: Final = ProducePartition, CheckedPartition, ProducePartitionResponse, ErrorCode.NONE, -1, LARGE_BYTES
     FASTEST = RowKernels(append_plain=partial(_rows.append_plain, _MODELS), leads_all=_rows.leads_all)
-except ImportError:  # the module was not compiled for this interpreter
+else:
     FASTEST = IN_PYTHON
 
 

@@ -16,11 +16,12 @@ from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.replication.followed import BEYOND_END, Followed
 from raftkafka.broker.replication.truncations import Truncations
 from raftkafka.broker.task_kinds import TaskKind
+from raftkafka.compiled import COMPILED
 from raftkafka.model.api.fetch import EpochEndOffset, FetchPartition, FetchPartitionResponse, FetchResponse
 from raftkafka.model.errors import ApiError, CorruptionError, DiskFullError, ErrorCode, StorageError
 from raftkafka.model.ids import Offset, TimestampMs, TopicIdPartition
 from raftkafka.model.slices import pause, sliced
-from raftkafka.record.compiled import COMPILED, IS_COMPILED
+from raftkafka.record.compiled import IS_COMPILED
 from raftkafka.record.header import HEADER_BYTES
 from raftkafka.replica import follower
 from raftkafka.storage.batches import walk

@@ -4,16 +4,13 @@ from __future__ import annotations
 
 from typing import Final
 
-from raftkafka.model.interpreter import require_suitable
+from raftkafka.compiled import load
 
-try:
-    require_suitable()
+IS_COMPILED: Final = load("values._fast")
+if IS_COMPILED:
     from raftkafka.compiled.values._fast import Appender, Filling, Room, Sticky
-
-    IS_COMPILED: Final = True
-except ImportError:  # the extension was not built for this interpreter
+else:
     from raftkafka.client.producer.appending import Appender, Filling, Room, Sticky
 
-    IS_COMPILED: Final = False  # type: ignore[misc]
 
 __all__ = ["IS_COMPILED", "Appender", "Filling", "Room", "Sticky"]

@@ -1,3 +1,5 @@
+# Linux only
+
 from collections.abc import Sequence
 
 from raftkafka.ports.sender import FramePart

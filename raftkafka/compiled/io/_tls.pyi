@@ -1,3 +1,5 @@
+# Linux only
+
 import ssl
 from collections.abc import Callable
 

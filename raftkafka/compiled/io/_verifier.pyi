@@ -1,3 +1,5 @@
+# Linux only
+
 from typing import TypeAlias
 
 _Reads: TypeAlias = tuple[tuple[int, int, int, bytes, bool], ...]

@@ -1,3 +1,5 @@
+# Linux only
+
 from collections.abc import Callable
 
 class Threads:

@@ -15,13 +15,12 @@ from typing import Final
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.produce.commits import Commits
 from raftkafka.broker.produce.plain_writes import API, FailedRows, PlainWrites, WriteWatcher, count_answered
+from raftkafka.compiled import COMPILED, load
 from raftkafka.listeners.clients.responses import ResponseQueue
 from raftkafka.model.api.produce import Produce, ProducePartitionResponse
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ErrorCode, StorageError
-from raftkafka.model.interpreter import require_suitable
 from raftkafka.ports.probe import Probe
-from raftkafka.record.compiled import COMPILED
 from raftkafka.wire.kafka import produce
 from raftkafka.wire.session import Incoming
 
@@ -36,13 +35,9 @@ _NONE: Final = ErrorCode.NONE
 _READY: Final = Incoming(0, Produce.api_key, 0, "", None, None, None)
 """The queue needs a request only for its API and its size."""
 
-try:
-    require_suitable()
+_IS_COMPILED = load("append._frames")
+if _IS_COMPILED:
     from raftkafka.compiled.append import _frames
-except ImportError:  # the module was not compiled for this interpreter
-    _IS_COMPILED = False
-else:
-    _IS_COMPILED = True
 
 
 def is_available() -> bool:

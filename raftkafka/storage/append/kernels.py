@@ -10,11 +10,10 @@ from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
+from raftkafka.compiled import COMPILED, load
 from raftkafka.model.api.produce import ProducePartition
 from raftkafka.model.frozen import frozen
-from raftkafka.model.interpreter import require_suitable
 from raftkafka.ports.disk import Bytes
-from raftkafka.record.compiled import COMPILED
 from raftkafka.storage.append.appending import Appended, Room
 from raftkafka.storage.batches import walk
 
@@ -60,8 +59,7 @@ IN_PYTHON: Final = Kernels(
     plain_rows=lambda *_: 0,
 )
 
-try:
-    require_suitable()
+if load("append._appending"):
     from raftkafka.compiled.append import _appending
 
     FASTEST = Kernels(
@@ -72,7 +70,7 @@ try:
         note=_appending.note,
         plain_rows=_appending.plain_rows,
     )
-except ImportError:  # the module was not compiled for this interpreter
+else:
     FASTEST = IN_PYTHON
 
 

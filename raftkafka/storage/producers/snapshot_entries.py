@@ -9,19 +9,14 @@ from __future__ import annotations
 from struct import Struct
 from typing import Final
 
-from raftkafka.model.interpreter import require_suitable
-from raftkafka.record.compiled import COMPILED
+from raftkafka.compiled import COMPILED, load
 from raftkafka.replica.producer_entry import HEAD, WRITTEN
 
 SNAPSHOT_ROW: Final = Struct(">qhiqiqiq")
 
-try:
-    require_suitable()
+IS_COMPILED: Final = load("append._rolling")
+if IS_COMPILED:
     from raftkafka.compiled.append import _rolling
-
-    IS_COMPILED = True
-except ImportError:  # the module was not compiled for this interpreter
-    IS_COMPILED = False
 
 
 def snapshot_rows(packed: dict[int, bytes]) -> bytes:

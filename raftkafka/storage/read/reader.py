@@ -10,9 +10,9 @@ from collections.abc import Generator
 from contextlib import suppress
 from typing import Final, NamedTuple
 
+from raftkafka.compiled import COMPILED
 from raftkafka.model.errors import CorruptionError
 from raftkafka.ports.disk import Disk, File
-from raftkafka.record.compiled import COMPILED
 from raftkafka.record.header import HEADER_BYTES
 from raftkafka.replica.epochs import EpochHistory
 from raftkafka.storage.batches import shape_at, walk

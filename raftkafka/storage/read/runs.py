@@ -11,7 +11,7 @@ from typing import Final
 
 from crc32c import crc32c
 
-from raftkafka.model.interpreter import require_suitable
+from raftkafka.compiled import load
 from raftkafka.ports.disk import Bytes, Run
 from raftkafka.record.header import CRC_START, HEADER_BYTES, LENGTH_OVERHEAD, MAGIC
 from raftkafka.replica.epochs import EpochHistory
@@ -69,13 +69,10 @@ def sound_run_in_python(buffer: Bytes, rules: bytes, /) -> Run:
     return position, first, expected, HEADER_BYTES
 
 
-try:
-    require_suitable()
+IS_COMPILED: Final = load("io._runs")
+if IS_COMPILED:
     from raftkafka.compiled.io._runs import read_runs, sound_run
-
-    IS_COMPILED: Final = True
-except ImportError:  # the module was not compiled for this interpreter
-    IS_COMPILED: Final = False  # type: ignore[misc]
+else:
     sound_run = sound_run_in_python
 
 __all__ = ["DAMAGED", "IS_COMPILED", "read_runs", "rules_of", "sound_run", "sound_run_in_python"]

@@ -10,10 +10,9 @@ from functools import partial
 from struct import Struct
 from typing import Final
 
+from raftkafka.compiled import COMPILED, load
 from raftkafka.model.api.produce import Produce, ProducePartition, ProduceResponse
 from raftkafka.model.errors import ErrorCode, ProtocolError
-from raftkafka.model.interpreter import require_suitable
-from raftkafka.record.compiled import COMPILED
 from raftkafka.wire.kafka import produce
 from raftkafka.wire.kafka.api import TopicNames
 from raftkafka.wire.kafka.cursor import Cursor
@@ -50,13 +49,12 @@ def read_frame(view: memoryview, names: TopicNames, elements_max: int, size_max:
 
 IN_PYTHON: Final[tuple[ReadFrame, WriteFrame]] = read_frame, lambda *_: None
 
-try:
-    require_suitable()
+if load("append._produce"):
     from raftkafka.compiled.append import _produce
 
     _MODELS: Final = Produce, ProducePartition, Asked, produce.NOTHING_REFUSED, ErrorCode.NONE
     FASTEST: tuple[ReadFrame, WriteFrame] = partial(_produce.read_frame, _MODELS), _produce.write_frame
-except ImportError:  # the module was not compiled for this interpreter
+else:
     FASTEST = IN_PYTHON
 
 

@@ -12,10 +12,10 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from raftkafka.adapters.disk.os_disk import OsDisk
+from raftkafka.compiled import COMPILED
 from raftkafka.model.api.produce import ProducePartition
 from raftkafka.model.errors import ApiError, StorageError
 from raftkafka.record.build import encode_records
-from raftkafka.record.compiled import COMPILED
 from raftkafka.record.header import CRC_START, TRANSACTIONAL, set_attributes, stamp
 from raftkafka.record.markers import Marker, encode_marker
 from raftkafka.record.produced import check_produced

@@ -3,9 +3,9 @@
 import pytest
 from crc32c import crc32c
 
+from raftkafka.compiled import COMPILED
 from raftkafka.model.errors import ApiError, DiskFullError, ErrorCode, StorageError
 from raftkafka.record.build import encode_records
-from raftkafka.record.compiled import COMPILED
 from raftkafka.record.header import CONTROL, CRC_START, HEADER_BYTES, TRANSACTIONAL, set_attributes, stamp
 from raftkafka.record.markers import Marker, encode_marker
 from raftkafka.storage import log_truncation

@@ -8,7 +8,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from raftkafka.record.compiled import COMPILED
+from raftkafka.compiled import COMPILED
 from raftkafka.replica.producer_entry import BATCHES_REMEMBERED, HEAD, WRITTEN
 from raftkafka.storage.producers import snapshot_entries as rolling
 from tests.example_counts import examples

@@ -29,8 +29,9 @@ def test_only_a_strict_build_fails(tmp_path, strict, kind, passes, is_built):
     modules = [tmp_path / path.relative_to(ROOT) for path in ROOT.glob("raftkafka/**/*.c")]
     for path in modules:
         path.parent.mkdir(parents=True, exist_ok=True)
+        path.with_suffix(".pyi").touch()
         path.write_text(SOURCES[kind if path.stem == "_codec" else "clean"])
-    for name in ("setup.py", "raftkafka/model/interpreter.py"):
+    for name in ("setup.py", "raftkafka/compiled/__init__.py"):
         shutil.copy(ROOT / name, tmp_path / name)
     environment = {**os.environ, "RAFTKAFKA_STRICT_BUILD": strict}
     done = subprocess.run([sys.executable, "setup.py", "build_ext"], cwd=tmp_path, env=environment, capture_output=True)

@@ -10,9 +10,9 @@ from contextvars import copy_context
 from functools import cache
 from types import SimpleNamespace
 
+from raftkafka.compiled import COMPILED
 from raftkafka.compiled.append import _appending
 from raftkafka.model.errors import ApiError
-from raftkafka.record.compiled import COMPILED
 from raftkafka.record.markers import Marker
 from raftkafka.record.produced import check_produced
 from tests.fuzz.compiled.inputs import FITS_LENGTH, NOW_MS, exact, repaired

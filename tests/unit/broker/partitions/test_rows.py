@@ -22,6 +22,7 @@ from raftkafka.broker.handlers.produce import ProduceHandler
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.partitions.replicas import ReplicaTable
 from raftkafka.broker.produce.rows import FASTEST, IN_PYTHON, LARGE_BYTES, CheckedPartition
+from raftkafka.compiled import COMPILED
 from raftkafka.metadata.image import PartitionState
 from raftkafka.model.api.produce import Produce, ProducePartition
 from raftkafka.model.context import RequestContext
@@ -31,7 +32,6 @@ from raftkafka.model.settings.values import FlushPolicy
 from raftkafka.model.slices import PAUSE
 from raftkafka.model.topics import OFFSETS_TOPIC
 from raftkafka.record.build import encode_values
-from raftkafka.record.compiled import COMPILED
 from raftkafka.record.produced import check_produced
 from raftkafka.storage.append.tail import TailMemory
 from tests.example_counts import examples
