@@ -51,7 +51,7 @@ def run_core(name: str, interpreter: Path, *, short: bool = False) -> str:
     with tempfile.TemporaryDirectory(prefix=f"raftkafka-{name}-") as directory:
         # A copy keeps this interpreter's compiled modules out of the checkout.
         source = Path(directory, "source")
-        copy_sources(source, (*SOURCES, "tests", "benchmarks"))
+        copy_sources(source, (*SOURCES, "tests", "benchmarks", "tools"))
         python = create_environment(interpreter, Path(directory, "environment"))
         pip_install(python, "--editable", f"{source}[otel,zookeeper]", *_requirements(), *_REFERENCE_CODEC)
         unit = [each for each in CORE if each.startswith("tests/unit/")]

@@ -142,7 +142,7 @@ KEYS: Final = (
         "authorizer.class.name",
         "authorizer.class_name",
         parsers.authorizer,
-        "`org.apache.kafka.metadata.authorizer.StandardAuthorizer` checks every request against the ACLs, see [security.md](security.md)",
+        "`org.apache.kafka.metadata.authorizer.StandardAuthorizer` checks every request against the ACLs, see [security.md](../operations/security.md)",
     ),
     _row(
         "super.users",

@@ -16,7 +16,7 @@ from prometheus_client.parser import text_string_to_metric_families
 from raftkafka.adapters.metrics.exposition import PARTITIONS_WITH_SERIES_MAX
 from raftkafka.adapters.metrics.histogram import Histogram
 from raftkafka.adapters.metrics.prometheus import PrometheusProbe
-from raftkafka.adapters.metrics.table import METRICS, page
+from raftkafka.adapters.metrics.table import METRICS
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.slices import PAUSE
 from raftkafka.model.zookeeper.errors import ZkErrorCode
@@ -35,6 +35,7 @@ from raftkafka.ports.probe import (
     ShareStatistics,
     ZooKeeperStatistics,
 )
+from tools.pages.metrics import page
 
 
 def partition(
@@ -340,9 +341,7 @@ def test_every_metric_has_a_unit_that_its_name_says() -> None:
 
 def test_the_page_is_current() -> None:
     committed = Path(__file__).parents[3] / "docs" / "reference" / "metrics.md"
-    assert committed.read_text() == page(), (
-        "run: python -m raftkafka.adapters.metrics.table > docs/reference/metrics.md"
-    )
+    assert committed.read_text() == page(), "run: python -m tools.pages.metrics > docs/reference/metrics.md"
 
 
 @given(st.lists(st.floats(min_value=0, max_value=100, allow_nan=False)))

@@ -10,8 +10,8 @@ import pytest
 from raftkafka.model.api.produce import Produce, ProducePartition, ProducePartitionResponse, ProduceResponse
 from raftkafka.model.ids import LeaderEpoch, Offset, PartitionIndex, TopicId
 from raftkafka.model.shape import native_fields
-from raftkafka.wire.native.page import renewed
 from raftkafka.wire.session import PREFACE, ClientSession, ServerSession
+from tools.pages.protocol import renewed
 
 TOPIC = TopicId(bytes(range(16)))
 
@@ -49,4 +49,4 @@ def test_the_example_is_what_goes_over_the_wire(page):
 
 
 def test_the_list_of_apis_is_current(page):
-    assert page == renewed(page), "run: python -m raftkafka.wire.native.page docs/reference/protocol.md"
+    assert page == renewed(page), "run: python -m tools.pages.protocol docs/reference/protocol.md"

@@ -4,11 +4,9 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from raftkafka.model.settings.page import page
+from tools.pages.configuration import page
 
 
 def test_the_page_is_current() -> None:
     committed = Path(__file__).parents[4] / "docs" / "reference" / "configuration.md"
-    assert committed.read_text() == page(), (
-        "run: python -m raftkafka.model.settings.page > docs/reference/configuration.md"
-    )
+    assert committed.read_text() == page(), "run: python -m tools.pages.configuration > docs/reference/configuration.md"

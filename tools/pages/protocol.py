@@ -1,7 +1,4 @@
-"""Generates the list of APIs in docs/reference/protocol.md from the message classes.
-
-Layer 2. A test keeps the committed page current. To regenerate it: `python -m raftkafka.wire.native.page docs/reference/protocol.md`.
-"""
+"""Generates the list of APIs in docs/reference/protocol.md from the message classes."""
 
 from __future__ import annotations
 
@@ -19,7 +16,7 @@ from raftkafka.model.shape import field_of, native_fields
 _LINE_MAX: Final = 150
 FIRST_OF_OURS: Final = 10_001
 BEGIN: Final = (
-    "<!-- From here on the page is generated: python -m raftkafka.wire.native.page docs/reference/protocol.md -->\n"
+    "<!-- From here on the page is generated: python -m tools.pages.protocol docs/reference/protocol.md -->\n"
 )
 
 

@@ -1,4 +1,4 @@
-"""Generates the sections on security of `docs/reference/configuration.md` from the table of security keys. Layer 0."""
+"""Generates the sections on security of `docs/reference/configuration.md` from the table of security keys."""
 
 from __future__ import annotations
 

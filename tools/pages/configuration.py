@@ -1,7 +1,4 @@
-"""Generates `docs/reference/configuration.md` from the table of keys and the defaults in `values`.
-
-Layer 0. A test keeps the committed page current. To regenerate it: `python -m raftkafka.model.settings.page`.
-"""
+"""Generates `docs/reference/configuration.md` from the table of keys and the defaults in `values`."""
 
 from __future__ import annotations
 
@@ -11,19 +8,19 @@ from typing import Final
 from raftkafka.model.settings.dynamic import CLUSTER_WIDE, DYNAMIC
 from raftkafka.model.settings.kafka_keys import EXPLAINED, UNUSED
 from raftkafka.model.settings.keys import HOUR_MS, KEYS, MINUTE_MS, Key
-from raftkafka.model.settings.security_page import security_sections
 from raftkafka.model.settings.values import Settings
+from tools.pages.security_keys import security_sections
 
 _PREAMBLE: Final = """\
 # Configuration
 
 Start a node with `rk broker server.properties`. Add `--check` to validate the file without starting, or use [`rk lint`](cli.md#check-settings-files) for a
-whole cluster. [Sizing and tuning](sizing.md) and [durability](durability.md) help you choose values.
+whole cluster. [Sizing and tuning](../operations/sizing.md) and [durability](../operations/durability.md) help you choose values.
 
 The file uses Java properties syntax, in UTF-8, ISO 8859-1 or UTF-16. Spaces around values are ignored, and booleans are case-insensitive. If a key is repeated,
 the last value wins. A finer unit overrides a coarser one, so `log.retention.ms` overrides `log.retention.hours`.
 
-This page is generated: `python -m raftkafka.model.settings.page > docs/reference/configuration.md`.
+This page is generated: `python -m tools.pages.configuration > docs/reference/configuration.md`.
 
 ## Keys
 
@@ -37,13 +34,13 @@ _LISTENERS: Final = """
 ## Listeners and roles
 
 As in Kafka, `listeners=PLAINTEXT://:9092` binds every interface. Client listeners that other hosts can reach must
-[require a login](security.md). A reachable controller listener must use TLS. On a trusted network,
+[require a login](../operations/security.md). A reachable controller listener must use TLS. On a trusted network,
 `allow.insecure.listeners=true` lifts both requirements. Nodes always authenticate each other with the shared secret in
 `cluster.secret.file`, which must have at least 16 bytes.
 
 `controller.listener.names` selects the controller listener from `listeners`. Clients never receive its address. `process.roles` is `broker,controller` for a
 voter and `broker` for any other node. Every node is a broker and needs a client listener, except a
-[dedicated controller](containers.md#dedicated-controllers).
+[dedicated controller](../operations/containers.md#dedicated-controllers).
 
 """
 
@@ -71,7 +68,7 @@ _TOPICS_AND_ERRORS: Final = """
 
 Topics accept Kafka's configs, except `remote.storage.enable=true`. Some are accepted but ignored: `remote.storage.enable=false`,
 `message.downconversion.enable`, `message.format.version`, and compression levels such as `compression.zstd.level`.
-`errors.deadletterqueue.group.enable=true` lets share groups write dead letters to the topic, and needs [feature level](compatibility.md#rolling-upgrades) 7.
+`errors.deadletterqueue.group.enable=true` lets share groups write dead letters to the topic, and needs [feature level](../operations/compatibility.md#rolling-upgrades) 7.
 
 ## Group configs
 
@@ -102,7 +99,7 @@ These configs of share groups have no broker setting:
 
 Change them with [`rk config`](cli.md#configs-and-quotas), `kafka-configs.sh --entity-type groups`, an admin client or the console. A change applies from each
 member's next heartbeat or fetch. The group need not exist, and deleting it keeps its configs. Group configs need
-[feature level](compatibility.md#rolling-upgrades) 6. DescribeConfigs shows the two that are *ours* if they are set, or if the request names them.
+[feature level](../operations/compatibility.md#rolling-upgrades) 6. DescribeConfigs shows the two that are *ours* if they are set, or if the request names them.
 
 The settings `group.consumer.min.*`, `group.share.min.*` and their `max` twins change the bounds, which always include the broker's own value. Unlike in Kafka,
 the bounds may go down to 1, so `group.share.min.record.lock.duration.ms=100` is valid. They may go up to 1,000 deliveries and 10,000 record locks.
@@ -177,4 +174,4 @@ def _default(key: Key) -> str:
 
 
 if __name__ == "__main__":
-    print(page(), end="")  # noqa: T201 - its output is the page
+    print(page(), end="")

@@ -1,0 +1,1 @@
+"""Generators of the reference pages. A test keeps each committed page current."""

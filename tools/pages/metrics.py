@@ -1,0 +1,40 @@
+"""Generates `docs/reference/metrics.md` from the table of metrics."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from raftkafka.adapters.metrics.table import METRICS
+
+_PREAMBLE: Final = """\
+# Metrics
+
+Every node serves these metrics in the Prometheus text format, by default at `http://127.0.0.1:9644/metrics` (`http.listener`).
+It also serves the standard `process_*` metrics. Counters reset when the node restarts. [ops](../../ops/README.md) has alerts and dashboards.
+
+A node exports series for at most 2000 partitions, 2000 committed offsets, 2000 start offsets of share groups and 2000 mirrored topics. The
+`*_without_series` metrics count the rest. The series of a deleted topic or group disappear at the next scrape. Apart from
+the names of topics, groups and links, no label contains client input, such as a client id or a principal.
+
+Only the controller exports the series of [links](../operations/links.md). A promoted link keeps only its state and its counts of topics.
+
+A node counts the records and dead letters of at most 250 share groups separately, and those of the others under `group=""`.
+These counters stay for an hour after the group last used the node.
+
+This page is generated: `python -m tools.pages.metrics > docs/reference/metrics.md`.
+
+| metric | type | unit | labels | meaning |
+|---|---|---|---|---|
+"""
+
+
+def page() -> str:
+    """The text of `docs/reference/metrics.md`."""
+    return _PREAMBLE + "".join(
+        f"| `{metric.name}` | {metric.kind} | {metric.unit} | {', '.join(metric.labels)} | {metric.meaning} |\n"
+        for metric in METRICS
+    )
+
+
+if __name__ == "__main__":
+    print(page(), end="")
