@@ -4,43 +4,28 @@ from __future__ import annotations
 
 from typing import Final
 
-from raftkafka.adapters.raft.consensus import RaftConsensus
-from raftkafka.broker.configs.live_settings import LiveSettings
-from raftkafka.broker.groups.coordinator import GroupCoordinator
 from raftkafka.broker.logs.cleaner import LogCleaner
 from raftkafka.broker.logs.housekeeping import Duty, Housekeeping
-from raftkafka.broker.logs.log_dirs import LogDirs
-from raftkafka.broker.partitions.replicas import ReplicaTable
 from raftkafka.broker.replication.isr import IsrProposer
-from raftkafka.broker.shares.shares import TIDY_INTERVAL_S, Shares
+from raftkafka.broker.requests.services import Services
+from raftkafka.broker.shares.shares import TIDY_INTERVAL_S
 from raftkafka.broker.task_kinds import TaskKind
-from raftkafka.broker.transactions.coordinator import TransactionCoordinator
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.settings.values import FlushPolicy
 from raftkafka.node.parts.given import Given
+from raftkafka.node.parts.member import Member
 
 RECOVERY_CHECKPOINT_INTERVAL_S: Final = 60.0
 LOG_START_CHECKPOINT_INTERVAL_S: Final = 60.0
 RAFT_DISK_CHECK_INTERVAL_S: Final = 5.0
 
 
-def build_housekeeping(
-    given: Given,
-    *,
-    consensus: RaftConsensus,
-    log_dirs: LogDirs,
-    isr: IsrProposer,
-    replicas: ReplicaTable,
-    live: LiveSettings,
-    groups: GroupCoordinator,
-    shares: Shares,
-    transactions: TransactionCoordinator,
-) -> Housekeeping:
-    settings = given.settings
-    cleaner = LogCleaner(logs=log_dirs, settings=lambda: live.log, clock=given.clock)
+def build_housekeeping(given: Given, member: Member, services: Services, isr: IsrProposer) -> Housekeeping:
+    settings, log_dirs, consensus = given.settings, member.log_dirs, member.raft.consensus
+    cleaner = LogCleaner(logs=log_dirs, settings=lambda: member.live.log, clock=given.clock)
 
     async def sweep_isr() -> None:
-        await in_slices(isr.sweep, replicas)
+        await in_slices(isr.sweep, services.replicas)
 
     duties = [
         Duty(
@@ -74,13 +59,13 @@ def build_housekeeping(
         Duty(
             name=TaskKind.OFFSET_EXPIRY,
             interval_s=settings.groups.offsets_retention_check_interval_ms / 1000,
-            work=groups.expire_offsets,
+            work=services.groups.expire_offsets,
         ),
-        Duty(name=TaskKind.SHARE_UPKEEP, interval_s=TIDY_INTERVAL_S, work=shares.tidy),
+        Duty(name=TaskKind.SHARE_UPKEEP, interval_s=TIDY_INTERVAL_S, work=services.shares.tidy),
         Duty(
             name=TaskKind.TRANSACTION_EXPIRY,
             interval_s=settings.transactions.abort_interval_ms / 1000,
-            work=transactions.sweep,
+            work=services.transactions.sweep,
         ),
     ]
     if settings.log.flush_policy is FlushPolicy.INTERVAL:

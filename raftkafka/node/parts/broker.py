@@ -1,0 +1,123 @@
+"""The parts that serve requests: partitions, their replication, and the coordinators. Layer 5."""
+
+from __future__ import annotations
+
+from raftkafka.broker.fetch.memory import FetchMemory
+from raftkafka.broker.links.copiers import Copiers
+from raftkafka.broker.membership.catch_up import CatchUp
+from raftkafka.broker.partitions.partition import Partition
+from raftkafka.broker.partitions.replicas import ReplicaTable
+from raftkafka.broker.requests.readiness import Readiness
+from raftkafka.broker.requests.services import Services
+from raftkafka.broker.transactions.producer_ids import ProducerIds
+from raftkafka.broker.transactions.statistics import TransactionStatisticsReader
+from raftkafka.broker.transactions.verifying import Verifier
+from raftkafka.model.frozen import frozen
+from raftkafka.node.parts.given import Given
+from raftkafka.node.parts.groups import build_groups
+from raftkafka.node.parts.member import Member
+from raftkafka.node.parts.replication import Replication, build_replication
+from raftkafka.node.parts.security import Security
+from raftkafka.node.parts.shares import build_shares
+from raftkafka.node.parts.transactions import build_transactions
+
+
+@frozen
+class Broker:
+    services: Services
+    replication: Replication
+    readiness: Readiness
+    transaction_statistics: TransactionStatisticsReader
+
+
+def build_broker(given: Given, member: Member, security: Security) -> Broker:
+    settings, store, raft, registration = given.settings, given.store, member.raft, member.registration
+    replicas = ReplicaTable()
+    groups = build_groups(given, raft=raft, has_lease=registration.has_lease)
+    shares = build_shares(given, raft=raft, replicas=replicas, groups=groups, has_lease=registration.has_lease)
+    producer_ids = _producer_ids(given, member)
+    transactions, transaction_statistics = build_transactions(
+        given,
+        raft=raft,
+        replicas=replicas,
+        groups=groups,
+        has_lease=registration.has_lease,
+        take_id=producer_ids.take,
+    )
+
+    copiers = Copiers(
+        store=store,
+        replicas=replicas,
+        sources=member.sources,
+        save_starts=member.log_dirs.save_log_starts,
+        clock=given.clock,
+    )
+
+    def role_changed(partition: Partition) -> None:
+        groups.role_changed(partition)
+        transactions.role_changed(partition)
+        copiers.role_changed(partition)
+
+    replication = build_replication(
+        given,
+        raft=raft,
+        registration=registration,
+        replicas=replicas,
+        log_dirs=member.log_dirs,
+        live=member.live,
+        role_changed=role_changed,
+    )
+    readiness = Readiness(
+        node_id=settings.node_id,
+        store=store,
+        replicas=replicas,
+        reconciler=replication.reconciler,
+        catch_up=CatchUp(consensus=raft.consensus, store=store, channel=raft.channel),
+        has_lease=registration.has_lease,
+        groups=groups.topic,
+        transactions=transactions.topic,
+    )
+    services = Services(
+        settings=settings,
+        store=store,
+        replicas=replicas,
+        log_dirs=member.log_dirs,
+        consensus=raft.consensus,
+        channel=raft.channel,
+        controller=raft.controller,
+        groups=groups,
+        shares=shares,
+        copiers=copiers,
+        fetch_memory=FetchMemory(settings.fetch_memory_max_bytes),
+        transactions=transactions,
+        verifier=Verifier(
+            node_id=settings.node_id,
+            store=store,
+            peers=raft.peers,
+            transactions=transactions,
+            timeout_s=given.timeout_s,
+        ),
+        producer_ids=producer_ids,
+        throttles=replication.throttles,
+        broker_epoch=lambda: registration.broker_epoch,
+        has_lease=registration.has_lease,
+        is_current=lambda: replication.reconciler.is_current,
+        has_started=lambda: readiness.has_started,
+        probe=given.probe,
+        clock=given.clock,
+        random=given.new_random(),
+        tls=security.tls,
+    )
+    return Broker(
+        services=services, replication=replication, readiness=readiness, transaction_statistics=transaction_statistics
+    )
+
+
+def _producer_ids(given: Given, member: Member) -> ProducerIds:
+    return ProducerIds(
+        node_id=given.settings.node_id,
+        broker_epoch=lambda: member.registration.broker_epoch,
+        channel=member.raft.channel,
+        timeout_s=given.timeout_s,
+        next_free=lambda: given.store.image.next_producer_id,
+    )
