@@ -9,7 +9,7 @@ import pytest
 
 from raftkafka.broker.produce.rows import LARGE_BYTES
 from raftkafka.client import Producer
-from raftkafka.listeners.clients import plain_frames
+from raftkafka.listeners.clients import produce_shortcut
 from raftkafka.model.settings.values import FlushPolicy, LogSettings
 from raftkafka.storage.append import kernels
 from tests.simulation import kafka_protocol
@@ -17,7 +17,7 @@ from tests.simulation.appends import both_ways, in_python
 from tests.simulation.disk import SimFile
 from tests.simulation.world import World
 
-pytestmark = pytest.mark.skipif(not plain_frames.is_available(), reason="no compiler was there")
+pytestmark = pytest.mark.skipif(not produce_shortcut.is_available(), reason="no compiler was there")
 
 
 @dataclass
@@ -56,7 +56,7 @@ def simulate(nodes=1, policy=FlushPolicy.OS):
 def test_every_compiled_way_is_taken_and_agrees_with_python(nodes, policy):
     outcome = both_ways(partial(simulate, nodes, policy))
     assert outcome.violations == []
-    callers = ["PlainFrames.take", "ProduceHandler.__call__", "LogAppends.append_as_leader"]
+    callers = ["ProduceShortcut.take", "ProduceHandler.__call__", "LogAppends.append_as_leader"]
     callers += ["LogAppends.append_as_follower"] * (nodes > 1)
     assert set(outcome.actions) == {f"compiled writes from {each}" for each in callers}
 
@@ -69,13 +69,13 @@ def test_one_wrong_stored_byte_is_noticed(monkeypatch):
 
 
 def test_one_wrong_byte_of_a_response_is_noticed(monkeypatch):
-    settle = plain_frames.PlainFrames.settle
+    settle = produce_shortcut.ProduceShortcut.settle
 
     def wrongly(self, content, *rest):
         # The last byte of the log start offset, which the client ignores.
         settle(self, content and content[:-10] + b"\x01" + content[-9:], *rest)
 
-    monkeypatch.setattr(plain_frames.PlainFrames, "settle", wrongly)
+    monkeypatch.setattr(produce_shortcut.ProduceShortcut, "settle", wrongly)
     [violation] = both_ways(simulate).violations
     assert "the hashes differ" in violation
 

@@ -33,7 +33,7 @@ from raftkafka.wire.opening import speaks_kafka
 from raftkafka.wire.session import Incoming, ServerSession, api_name
 
 if TYPE_CHECKING:
-    from raftkafka.listeners.clients.plain_frames import PlainFrames
+    from raftkafka.listeners.clients.produce_shortcut import ProduceShortcut
     from raftkafka.wire.kafka.session import KafkaSession
 
 _LOG: Final = logging.getLogger("raftkafka.network")
@@ -102,7 +102,7 @@ class Exchange:
         self._outlet = outlet
         self._now = asyncio.get_running_loop().time
         self._session: ServerSession | KafkaSession = ServerSession(request_max_bytes=around.first_request_max_bytes)
-        self._plain: PlainFrames | None = None
+        self._plain: ProduceShortcut | None = None
         self._hold = Hold(context, resume=partial(self.resume, HELD), give_up=owner.close)
         self._appending: asyncio.Future[object] | None = None  # see `RequestContext.appending`
         self.authentication = ConnectionAuthentication(around, context, owner.complain)
@@ -155,7 +155,7 @@ class Exchange:
         plain = self._plain
         while not self.is_full():
             view = ring.unread()
-            if plain is not None and plain.is_plain(view) and (consumed := self._take_plain(plain, view)):
+            if plain is not None and (consumed := self._take_plain(plain, view)):
                 ring.consume(consumed)
             elif (is_left := self._take_one(view)) is not None:
                 return is_left
@@ -165,14 +165,17 @@ class Exchange:
                 break
         return True
 
-    def _take_plain(self, plain: PlainFrames, view: memoryview) -> int:
+    def _take_plain(self, plain: ProduceShortcut, view: memoryview) -> int:
         """The first request and one after a hold go to the dispatch, which notes the client and ends the hold."""
         session: KafkaSession = self._session  # type: ignore[assignment]
         self.active_at = now = self._now()
         if now >= self._login.served_until or session.bare_tokens or not self.has_request or self._hold.passed:
             return 0
         frames_max = self._settings.in_flight_max - len(self._responses.slots)
-        return plain.take(view, session.request_max_bytes, frames_max, now)
+        consumed, ready = plain.take(view, session.request_max_bytes, frames_max, now)
+        if ready:
+            self._responses.add(plain.READY, (ready,))
+        return consumed
 
     def _take_one(self, view: memoryview) -> bool | None:
         """None if bytes were consumed. Otherwise the result of `take`."""
@@ -260,7 +263,7 @@ class Exchange:
         if around.names is None or not speaks_kafka(self._ring.unread()):
             return
         # Loaded with the first Kafka client.
-        from raftkafka.listeners.clients import plain_frames
+        from raftkafka.listeners.clients import produce_shortcut
         from raftkafka.wire.kafka.session import KafkaSession
 
         self._session = KafkaSession(
@@ -268,8 +271,8 @@ class Exchange:
             names=around.names if around.names_for is None else around.names_for(self._context),
             listener=around.listener,
         )
-        if around.plain_writes is not None and plain_frames.is_available():
-            self._plain = plain_frames.PlainFrames(
+        if around.plain_writes is not None and produce_shortcut.is_available():
+            self._plain = produce_shortcut.ProduceShortcut(
                 around.plain_writes,
                 self._context,
                 responses=self._responses,

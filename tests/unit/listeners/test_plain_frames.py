@@ -18,7 +18,7 @@ from raftkafka.broker.produce.checks import CheckingProduce
 from raftkafka.broker.produce.plain_writes import PlainWrites
 from raftkafka.broker.requests.dispatch import Dispatch
 from raftkafka.broker.turns import OF_LOOPS, Turns, turns
-from raftkafka.listeners.clients import plain_frames
+from raftkafka.listeners.clients import produce_shortcut
 from raftkafka.listeners.clients.connection import ServerConnection
 from raftkafka.listeners.clients.server import BrokerServer
 from raftkafka.model.api.produce import Produce
@@ -32,7 +32,7 @@ from tests.unit.broker.partitions.test_rows import REFUSALS, TOPIC_ID, change, f
 from tests.unit.storage.test_kernels import CONFIGS, NOW_MS, damage, random_batch
 from tests.unit.wire.kafka.test_session import Names, framed
 
-pytestmark = pytest.mark.skipif(not plain_frames.is_available(), reason="no compiler was there")
+pytestmark = pytest.mark.skipif(not produce_shortcut.is_available(), reason="no compiler was there")
 
 
 class Orders(Names):

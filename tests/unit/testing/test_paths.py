@@ -8,7 +8,7 @@ import pytest
 
 from raftkafka.broker.requests.dispatch import Dispatch
 from raftkafka.broker.requests.pending import Pending
-from raftkafka.listeners.clients import plain_frames
+from raftkafka.listeners.clients import produce_shortcut
 from raftkafka.model.api.fetch import Fetch
 from raftkafka.model.api.produce import Produce
 from raftkafka.model.errors import ErrorCode
@@ -17,24 +17,24 @@ from raftkafka.testing import BlockingCluster
 from raftkafka.testing.faults.injection import Injection
 from tests.kafka_link import PATIENCE_MS, Link, batch
 
-pytestmark = pytest.mark.skipif(not plain_frames.is_available(), reason="plain frames are not compiled")
+pytestmark = pytest.mark.skipif(not produce_shortcut.is_available(), reason="plain frames are not compiled")
 
 
 @pytest.fixture(autouse=True)
 def ways(monkeypatch):
     """How many Produce requests of clients took each way."""
-    counts, dispatch, show = Counter(), Dispatch.__call__, plain_frames._show
+    counts, dispatch, show = Counter(), Dispatch.__call__, produce_shortcut._show
 
     def dispatched(self, context, request):
         counts["dispatch"] += isinstance(request, Produce)
         return dispatch(self, context, request)
 
     def shown(*arguments):
-        counts["plain_frames"] += 1
+        counts["produce_shortcut"] += 1
         show(*arguments)
 
     monkeypatch.setattr(Dispatch, "__call__", dispatched)
-    monkeypatch.setattr(plain_frames, "_show", shown)
+    monkeypatch.setattr(produce_shortcut, "_show", shown)
     return counts
 
 
@@ -58,7 +58,7 @@ def write_plain(link, ways):
     """Write once without the dispatch. Return the next offset."""
     ways.clear()
     code, offset = link.produce("orders")
-    assert (code, ways["plain_frames"], ways["dispatch"]) == (0, 1, 0)
+    assert (code, ways["produce_shortcut"], ways["dispatch"]) == (0, 1, 0)
     return offset + 1
 
 
@@ -73,7 +73,7 @@ def test_writes_skip_the_dispatch_and_the_story_counts_each(broker, link, ways):
     count = write_plain(link, ways) + 3
     for acks in (0, 1, -1):
         link.produce("orders", acks=acks)
-    assert (ways["plain_frames"], ways["dispatch"]) == (4, 0)
+    assert (ways["produce_shortcut"], ways["dispatch"]) == (4, 0)
     assert f"client shop writes to orders ({count} times)" in broker.story()
     assert len(broker.records("orders")) == count
 

@@ -32,7 +32,7 @@ and these rows. A row has its partition, its position in the response, and the o
 _Errors = dict[int, tuple[ErrorCode, str | None]]
 
 _NONE: Final = ErrorCode.NONE
-_READY: Final = Incoming(0, Produce.api_key, 0, "", None, None, None)
+READY: Final = Incoming(0, Produce.api_key, 0, "", None, None, None)
 """The queue needs a request only for its API and its size."""
 
 _IS_COMPILED = load("append._frames")
@@ -44,7 +44,7 @@ def is_available() -> bool:
     return _IS_COMPILED and COMPILED.get()
 
 
-class PlainFrames:
+class ProduceShortcut:
     """`wake` tells the connection that a response has become ready, and `close` closes it."""
 
     __slots__ = (
@@ -59,6 +59,8 @@ class PlainFrames:
         "writable",
         "writes",
     )
+
+    READY: Final = READY
 
     def __init__(
         self,
@@ -83,17 +85,18 @@ class PlainFrames:
         self.on_frame = None if writes.watcher is None else partial(_show, writes.watcher, context, self._watched)
         """The compiled code calls it with each frame that it has taken, and with whether that frame is settled."""
 
-    def take(self, view: memoryview, size_max: int, frames_max: int, began: float) -> int:
+    def take(self, view: memoryview, size_max: int, frames_max: int, began: float) -> tuple[int, bytes]:
         """Serve the leading plain frames, up to about 64 rows and 1 MiB, and return their size. It does not pause."""
         writes = self.writes
-        if not writes.is_open():
-            return 0
+        if not self.is_plain(view) or not writes.is_open():
+            return 0, b""
         consumed, frames, content, unsettled = _frames.append_frames(
             StorageError, writes.partitions, self.writable, self.on_frame, view, size_max, frames_max, writes.now_ms()
         )
-        self.settle(content, unsettled or (), began)
+        if unsettled:
+            self.settle(content, unsettled, began)
         count_answered(self.probe, frames - len(unsettled or ()), self.now() - began)
-        return consumed
+        return consumed, b"" if unsettled else content
 
     def detach(self) -> None:
         """The responses are dropped, and `take` is not called again. Frames that wait must not keep the connection."""
@@ -105,7 +108,7 @@ class PlainFrames:
         queued, announced = 0, None
         for start, stop, version, acks, timeout_ms, rows in unsettled:
             if start > queued:
-                self.responses.add(_READY, (content[queued:start],))
+                self.responses.add(READY, (content[queued:start],))
             queued = stop
             self.probe.kafka_request(API, 1)
             answer = _Answer(self, content[start:stop], version, began)
@@ -129,7 +132,7 @@ class PlainFrames:
             if failed and not acks:
                 self._close()  # so that the producer refreshes its metadata
         if queued < len(content):
-            self.responses.add(_READY, (content[queued:],))
+            self.responses.add(READY, (content[queued:],))
 
 
 def _show(
@@ -164,7 +167,7 @@ class _Answer(Commits):
 
     __slots__ = ("_began", "_content", "_errors", "_frames", "_slot", "_version", "on_final")
 
-    def __init__(self, frames: PlainFrames, content: bytes, version: int, began: float) -> None:
+    def __init__(self, frames: ProduceShortcut, content: bytes, version: int, began: float) -> None:
         Commits.__init__(self, frames.writes.waiting)
         self._frames = frames
         self._content = content
@@ -179,10 +182,10 @@ class _Answer(Commits):
     def queue(self, timeout_s: float) -> None:
         responses = self._frames.responses
         if self._open:
-            self._slot = responses.reserve(_READY, None, len(self._open))
+            self._slot = responses.reserve(READY, None, len(self._open))
             self._all.add(self, timeout_s)
         elif content := self._final():
-            responses.add(_READY, (content,))
+            responses.add(READY, (content,))
 
     def _finish(self) -> None:
         self._frames.responses.fill(self._slot, (self._final(),))
