@@ -1,8 +1,8 @@
 /*
- * What a job calls instead of recv and sendmsg if its socket has TLS. Plain C. _tls_channel.h implements it.
+ * What a job calls instead of sendmsg if its socket has TLS. Plain C. _tls_channel.h implements it.
  *
  * Any thread may call it at any time. `socket` is the caller's descriptor of the connection, and does not block. The
- * results are those of the system calls, and count plain bytes.
+ * result is that of the system call, and counts plain bytes.
  */
 
 #ifndef RAFTKAFKA_CIPHER_H
@@ -15,11 +15,8 @@
 #define CIPHER_CAPSULE "raftkafka.cipher"
 
 typedef struct Cipher {
-    /* The end of the stream or a failure follows the last bytes, and every later call reports it again. */
-    ssize_t (*receive)(struct Cipher *cipher, int socket, uint8_t *buffer, size_t size);
     /* The next call must begin with the bytes that this one has not counted: some of them may be encrypted already. */
     ssize_t (*send)(struct Cipher *cipher, int socket, const struct iovec *vectors, size_t count, int has_more);
-    int has_more; /* `receive` has something to report although the socket may not be readable; atomic */
 } Cipher;
 
 #endif

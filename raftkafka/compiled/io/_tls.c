@@ -97,7 +97,7 @@ static PyObject *receive(Stream *self, PyObject *buffer)
     if (PyObject_GetBuffer(buffer, &view, PyBUF_WRITABLE) < 0)
         return NULL;
     PyThreadState *unlocked = PyEval_SaveThread();
-    ssize_t count = channel_receive(&self->channel.cipher, self->socket, view.buf, (size_t)view.len);
+    ssize_t count = channel_receive(&self->channel, self->socket, view.buf, (size_t)view.len);
     int error = errno;
     PyEval_RestoreThread(unlocked);
     PyBuffer_Release(&view);
@@ -169,7 +169,7 @@ static PyObject *get_has_ended(Stream *self, void *Py_UNUSED(closure))
 
 static PyObject *get_has_more(Stream *self, void *Py_UNUSED(closure))
 {
-    return PyBool_FromLong(!self->has_ended && __atomic_load_n(&self->channel.cipher.has_more, __ATOMIC_RELAXED));
+    return PyBool_FromLong(!self->has_ended && self->channel.has_more);
 }
 
 static PyMethodDef stream_methods[] = {

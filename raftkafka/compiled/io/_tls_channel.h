@@ -32,6 +32,7 @@ typedef struct {
     size_t uncounted;   /* plain bytes that are encrypted, but that no call has reported as sent */
     int is_over, error; /* all that the peer has sent is returned; an errno if the stream has not ended properly */
     const char *reason; /* OpenSSL's, if `error` is EPROTO */
+    int has_more;       /* a receive has something to report although the socket may not be readable; for the loop */
 } Channel;
 
 /* A mutex is not fair. A thread that waits for it holds `queue`, so the thread that leaves cannot enter again first. */
@@ -80,9 +81,9 @@ static size_t channel_read(Channel *channel, uint8_t *buffer, size_t size)
     return 0;
 }
 
-static ssize_t channel_receive(Cipher *cipher, int socket, uint8_t *buffer, size_t size)
+/* As recv. The end of the stream or a failure follows the last bytes, and every later call reports it again. */
+static ssize_t channel_receive(Channel *channel, int socket, uint8_t *buffer, size_t size)
 {
-    Channel *channel = (Channel *)cipher;
     int64_t credit = CREDIT_BYTES;
     size_t filled = 0;
     int is_drained = 0, goes_on, error;
@@ -99,7 +100,7 @@ static ssize_t channel_receive(Cipher *cipher, int socket, uint8_t *buffer, size
         int has_pending = count && openssl.SSL_has_pending(channel->ssl);
         goes_on = count && filled < size && (has_pending || !is_drained);
         error = channel->is_over ? channel->error : EAGAIN;
-        __atomic_store_n(&cipher->has_more, has_pending || channel->is_over, __ATOMIC_RELAXED);
+        channel->has_more = has_pending || channel->is_over;
         channel_leave(channel);
     } while (goes_on);
     errno = error;
@@ -173,7 +174,8 @@ static int channel_open(Channel *channel, Ssl *ssl)
 {
     if ((channel->bio = openssl.BIO_new(wire_method)) == NULL)
         return 0;
-    channel->cipher = (Cipher){channel_receive, channel_send, .has_more = 1}; /* a request may follow the handshake */
+    channel->cipher = (Cipher){channel_send};
+    channel->has_more = 1; /* a request may follow the handshake */
     pthread_mutex_init(&channel->queue, NULL);
     pthread_mutex_init(&channel->mutex, NULL);
     openssl.BIO_set_data(channel->bio, &channel->wire);

@@ -13,7 +13,6 @@ from typing import Final, cast
 
 from raftkafka.broker.turns import turns
 from raftkafka.listeners.clients.exchange import APPENDING, CLOSING, MUTED, Exchange
-from raftkafka.listeners.clients.inlet import Inlet
 from raftkafka.listeners.clients.outlet import Outlet
 from raftkafka.listeners.clients.read_budget import READ_MIN_BYTES
 from raftkafka.listeners.clients.receive_ring import ReceiveRing
@@ -31,7 +30,7 @@ class ServerConnection(asyncio.BufferedProtocol):
 
     __slots__ = (
         "_admitted", "_around", "_busy_poll", "_complaint", "_context", "_exchange", "_has_ended",
-        "_inlet", "_is_changing", "_is_lost", "_job", "_loop", "_muted", "_muted_until", "_outlet", "_read_ahead_bytes",
+        "_is_changing", "_is_lost", "_job", "_loop", "_muted", "_muted_until", "_outlet", "_read_ahead_bytes",
         "_reads", "_responses", "_ring", "_stalled", "_timer", "_transport", "_turns", "_waits",
     )  # fmt: skip
 
@@ -41,7 +40,6 @@ class ServerConnection(asyncio.BufferedProtocol):
         self._loop = asyncio.get_running_loop()
         self._busy_poll = surroundings.busy_poll
         self._reads = surroundings.reads
-        self._inlet: Inlet | None = None
         self._read_ahead_bytes = min(LIGHT_BYTES, settings.receive_ring_bytes // 2)
         self._context = RequestContext(listener=surroundings.listener, client_address="", cut=self.cut)
         self._ring = ReceiveRing(settings.receive_ring_bytes, surroundings.spare)
@@ -52,7 +50,6 @@ class ServerConnection(asyncio.BufferedProtocol):
             unsent_max_bytes=settings.unsent_max_bytes,
             wake=self.wake,
             sender=surroundings.sender,
-            groups=surroundings.groups,
         )
         self._context.takes_regions = surroundings.sender is not None
         self._exchange = Exchange(
@@ -98,12 +95,6 @@ class ServerConnection(asyncio.BufferedProtocol):
             self._transport.pause_reading()
         else:
             self._transport.resume_reading()
-
-    def _read_on(self) -> None:
-        inlet, transport = self._inlet, self._transport
-        is_open = transport is not None and not transport.is_closing() and CLOSING not in self._waits
-        if not (is_open and inlet is not None and inlet.takes_over()):
-            self._set_stalled(False)
 
     def mute(self) -> None:
         """Stop reading for the throttle time. Requests in flight are still answered."""
@@ -160,7 +151,7 @@ class ServerConnection(asyncio.BufferedProtocol):
             else:
                 self.wake()
         elif self._stalled and not self._job.is_woken:
-            self._read_on()
+            self._set_stalled(False)
             self.report_held()
         if self._is_changing and not self._job.is_woken:
             self._change(bool(has_requests_left))
@@ -202,8 +193,6 @@ class ServerConnection(asyncio.BufferedProtocol):
             return
         around.probe.connection_opened(around.listener)
         self._outlet.attach(transport)
-        if around.large_frames is not None and (socket := transport.get_extra_info("socket")) is not None:
-            self._inlet = Inlet(around.large_frames, self._ring, socket.fileno(), self.buffer_updated)
         self._timer = self._loop.call_later(around.settings.handshake_timeout_ms / 1000, self._on_timer)
         if around.arrivals is not None:
             context.throttled_s = around.arrivals.delay_s(context.client_host)
@@ -254,9 +243,6 @@ class ServerConnection(asyncio.BufferedProtocol):
 
     def connection_lost(self, exc: Exception | None) -> None:
         self._outlet.detach()
-        if self._inlet is not None:
-            self._inlet.detach()
-            self._inlet = None
         self._transport = None
         self._is_lost = self._is_changing = True
         self._let_go()

@@ -1,7 +1,7 @@
 """Sends the responses of one connection, and closes its transport. Layer 4.
 
-The transport writes small responses at once, unless the loop is so busy that they join a group. Large ones and regions
-of files go to the sender (ADR 41). Invariants: only one of the three has unsent bytes at any time, so the bytes leave in
+The transport writes small responses at once. Large ones and regions
+of files go to the sender (ADR 41). Invariants: only one of the two has unsent bytes at any time, so the bytes leave in
 order. While one is busy, responses stay in the queue, where they count against the budget.
 """
 
@@ -13,7 +13,6 @@ from collections.abc import Callable
 from typing import Any, Final
 
 from raftkafka.listeners.clients.responses import ResponseQueue, Slot, copy_tail
-from raftkafka.listeners.clients.send_groups import SendGroups
 from raftkafka.listeners.held_bytes import LIGHT_BYTES
 from raftkafka.model.errors import StorageError
 from raftkafka.model.fetch_memory import Reserved
@@ -37,9 +36,7 @@ class Outlet:
     """`wake` asks the connection to call `send` again. The public attributes are read-only."""
 
     __slots__ = (
-        "_groups",
         "_has_regions",
-        "_is_grouped",
         "_is_tls",
         "_progress",
         "_responses",
@@ -61,15 +58,12 @@ class Outlet:
         unsent_max_bytes: int,
         wake: Callable[[], None],
         sender: Sender | None,
-        groups: SendGroups | None = None,
     ) -> None:
         self._responses = responses
         self._is_tls = is_tls
         self._wake = wake
         self._sender = sender
         self._sending: Sending | None = None
-        self._groups = groups
-        self._is_grouped = False  # a group has unsent bytes of this connection
         self._socket = -1  # the transport's descriptor, valid while the transport is not closing
         self._transport: asyncio.Transport | None = None
         self._progress: asyncio.TimerHandle | None = None
@@ -129,29 +123,7 @@ class Outlet:
             self._send_in_steps()
             return
         out: list[Any] = responses.take_all()
-        content, groups = b"".join(out), self._groups
-        if (
-            groups is not None
-            and groups.waiting
-            and content
-            and not transport.get_write_buffer_size()
-            and groups.add(self, self._socket, content)
-        ):
-            self._is_grouped, self.backlog_bytes = True, len(content)
-        else:
-            transport.write(content)
-
-    def on_group_sent(self, rest: bytes) -> None:
-        # The connection may have stopped for this backlog. If so, it has more responses or the backlog was at its limit.
-        must_wake = self._responses.bytes or self.backlog_bytes >= self._transport_max_bytes
-        self._is_grouped, self.backlog_bytes = False, 0
-        transport = self._transport
-        if rest and transport is not None and not transport.is_closing():
-            transport.write(rest)
-        if self.is_closed and transport is not None:
-            transport.close()
-        elif must_wake:
-            self._wake()
+        transport.write(b"".join(out))
 
     def _send_in_steps(self) -> None:
         responses = self._responses
@@ -244,7 +216,7 @@ class Outlet:
         """Close once the bytes that have left the queue are sent."""
         if not self.is_closed and self._transport is not None:
             self.is_closed = True
-            if self._sending is None and not self._is_grouped:
+            if self._sending is None:
                 self._transport.close()
 
     def abort(self) -> None:

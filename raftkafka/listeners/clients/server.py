@@ -14,10 +14,8 @@ from raftkafka.broker.produce.plain_writes import PlainWrites
 from raftkafka.listeners.clients.arrivals import Arrivals
 from raftkafka.listeners.clients.connection import ServerConnection
 from raftkafka.listeners.clients.hold import Gate
-from raftkafka.listeners.clients.inlet import LargeFrames
 from raftkafka.listeners.clients.read_budget import ReadBudget
 from raftkafka.listeners.clients.receive_ring import SpareBuffers
-from raftkafka.listeners.clients.send_groups import SendGroups
 from raftkafka.listeners.clients.surroundings import ConnectionSurroundings, Dispatch
 from raftkafka.listeners.held_bytes import HELD_MAX_BYTES, HeldBytes
 from raftkafka.listeners.listening_socket import ListeningSocket
@@ -27,8 +25,7 @@ from raftkafka.model.ids import NodeId
 from raftkafka.model.settings.values import Listener, NetworkSettings
 from raftkafka.ports.logins import Logins
 from raftkafka.ports.probe import Probe
-from raftkafka.ports.receiver import Receiver
-from raftkafka.ports.sender import Sender, SendGroup
+from raftkafka.ports.sender import Sender
 from raftkafka.ports.tls import Tls
 from raftkafka.wire.busy_poll import BusyPoll
 from raftkafka.wire.kafka.api import TopicNames
@@ -61,11 +58,10 @@ class BrokerServer:
         plain_writes: PlainWrites | None = None,
         gate: Gate | None = None,
         sender: Sender | None = None,
-        new_group: Callable[[], SendGroup] | None = None,
-        receiver: Receiver | None = None,
+        new_group: Callable[[]] | None = None,
     ) -> None:
         if tls is not None and not tls.suits_workers:
-            sender = receiver = None
+            sender = None
         self._arrivals = arrivals
         self._tls = tls
         self._handshake_timeout_s = settings.handshake_timeout_ms / 1000
@@ -97,8 +93,6 @@ class BrokerServer:
             plain_writes=plain_writes,
             gate=gate,
             sender=sender,
-            large_frames=LargeFrames(receiver) if receiver is not None else None,
-            groups=SendGroups(new_group) if new_group is not None and sender is not None else None,
             # With TLS the rate limit delays the handshake, which is the expensive step.
             arrivals=arrivals if tls is None else None,
         )

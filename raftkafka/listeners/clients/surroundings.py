@@ -11,10 +11,8 @@ from raftkafka.broker.produce.plain_writes import PlainWrites
 from raftkafka.broker.requests.pending import Outcome
 from raftkafka.listeners.clients.arrivals import Arrivals
 from raftkafka.listeners.clients.hold import Gate
-from raftkafka.listeners.clients.inlet import LargeFrames
 from raftkafka.listeners.clients.read_budget import ReadBudget
 from raftkafka.listeners.clients.receive_ring import SpareBuffers
-from raftkafka.listeners.clients.send_groups import SendGroups
 from raftkafka.listeners.held_bytes import HeldBytes
 from raftkafka.listeners.log_limit import LimitedLog
 from raftkafka.model.api import Request
@@ -75,10 +73,6 @@ class ConnectionSurroundings:
     """None where no request waits for the node."""
     sender: Sender | None
     """None where the transports send all responses."""
-    groups: SendGroups | None
-    """None without a sender, or without a second core."""
-    large_frames: LargeFrames | None
-    """None where the transports receive all requests."""
 
     @property
     def first_request_max_bytes(self) -> int:

@@ -8,10 +8,8 @@ from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from raftkafka._cgroups import memory_limit_bytes
-from raftkafka._cores import usable_cores
 from raftkafka.adapters.tracing import Tracing
-from raftkafka.adapters.workers.receiver import RECEIVER
-from raftkafka.adapters.workers.sender import NEW_GROUP, SENDER
+from raftkafka.adapters.workers.sender import SENDER
 from raftkafka.broker.handlers import all_routes
 from raftkafka.broker.produce.plain_writes import PlainWrites
 from raftkafka.broker.requests.client_quotas import ClientQuotas
@@ -98,8 +96,6 @@ def build_listeners(
                 plain_writes=plain_writes,
                 gate=gate,
                 sender=SENDER,
-                receiver=RECEIVER if usable_cores() > 1 else None,
-                new_group=NEW_GROUP if usable_cores() > 1 else None,
                 **more,
             )
             for listener in settings.listeners

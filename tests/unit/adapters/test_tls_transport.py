@@ -16,8 +16,7 @@ from raftkafka.adapters.disk.os_disk import OsDisk
 from raftkafka.adapters.tls import stream as tls_stream
 from raftkafka.adapters.tls import transport as tls_transport
 from raftkafka.adapters.tls.listener import ListenerTls
-from raftkafka.adapters.workers.receiver import RECEIVER
-from raftkafka.adapters.workers.sender import NEW_GROUP, SENDER
+from raftkafka.adapters.workers.sender import SENDER
 from raftkafka.model.errors import StorageError
 from raftkafka.model.file_region import FileRegion
 from raftkafka.model.settings.tls import TlsSettings
@@ -287,37 +286,19 @@ def sending(server, parts):
     return ended
 
 
-def receiving(server, buffer):
-    ended = asyncio.get_running_loop().create_future()
-    server.transport.pause_reading()
-    RECEIVER(descriptor_of(server), buffer, False, ended.set_result)
-    return ended
-
-
-async def group_rest(server, content):
-    group, ended = NEW_GROUP(), asyncio.get_running_loop().create_future()
-    group.add(descriptor_of(server), content)
-    group.start(ended.set_result)
-    return (await ended)[0]
-
-
 @pytest.mark.skipif(SENDER is None, reason="the workers are not compiled")
 @pytest.mark.parametrize("is_compiled", ["python"], indirect=True)
 async def test_no_job_takes_a_socket_whose_cipher_is_not_compiled():
     async with connected() as (server, _):
         with pytest.raises(OSError, match="not supported"):
             sending(server, [b"secret"])
-        with pytest.raises(OSError, match="not supported"):
-            receiving(server, server.buffer)
-        with pytest.raises(OSError, match="not supported"):
-            await group_rest(server, b"secret")
 
 
 @pytest.mark.long
 @with_workers
 @pytest.mark.parametrize("version", [ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3])
 @pytest.mark.parametrize("seed", range(2))
-async def test_jobs_send_and_receive_at_once(version, seed):
+async def test_a_job_sends_while_the_loop_receives(version, seed):
     chance, content = random.Random(seed), CONTENT[: 2 << 20]
     cuts = sorted(chance.sample(range(len(content)), 300))
     async with connected(version=version) as (server, client):
@@ -327,13 +308,10 @@ async def test_jobs_send_and_receive_at_once(version, seed):
             for at in range(0, len(content), 300_000):
                 client.sendall(read(client, min(300_000, len(content) - at)))
 
-        echoed = memoryview(bytearray(len(content) - 10))
-        received = receiving(server, echoed)
         sent = sending(server, [content[start:end] for start, end in zip([0, *cuts], [*cuts, None], strict=True)])
         await asyncio.to_thread(echo)
-        assert (await sent, await received, echoed) == (None, len(echoed), content[:-10])
-        server.transport.resume_reading()  # the rest of the last record has left the socket
-        await server.until(lambda: server.received == content[-10:])
+        assert await sent is None
+        await server.until(lambda: server.received == content)
 
 
 @with_workers
@@ -357,37 +335,6 @@ async def test_a_job_encrypts_regions_unless_their_file_shrinks(tmp_path, is_tru
             arrived += await reading
             assert expected.startswith(arrived)
             assert (arrived == expected) != is_truncated
-
-
-@with_workers
-async def test_the_transport_sends_what_a_group_has_left():
-    async with connected() as (server, client):
-        shrink(server)
-        end, rest = 0, b""
-        while not rest:
-            rest = await group_rest(server, CONTENT[end : (end := end + 40_000)])
-        server.transport.write(rest[:1])
-        server.transport.write(rest[1:])
-        server.transport.close()
-        assert await asyncio.to_thread(read, client) == CONTENT[:end]
-
-
-@with_workers
-@pytest.mark.parametrize("is_damaged", [False, True])
-async def test_the_transport_reports_the_end_that_a_job_has_met(is_damaged):
-    async with connected() as (server, client):
-        server.transport.pause_reading()
-        client.sendall(b"last words")
-        client.setblocking(False)
-        if is_damaged:
-            socket.socket.sendall(client, b"\x17\x03\x03\x00\x20" + bytes(32))
-        else:
-            with contextlib.suppress(ssl.SSLWantReadError):
-                client.unwrap()
-        assert server.buffer[: await receiving(server, server.buffer)] == b"last words"
-        server.transport.resume_reading()
-        await server.told("lost")
-        assert isinstance(server.error, ssl.SSLError) == is_damaged
 
 
 @with_workers

@@ -8,8 +8,7 @@ from collections.abc import AsyncIterator, Awaitable, Callable
 import pytest
 import uvloop
 
-from raftkafka.adapters.workers.receiver import RECEIVER
-from raftkafka.adapters.workers.sender import NEW_GROUP, SENDER
+from raftkafka.adapters.workers.sender import SENDER
 from raftkafka.broker.requests.pending import adapted
 from raftkafka.listeners.clients.server import BrokerServer
 from raftkafka.model.ids import NodeId
@@ -70,8 +69,6 @@ async def serve(probe) -> AsyncIterator[Callable[..., Awaitable[BrokerServer]]]:
         names=None,
         gate=None,
         sender=SENDER,
-        receiver=RECEIVER,
-        new_group=NEW_GROUP,
         **settings: int,
     ):
         server = BrokerServer(
@@ -87,8 +84,6 @@ async def serve(probe) -> AsyncIterator[Callable[..., Awaitable[BrokerServer]]]:
             names=names,
             gate=gate,
             sender=sender,
-            receiver=receiver,
-            new_group=new_group,
         )
         await server.start()
         servers.append(server)
