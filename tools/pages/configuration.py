@@ -7,7 +7,8 @@ from typing import Final
 
 from raftkafka.model.settings.dynamic import CLUSTER_WIDE, DYNAMIC
 from raftkafka.model.settings.kafka_keys import EXPLAINED, UNUSED
-from raftkafka.model.settings.keys import HOUR_MS, KEYS, MINUTE_MS, Key
+from raftkafka.model.settings.keys import KEYS
+from raftkafka.model.settings.keys.key import HOUR_MS, MINUTE_MS, Key
 from raftkafka.model.settings.values import Settings
 from tools.pages.security_keys import security_sections
 

@@ -17,7 +17,8 @@ from raftkafka.metadata.topic_configs import TOPIC_CONFIGS, WITHOUT_EFFECT, Topi
 from raftkafka.model.api.configs import ConfigSource, ConfigSynonym, ConfigType, DescribedConfig, ResourceType
 from raftkafka.model.frozen import frozen
 from raftkafka.model.settings.dynamic import DYNAMIC
-from raftkafka.model.settings.keys import BY_NAME, HOUR_MS, KEYS, MINUTE_MS, Key
+from raftkafka.model.settings.keys import BY_NAME, KEYS
+from raftkafka.model.settings.keys.key import HOUR_MS, MINUTE_MS, Key
 from raftkafka.model.settings.security_keys import is_secret
 from raftkafka.model.settings.values import Settings, Voter
 from raftkafka.model.shared import Shared

@@ -14,7 +14,8 @@ from typing import Any, Final
 from raftkafka.model.errors import ConfigurationError
 from raftkafka.model.settings import kafka_keys, parsers
 from raftkafka.model.settings.findings import Finding, Level
-from raftkafka.model.settings.keys import KEYS, Key
+from raftkafka.model.settings.keys import KEYS
+from raftkafka.model.settings.keys.key import Key
 from raftkafka.model.settings.properties import Property, natural_lines, scan
 from raftkafka.model.settings.providers import Providers, has_placeholder
 from raftkafka.model.settings.recognition import is_read, nearest, note_on

@@ -9,7 +9,8 @@ import pytest
 
 from raftkafka.metadata.group_configs import GROUP_CONFIGS
 from raftkafka.model.settings.kafka_keys import EXPLAINED, UNUSED, ZOOKEEPER_KEYS
-from raftkafka.model.settings.keys import BY_NAME, KEYS, Key
+from raftkafka.model.settings.keys import BY_NAME, KEYS
+from raftkafka.model.settings.keys.key import Key
 from raftkafka.model.settings.values import Settings
 
 NOT_FROM_A_KEY = {
