@@ -15,9 +15,11 @@
 #if !defined(CRC32C_PORTABLE) && defined(__x86_64__) && defined(__GNUC__)
 #define CRC32C_X86 1
 #include <immintrin.h>
-#elif !defined(CRC32C_PORTABLE) && defined(__ARM_FEATURE_CRC32) && defined(__AARCH64EL__)
+#elif !defined(CRC32C_PORTABLE) && defined(__AARCH64EL__) && (defined(__linux__) || defined(__ARM_FEATURE_CRC32))
 #define CRC32C_ARM 1
-#include <arm_acle.h>
+#ifndef __ARM_FEATURE_CRC32
+#include <sys/auxv.h>
+#endif
 #endif
 
 #define CRC32C_INLINE __attribute__((always_inline)) static inline
@@ -29,6 +31,7 @@
 
 /* crc32c_tables[n][byte] is the state after the byte and n zero bytes. */
 static uint32_t crc32c_tables[8][256];
+static int crc32c_has_instructions;
 
 static inline uint32_t crc32c_by_tables(uint32_t state, const uint8_t *at, size_t size)
 {
@@ -53,7 +56,6 @@ static inline uint64_t crc32c_word(const uint8_t *at)
 #define CRC32C_STREAM_WORDS_MIN 12 /* below this, joining the streams costs more than it saves */
 #define CRC32C_STREAM_WORDS_MAX 512
 
-static int crc32c_has_instructions;
 /* crc32c_shifts[n] is x^(64n - 33). A carry-less product with it, once reduced, moves a state past n zero words. */
 static uint32_t crc32c_shifts[2 * CRC32C_STREAM_WORDS_MAX + 1];
 
@@ -131,12 +133,16 @@ __attribute__((target("sse4.2,pclmul"))) static inline uint32_t crc32c_with_pref
 
 #elif defined(CRC32C_ARM)
 
+/* The instructions are optional in ARMv8.0, which distributions compile for. This is assembly because the <arm_acle.h>
+ * of older compilers declares them only if the whole file may use them. `volatile` keeps them behind the caller's
+ * check. */
 static inline uint32_t crc32c_by_instructions(uint32_t state, const uint8_t *at, size_t size)
 {
+#pragma GCC unroll 4
     for (; size >= 8; at += 8, size -= 8)
-        state = __crc32cd(state, crc32c_word(at));
+        __asm__ volatile(".arch_extension crc\n\tcrc32cx %w0, %w0, %x1" : "+r"(state) : "r"(crc32c_word(at)));
     for (; size; at++, size--)
-        state = __crc32cb(state, *at);
+        __asm__ volatile(".arch_extension crc\n\tcrc32cb %w0, %w0, %w1" : "+r"(state) : "r"((uint32_t)*at));
     return state;
 }
 
@@ -164,16 +170,20 @@ static inline void crc32c_prepare(void)
         crc32c_shifts[step] = crc32c_by_tables(crc32c_shifts[step - 1], zero_word, sizeof zero_word);
     }
     crc32c_has_instructions = __builtin_cpu_supports("sse4.2") && __builtin_cpu_supports("pclmul");
+#elif defined(CRC32C_ARM) && defined(__ARM_FEATURE_CRC32)
+    crc32c_has_instructions = 1;
+#elif defined(CRC32C_ARM)
+    crc32c_has_instructions = (getauxval(AT_HWCAP) & HWCAP_CRC32) != 0;
+#else
+    crc32c_has_instructions = 0;
 #endif
 }
 
 static inline uint32_t crc32c_extend(uint32_t crc, const void *bytes, size_t size)
 {
-#ifdef CRC32C_X86
+#if defined(CRC32C_X86) || defined(CRC32C_ARM)
     if (crc32c_has_instructions)
         return ~crc32c_by_instructions(~crc, (const uint8_t *)bytes, size);
-#elif defined(CRC32C_ARM)
-    return ~crc32c_by_instructions(~crc, (const uint8_t *)bytes, size);
 #endif
     return ~crc32c_by_tables(~crc, (const uint8_t *)bytes, size);
 }
