@@ -12,13 +12,8 @@ from typing import Final
 HERE: Final = Path(__file__).parent
 ROOT: Final = HERE.parents[2]
 OUTPUT: Final = ROOT / "build" / "fuzz"
-_COMPILER: Final = (
-    os.environ.get("CLANG", "clang"),
-    "-O1",
-    "-g",
-    "-fno-omit-frame-pointer",
-    "-fno-sanitize-recover=all",
-)
+_CLANG: Final = os.environ.get("CLANG", "clang")
+_FLAGS: Final = ("-O1", "-g", "-fno-omit-frame-pointer", "-fno-sanitize-recover=all")
 _PYTHON_HEADERS: Final = f"-I{sysconfig.get_path('include')}"
 
 
@@ -40,12 +35,21 @@ def module(name: str) -> Path:
     return _compiled(source, *options, suffix=".so")
 
 
-def _compiled(source: Path, *options: str, suffix: str = "") -> Path:
+def sanitized_module(name: str) -> Path:
+    """A build for an ordinary interpreter that has preloaded gcc's AddressSanitizer."""
+    source = ROOT.joinpath(*name.split(".")).with_suffix(".c")
+    options = ("-fsanitize=address,undefined", "-fsanitize-undefined-trap-on-error", "-fPIC", "-shared")
+    return _compiled(source, *options, _PYTHON_HEADERS, suffix=".so", compiler="gcc")
+
+
+def _compiled(source: Path, *options: str, suffix: str = "", compiler: str = _CLANG) -> Path:
     """An earlier build is used again unless the source, a header or an option has changed."""
     headers = sorted([*(ROOT / "raftkafka").rglob("*.h"), *HERE.glob("*.h")])
-    contents = b"".join(path.read_bytes() for path in (source, *headers)) + repr((_COMPILER, options)).encode()
+    contents = b"".join(path.read_bytes() for path in (source, *headers)) + repr((compiler, _FLAGS, options)).encode()
     path = OUTPUT / "programs" / f"{source.stem}-{sha256(contents).hexdigest()[:16]}{suffix}"
     if not path.exists():
         path.parent.mkdir(parents=True, exist_ok=True)
-        subprocess.run([*_COMPILER, "-o", path, source, *options], check=True)
+        unfinished = path.with_suffix(f".{os.getpid()}")  # another run must not find half a file
+        subprocess.run([compiler, *_FLAGS, "-o", unfinished, source, *options], check=True)
+        unfinished.replace(path)
     return path
