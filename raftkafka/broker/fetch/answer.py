@@ -8,8 +8,8 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Final
 
+from raftkafka.broker.fetch.checks import FetchChecks, aborted_in, respond
 from raftkafka.broker.fetch.memory import Reservation
-from raftkafka.broker.fetch.reader import FetchReader, aborted_in, respond
 from raftkafka.broker.fetch.records import GROUP_READS, Deferred, trimmed
 from raftkafka.broker.fetch.session import FetchRow, FetchSession
 from raftkafka.broker.partitions.partition import Partition
@@ -33,11 +33,11 @@ class FetchAnswer:
 
     __slots__ = (
         "_answers",
+        "_checks",
         "_committed",
         "_deferred",
         "_held_bytes",
         "_rack_id",
-        "_reader",
         "_replica",
         "_request",
         "_throttle",
@@ -53,13 +53,13 @@ class FetchAnswer:
 
     def __init__(
         self,
-        reader: FetchReader,
+        checks: FetchChecks,
         context: RequestContext,
         request: Fetch,
         session: FetchSession,
         reservation: Reservation,
     ) -> None:
-        self._reader = reader
+        self._checks = checks
         self._request = request
         self._rack_id = request.rack_id
         self._replica = session.is_follower
@@ -150,7 +150,7 @@ class FetchAnswer:
         row.sent_watermark = response.high_watermark if response.diverging_epoch is None else NO_OFFSET
         row.sent_log_start = response.log_start_offset
         if self._replica:
-            self._reader.told(row, self._request.replica_id)
+            self._checks.told(row, self._request.replica_id)
         return response
 
     def _without_records(self, row: FetchRow) -> FetchPartitionResponse:
@@ -160,10 +160,10 @@ class FetchAnswer:
                 raise ApiError(ErrorCode.NOT_LEADER_OR_FOLLOWER)
             if not row.hears:
                 # Its role may have changed since the attempt.
-                self._reader.check(row, self._replica, self._rack_id)
+                self._checks.check(row, self._replica, self._rack_id)
             return respond(row.partition, row.asked, b"")
         except ApiError as error:
-            return self._reader.refusal(row.asked, error.code)
+            return self._checks.refusal(row.asked, error.code)
 
     async def answer_deferred(self) -> FetchResponse:
         """Let threads read and verify the deferred records, so that other requests do not wait for that."""
@@ -225,21 +225,21 @@ class FetchAnswer:
             self._answers[row] = self._entry(partition, wanted, read)
             self.leaves_backlog = self.leaves_backlog or read.next_offset < end
         except ApiError as error:
-            self._answers[row] = self._reader.refusal(wanted, error.code)
+            self._answers[row] = self._checks.refusal(wanted, error.code)
         except (CorruptionError, StorageError) as error:
             partition.take_offline(error)
-            self._answers[row] = self._reader.refusal(wanted, ErrorCode.KAFKA_STORAGE_ERROR)
+            self._answers[row] = self._checks.refusal(wanted, ErrorCode.KAFKA_STORAGE_ERROR)
 
     def _may_serve(self, deferred: Deferred) -> bool:
         """False if the client has gone or has asked for something else.
 
         Raises:
-            ApiError: as `FetchReader.check`, OFFSET_OUT_OF_RANGE.
+            ApiError: as `FetchChecks.check`, OFFSET_OUT_OF_RANGE.
         """
         row = deferred.row
         if row.asked is not deferred.wanted or self.reservation.is_released:
             return False
-        partition = self._reader.check(row, self._replica, self._rack_id)
+        partition = self._checks.check(row, self._replica, self._rack_id)
         if partition is deferred.partition and row.asked.fetch_offset < partition.log.log_start_offset:
             # The log has forgotten which of the deleted records were aborted.
             raise ApiError(ErrorCode.OFFSET_OUT_OF_RANGE)

@@ -14,11 +14,10 @@ from dataclasses import replace
 from typing import Final
 
 from raftkafka.broker.fetch.answer import FetchAnswer
-from raftkafka.broker.fetch.reader import diverging, respond
+from raftkafka.broker.fetch.checks import diverging, respond
 from raftkafka.broker.fetch.records import Deferred, keep_freed_buffers
 from raftkafka.broker.fetch.session import FetchRow
 from raftkafka.broker.partitions.partition import Partition
-from raftkafka.broker.replication.tails import serve_tails
 from raftkafka.model.api.fetch import FetchPartitionResponse
 from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode, StorageError
 from raftkafka.model.ids import NO_NODE, Offset
@@ -58,23 +57,18 @@ class FetchRequest(FetchAnswer):
         session, request, answers = self.session, self._request, self._answers
         limit = min(request.max_bytes, RESPONSE_MAX_BYTES)
         self._left_bytes, self._is_first = (limit, True) if may_read else (0, False)
-        self._throttle = self._reader.throttle() if self._replica else None
+        self._throttle = self._checks.throttle() if self._replica else None
         self._listens = True
         # As in Kafka, the readable bytes up to the limit of each partition count toward `min_bytes`.
         self._found_bytes = self._held_bytes = self._misses = self.offsets = self.size_bytes = 0
         self.lacks_memory = self.leaves_backlog = self._is_cut_short = session.has_news = urgent = False
         if session.is_behind:
-            session.catch_up(self._reader.store.image)
+            session.catch_up(self._checks.store.image)
         due = session.due
         is_temporary = self.is_whole and not session.is_kept
         may_stop = len(due) > ROWS_MAX and not self.is_whole
-        rows = list(due)
-        if self._replica and may_read and request.min_bytes <= 1 and not self.is_whole and self._throttle is None:
-            rows[:ROWS_MAX], self._found_bytes = serve_tails(session, rows[:ROWS_MAX], answers, limit)
-            self._left_bytes -= self._found_bytes
-            urgent = session.hurries and bool(answers)
-        count = len(answers)
-        for row in sliced_sparsely(rows):
+        count = 0
+        for row in sliced_sparsely(list(due)):
             if may_stop and (count := count + 1) > ROWS_MAX and self._has_enough_rows():
                 urgent = True
                 break
@@ -113,13 +107,13 @@ class FetchRequest(FetchAnswer):
         wanted = row.asked
         why_not_read = self.context.why_not_read
         if why_not_read is not None:
-            topic = self._reader.store.image.topics.get(wanted.topic_id)
+            topic = self._checks.store.image.topics.get(wanted.topic_id)
             name = row.deleted_topic or absent_name(wanted.topic_id) if topic is None else topic.name
             # Without a name, `check` below refuses the id.
             if name is not None and (code := why_not_read(self.context, name)):
                 return FetchPartitionResponse(topic_id=wanted.topic_id, partition=wanted.partition, error_code=code)
         try:
-            partition = self._reader.check(row, self._replica, self._rack_id)
+            partition = self._checks.check(row, self._replica, self._rack_id)
             if not row.hears and not self._listens:
                 row.partition = partition
             elif not row.hears or row.partition is not partition:
@@ -128,18 +122,18 @@ class FetchRequest(FetchAnswer):
                 cut = diverging(partition, wanted)
                 if cut is not None:
                     return replace(respond(partition, wanted, b""), diverging_epoch=cut)
-            elif self._rack_id and self._reader.select_replica is not None and partition.leader is not None:
-                nearer = self._reader.select_replica(partition, wanted, self._rack_id)
+            elif self._rack_id and self._checks.select_replica is not None and partition.leader is not None:
+                nearer = self._checks.select_replica(partition, wanted, self._rack_id)
                 if nearer != NO_NODE:
                     return replace(respond(partition, wanted, b""), preferred_read_replica=nearer)
             if self._listens or self._left_bytes > 0 or self._is_first:
                 return self._with_news(row, partition)
             return respond(partition, wanted, b"")
         except ApiError as error:
-            return self._reader.refusal(wanted, error.code)
+            return self._checks.refusal(wanted, error.code)
         except (CorruptionError, StorageError) as error:
             partition.take_offline(error)
-            return self._reader.refusal(wanted, ErrorCode.KAFKA_STORAGE_ERROR)
+            return self._checks.refusal(wanted, ErrorCode.KAFKA_STORAGE_ERROR)
 
     def _with_news(self, row: FetchRow, partition: Partition) -> FetchPartitionResponse | None:
         wanted, end = row.asked, self._end_of(partition)

@@ -12,10 +12,10 @@ from dataclasses import replace
 from functools import partial
 from typing import Final
 
+from raftkafka.broker.fetch.checks import FetchChecks
 from raftkafka.broker.fetch.delayed import DelayedFetch
 from raftkafka.broker.fetch.lane import Lane
 from raftkafka.broker.fetch.memory import FetchMemory
-from raftkafka.broker.fetch.reader import FetchReader
 from raftkafka.broker.fetch.replica_selector import RackAwareReplicaSelector
 from raftkafka.broker.fetch.request import FetchRequest
 from raftkafka.broker.fetch.session import FetchRow, FetchSession, Topics
@@ -49,7 +49,7 @@ class FetchHandler:
     def __init__(
         self,
         *,
-        reader: FetchReader,
+        checks: FetchChecks,
         sessions: FetchSessions,
         tails: TailMemory,
         memory: FetchMemory | None = None,
@@ -57,7 +57,7 @@ class FetchHandler:
         paces: bool = True,
     ) -> None:
         self._paces = paces
-        self.reader = reader
+        self.checks = checks
         self._sessions = sessions
         self.memory = memory or FetchMemory(Settings().fetch_memory_max_bytes)
         self._probe = probe or NullProbe()
@@ -68,7 +68,7 @@ class FetchHandler:
         self._woken, self._granted = Lane(in_slices), Lane(in_slices)
         self._tails = tails
         self._nodes = NodesOnly()
-        reader.store.subscribe(self._on_change)
+        checks.store.subscribe(self._on_change)
 
     def __call__(self, context: RequestContext, request: Fetch) -> FetchResponse | Pending[FetchResponse]:
         if request.replica_id != NO_NODE:
@@ -82,7 +82,7 @@ class FetchHandler:
                 now,
                 topics=_topics_in(context.kafka_version),
                 user=context.principal,
-                image=self.reader.store.image,
+                image=self.checks.store.image,
             )
         except ApiError as error:
             return FetchResponse(error_code=error.code, partitions=())
@@ -94,7 +94,7 @@ class FetchHandler:
         gathers = request.replica_id != NO_NODE and self._note_progress(session, request)
         if not whole and (idle := session.rounds.due(session.rows.values(), now)):
             _look_at(idle, session, request)
-        fetch = FetchRequest(self.reader, context, request, session, self.memory.reservation(context))
+        fetch = FetchRequest(self.checks, context, request, session, self.memory.reservation(context))
         try:
             return self._delayed_for_follower(fetch).postpone() if gathers else self._begin(fetch, now)
         except BaseException:
@@ -104,7 +104,7 @@ class FetchHandler:
     def _note_progress(self, session: FetchSession, request: Fetch) -> bool:
         """Record how far a follower is. Return whether its response should wait for further appends."""
         uncommitted = self._tails.appends
-        keeps_up = note_progress(self.reader.replicas, session, request)
+        keeps_up = note_progress(self.checks.replicas, session, request)
         may_wait = keeps_up and request.session_epoch > 0 and request.max_wait_ms > 0 and not session.hurries
         return may_wait and self._followers.delays(request.replica_id, uncommitted)
 
@@ -159,7 +159,7 @@ class FetchHandler:
         """Only an authenticated node may fetch as a replica, and only as itself in its present incarnation (KIP-903)."""
         if not self._nodes.admits(context, request, request.replica_id):
             return ErrorCode.CLUSTER_AUTHORIZATION_FAILED
-        broker = self.reader.store.image.brokers.get(request.replica_id)
+        broker = self.checks.store.image.brokers.get(request.replica_id)
         if broker is not None and request.replica_epoch < broker.epoch:
             return ErrorCode.STALE_BROKER_EPOCH
         return ErrorCode.NONE
@@ -181,7 +181,7 @@ def _topics_in(kafka_version: int) -> Topics:
 def routes(services: Services) -> Routes:
     settings = services.settings
     nearest = RackAwareReplicaSelector(node_id=settings.node_id, store=services.store)
-    reader = FetchReader(
+    checks = FetchChecks(
         replicas=services.replicas,
         store=services.store,
         select_replica=nearest if settings.replica_selector is ReplicaSelector.RACK_AWARE else None,
@@ -195,7 +195,7 @@ def routes(services: Services) -> Routes:
         round_max_s=settings.replica.lag_time_max_ms / 4000,
     )
     handler = FetchHandler(
-        reader=reader,
+        checks=checks,
         sessions=sessions,
         tails=services.log_dirs.tail_memory,
         memory=services.fetch_memory,

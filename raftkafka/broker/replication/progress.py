@@ -6,7 +6,7 @@ to that offset (I3).
 
 from __future__ import annotations
 
-from raftkafka.broker.fetch.reader import diverging
+from raftkafka.broker.fetch.checks import diverging
 from raftkafka.broker.fetch.session import FetchRow, FetchSession
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.partitions.replicas import ReplicaTable

@@ -17,7 +17,7 @@ from raftkafka.broker.configs.live_settings import LiveSettings
 from raftkafka.broker.controller.controller import Controller
 from raftkafka.broker.controller.queue import ControllerQueue
 from raftkafka.broker.coordinators.internal_topic import InternalTopic
-from raftkafka.broker.fetch.reader import FetchReader
+from raftkafka.broker.fetch.checks import FetchChecks
 from raftkafka.broker.fetch.sessions import FetchSessions
 from raftkafka.broker.groups.coordinator import GroupCoordinator
 from raftkafka.broker.groups.offsets_topic import offsets_topic
@@ -326,8 +326,8 @@ class World:
             replicas=self.replicas, store=self.store, clock=self.clock, has_lease=lambda: self.lease
         )
         self.sessions = FetchSessions(slots=settings.fetch_session_slots, random=Random(2))
-        reader = FetchReader(replicas=self.replicas, store=self.store)
-        self.fetch = FetchHandler(reader=reader, sessions=self.sessions, tails=self.logs.tail_memory)
+        checks = FetchChecks(replicas=self.replicas, store=self.store)
+        self.fetch = FetchHandler(checks=checks, sessions=self.sessions, tails=self.logs.tail_memory)
 
     def open_log_dirs(self) -> LogDirs:
         if self.live.file is not self.settings:

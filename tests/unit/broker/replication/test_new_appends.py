@@ -1,4 +1,4 @@
-"""A follower that keeps up is served from memory, gets what a read would give, and the memory is always returned."""
+"""A follower that keeps up gets each new append and watermark once, and only from its leader."""
 
 from __future__ import annotations
 
@@ -6,9 +6,7 @@ import asyncio
 
 import pytest
 
-from raftkafka.broker.replication import tails
 from raftkafka.model.errors import ErrorCode, StorageError
-from raftkafka.storage.append.tail import MEMORY_BYTES
 from tests.unit.broker.fetch.test_sessions import Asker
 
 
@@ -26,20 +24,11 @@ def follower(world, orders) -> Asker:
     return asker
 
 
-@pytest.fixture
-def reads(orders, monkeypatch) -> list[int]:
-    offsets, plan_read = [], orders.log.plan_read
-    monkeypatch.setattr(orders.log, "plan_read", lambda offset, end: offsets.append(offset) or plan_read(offset, end))
-    return offsets
-
-
 def stored(partition, offset: int, end: int) -> bytes:
     return bytes(partition.log.read(offset, max_bytes=1 << 20, end=end).records)
 
 
-@pytest.mark.parametrize("join_bytes", [0, tails.JOIN_BYTES])
-async def test_new_appends_are_served_without_a_read(world, orders, follower, reads, monkeypatch, join_bytes):
-    monkeypatch.setattr(tails, "JOIN_BYTES", join_bytes)
+async def test_new_appends_are_served_with_the_watermark(world, orders, follower):
     waiting = follower.ask(max_wait_ms=500)
     for _ in range(3):
         world.send(orders, acks=1)
@@ -48,14 +37,12 @@ async def test_new_appends_are_served_without_a_read(world, orders, follower, re
     (rest,) = follower.ask(follower.row(orders, 1, log_start_offset=0)).partitions
     (watermark,) = follower.ask(follower.row(orders, 3, log_start_offset=0)).partitions
     assert follower.ask().partitions == ()
-    assert reads == []
     assert [bytes(each.records) for each in (first, rest, watermark)] == [
         stored(orders, 0, 3),
         stored(orders, 1, 3),
         b"",
     ]
     assert [each.high_watermark for each in (first, rest, watermark)] == [0, 1, 3]
-    assert world.logs.tail_memory.free_bytes == MEMORY_BYTES
 
 
 async def test_the_limit_of_a_partition_holds_and_a_first_batch_may_exceed_it(world, orders, follower):
@@ -67,17 +54,7 @@ async def test_the_limit_of_a_partition_holds_and_a_first_batch_may_exceed_it(wo
         assert bytes(entry.records) == stored(orders, 0, end)
 
 
-async def test_without_memory_the_follower_reads_the_log(world, orders, follower, reads):
-    world.send(orders, acks=1)
-    world.logs.tail_memory.free_bytes = 0
-    world.send(orders, acks=1)
-    world.send(orders, acks=1)
-    (entry,) = follower.ask().partitions
-    assert reads == [0]
-    assert bytes(entry.records) == stored(orders, 0, 3)
-
-
-async def test_a_follower_that_diverges_is_not_served_from_the_tail(world, orders, follower):
+async def test_a_follower_that_diverges_gets_no_records(world, orders, follower):
     world.send(orders, acks=1)
     world.send(orders, acks=1)
     world.set_leader(orders.topic_partition, 2)
@@ -90,9 +67,8 @@ async def test_a_follower_that_diverges_is_not_served_from_the_tail(world, order
 
 
 @pytest.mark.parametrize("how", ["another leader", "offline", "deleted"])
-async def test_the_tail_ends_with_the_leadership(world, orders, follower, how):
+async def test_no_records_are_served_after_the_leadership(world, orders, follower, how):
     world.send(orders, acks=1)
-    assert world.logs.tail_memory.free_bytes < MEMORY_BYTES
     if how == "another leader":
         world.set_leader(orders.topic_partition, 2)
     elif how == "offline":
@@ -102,4 +78,3 @@ async def test_the_tail_ends_with_the_leadership(world, orders, follower, how):
     await asyncio.sleep(0.1)
     (entry,) = follower.ask().partitions
     assert (entry.error_code is not ErrorCode.NONE, len(entry.records)) == (True, 0)
-    assert (orders.log.tail, world.logs.tail_memory.free_bytes) == (None, MEMORY_BYTES)

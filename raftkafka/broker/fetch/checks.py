@@ -20,8 +20,10 @@ SelectsReplica = Callable[[Partition, FetchPartition, str], NodeId]
 """Where a consumer in that rack should read this partition; NO_NODE: from the leader."""
 
 
-class FetchReader:
-    """`select_replica` is None if consumers read from leaders only (no `replica.selector.class`). `throttle` returns
+class FetchChecks:
+    """What decides whether this node serves a row of a fetch.
+
+    `select_replica` is None if consumers read from leaders only (no `replica.selector.class`). `throttle` returns
     the current throttle, or None while no `leader.replication.throttled.rate` is set.
     """
 
