@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 import click
 
 from raftkafka.cli.admin import admin_of, client_of
+from raftkafka.cli.compiled_code import compiled_code_document, show_compiled_code
 from raftkafka.cli.options import bootstrap_option, json_option, node_option, timeout_option
 from raftkafka.cli.output import as_json, line, say, sentence, table
 from raftkafka.cli.risks import may_stop, replicate, risk_document, show_risks
@@ -23,8 +24,10 @@ if TYPE_CHECKING:
     from raftkafka.client.admin.admin import Admin
     from raftkafka.client.types import TopicPartition
     from raftkafka.model.api.cluster import DescribeClusterResponse, DescribeQuorumResponse, QuorumReplica
+    from raftkafka.model.api.compiled_code import CompiledCode
     from raftkafka.model.api.elections import ElectedPartition
     from raftkafka.model.api.upkeep import DescribeUpkeepResponse
+    from raftkafka.model.ids import NodeId
     from raftkafka.model.risks import Assessment
 
 
@@ -36,6 +39,7 @@ class _Status:
     quorum: DescribeQuorumResponse
     upkeep: DescribeUpkeepResponse | None
     assessment: Assessment
+    compiled_code: Mapping[NodeId, CompiledCode | None]
     partitions: int
     leaderless: int
     under_replicated: int
@@ -59,7 +63,8 @@ def status(
 ) -> int:
     """Show brokers, the controller, the Raft voters, running moves, and what stops if any one node stops now.
 
-    Risks do not change the exit code. With --watch, the command reports an unreachable cluster and keeps trying.
+    It also names the nodes that run without compiled code. Risks do not change the exit code. With --watch, the command
+    reports an unreachable cluster and keeps trying.
     """
     import asyncio
 
@@ -90,13 +95,22 @@ def status(
 
 
 async def _ask(admin: Admin) -> _Status:
+    from raftkafka.model.errors import ApiError
+
     survey = await admin.survey()
+    try:
+        code = await admin.describe_compiled_code()
+    except ApiError:  # the rest of the status matters most while nodes fail
+        code = {}
+    nodes = {each.node_id for each in survey.cluster.brokers} | code.keys()
+    nodes |= {each.node_id for each in (*survey.quorum.voters, *survey.quorum.observers)}
     partitions = [each for topic in survey.topics for each in topic.partitions]
     return _Status(
         cluster=survey.cluster,
         quorum=survey.quorum,
         upkeep=survey.upkeep,
         assessment=survey.assessment(),
+        compiled_code={each: code.get(each) for each in sorted(nodes)},
         partitions=len(partitions),
         leaderless=sum(each.leader_id < 0 for each in partitions),
         under_replicated=sum(len(each.isr_nodes) < len(each.replica_nodes) for each in partitions),
@@ -145,6 +159,7 @@ def _show(status: _Status, *, json: bool, again: bool) -> None:
     if status.assessment.healthy:
         line("healthy: Nothing stops if any one node stops now.")
     show_risks(status.assessment.risks)
+    show_compiled_code(status.compiled_code)
     sys.stdout.flush()
 
 
@@ -348,6 +363,7 @@ def _document(status: _Status) -> dict[str, object]:
         "upkeep": status.upkeep and upkeep_document(status.upkeep),
         "healthy": status.assessment.healthy,
         "risks": [risk_document(each) for each in status.assessment.risks],
+        "compiled_code": [compiled_code_document(*each) for each in status.compiled_code.items()],
     }
 
 

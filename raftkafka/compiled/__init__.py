@@ -12,14 +12,12 @@ from contextvars import ContextVar
 from importlib import import_module
 from typing import Final
 
-SWITCH: Final = "RAFTKAFKA_COMPILED"
-"""With this environment variable set to 0, a process loads no compiled module."""
+_IS_ON: Final = os.environ.get("RAFTKAFKA_COMPILED") != "0"
+"""The switch. If it is off, the process loads no compiled module."""
 COMPILED: Final = ContextVar("compiled", default=True)
 """The switch within one process: whether new objects use the loaded modules. Tests turn it off to run the twins too."""
 LINUX_ONLY: Final = "# Linux only"
 """A stub begins with this comment if its module needs system calls that others lack."""
-
-_IS_ON: Final = os.environ.get(SWITCH) != "0"
 
 
 def suits_interpreter() -> bool:
@@ -47,7 +45,7 @@ def load(name: str) -> bool:
 def obstacle(name: str) -> str | None:
     """Load a module, or say why that fails and what helps."""
     if not _IS_ON:
-        return f"{SWITCH} is 0; unset it"
+        return "RAFTKAFKA_COMPILED is 0; unset it"
     if not suits_interpreter():
         return "this interpreter is not supported; install CPython 3.11 to 3.15 with the GIL"
     try:
@@ -55,7 +53,7 @@ def obstacle(name: str) -> str | None:
     except ModuleNotFoundError:
         return (
             "not built; install a C compiler and Python's headers (apt install gcc python3-dev), "
-            "then reinstall raftkafka with --force-reinstall --no-cache-dir"
+            "then repeat pip install with --force-reinstall --no-cache-dir"
         )
     except ImportError as error:
         # Only the dynamic linker's errors have a path. A module that refuses to load names the remedy itself.

@@ -16,10 +16,12 @@ from functools import partial
 from random import Random
 from typing import Final
 
+from raftkafka import __version__
 from raftkafka.adapters.disk.os_disk import OsDisk
 from raftkafka.adapters.system.clock import SystemClock
 from raftkafka.broker import background
 from raftkafka.broker.task_kinds import TaskKind, Unit
+from raftkafka.compiled.status import status as compiled_status
 from raftkafka.metadata.image import Image
 from raftkafka.model.api.broker_lifecycle import ListenerEndpoint
 from raftkafka.model.errors import InvariantViolationError, RaftKafkaError
@@ -171,6 +173,9 @@ class Node:
         parts.registration.start(_advertised(self.settings, [server.port for server in parts.servers]))
         parts.housekeeping.start()
         parts.loop_delay.start()
+        code = compiled_status()
+        level = logging.WARNING if code.deserves_warning(uses_tls=bool(self.settings.tls)) else logging.INFO
+        _log.log(level, "node %d runs raftkafka %s %s", self.settings.node_id, __version__, str(code))
         for listener, server in zip(self.settings.listeners, parts.servers, strict=True):
             _log.info("node %d listens on %s:%d", self.settings.node_id, listener.host or "*", server.port)
         if parts.http is not None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 CLUSTER_ONLY = {
     "DescribeQuorum": "DESCRIBE",
+    "DescribeCompiledCode": "DESCRIBE",
     "DescribeAcls": "DESCRIBE",
     "UpdateFeatures": "ALTER",
     "AddRaftVoter": "ALTER",

@@ -66,7 +66,7 @@ def test_the_package_uses_every_module_unless_the_switch_is_off(switch):
     users = [each for each in PACKAGE.rglob("*.py") if "from raftkafka.compiled." in each.read_text()]
     names = [".".join(each.relative_to(PACKAGE.parent).with_suffix("").parts) for each in users]
     command = [sys.executable, "-c", IMPORT_ALL_USERS, *names]
-    loaded = subprocess.check_output(command, env=os.environ | {compiled.SWITCH: switch}, text=True).split()
+    loaded = subprocess.check_output(command, env=os.environ | {"RAFTKAFKA_COMPILED": switch}, text=True).split()
     assert set(loaded) == {name for name in compiled.modules() if switch == "1" and compiled.load(name)}
 
 

@@ -134,6 +134,12 @@ MACHINE: Final = Row(
             unit="s",
         ),
         stat(
+            "Missing compiled modules",
+            'sum(raftkafka_compiled_modules_missing{cluster="$cluster", instance="$node"})',
+            "Without them, a node needs more processor time. `rk cluster status` says what to install.",
+            "README",
+        ),
+        stat(
             "Version",
             'count by (version) (raftkafka_build_info{cluster="$cluster", instance="$node"})',
             "All nodes should run the same version, except during an upgrade.",

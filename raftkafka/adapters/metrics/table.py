@@ -63,6 +63,12 @@ CLOCK: Final = _row(
     "this node's wall clock, in seconds since the epoch; subtract its `timestamp()` to get the skew against Prometheus",
 )
 BUILD_INFO: Final = _row("build_info", "gauge", "always 1; the labels give the running version", "version")
+COMPILED_MISSING: Final = _row(
+    "compiled_modules_missing",
+    "gauge",
+    "compiled modules whose work this node does more slowly in Python; the label says why, and what to install",
+    "reason",
+)
 NODE_INFO: Final = _row("node_info", "gauge", "always 1; the labels identify this node", "cluster_id", "node_id")
 
 REQUEST_SECONDS: Final = _row(
@@ -430,6 +436,7 @@ OF_PARTITIONS: Final = (
 
 METRICS: Final = (
     BUILD_INFO,
+    COMPILED_MISSING,
     NODE_INFO,
     CLOCK,
     REQUEST_SECONDS,

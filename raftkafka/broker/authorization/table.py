@@ -36,6 +36,7 @@ from raftkafka.model.api.acls import CreateAcls, DeleteAcls, DescribeAcls
 from raftkafka.model.api.broker_lifecycle import AlterPartition, BrokerHeartbeat, BrokerRegistration
 from raftkafka.model.api.cluster import ApiVersions, DescribeCluster, DescribeQuorum, Metadata
 from raftkafka.model.api.committed_offsets import OffsetCommit, OffsetDelete, OffsetFetch
+from raftkafka.model.api.compiled_code import DescribeCompiledCode
 from raftkafka.model.api.configs import (
     AlterConfigs,
     DescribeConfigs,
@@ -188,6 +189,7 @@ RULES: Final[Mapping[type[Request], Rule]] = {
     # The cluster
     DescribeCluster: unrestricted,
     DescribeQuorum: on_cluster(_O.DESCRIBE),
+    DescribeCompiledCode: on_cluster(_O.DESCRIBE),
     DescribeLogDirs: _check_log_dirs,
     ListPartitionReassignments: at_controller,
     AlterPartitionReassignments: at_controller,

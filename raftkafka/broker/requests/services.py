@@ -28,6 +28,7 @@ from raftkafka.model.ids import BrokerEpoch
 from raftkafka.model.settings.values import Settings
 from raftkafka.ports.clock import Clock
 from raftkafka.ports.consensus import Consensus
+from raftkafka.ports.peer import Peers
 from raftkafka.ports.probe import Probe
 from raftkafka.ports.tls import Tls
 
@@ -45,6 +46,7 @@ class Services:
     log_dirs: LogDirs
     consensus: Consensus
     channel: ControllerChannel
+    peers: Peers
     controller: Controller
     groups: GroupCoordinator
     shares: Shares

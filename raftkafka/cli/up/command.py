@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any, Final
 import click
 
 from raftkafka.cli.output import line, say
+from raftkafka.compiled.status import status as compiled_status
 
 if TYPE_CHECKING:
     from raftkafka.capture.contents import Capture
@@ -136,6 +137,8 @@ def _supervise(supervisor: Supervisor, status: StatusLine) -> None:
 
 
 def _print_addresses(places: Sequence[NodePlace]) -> None:
+    if (code := compiled_status()).deserves_warning(uses_tls=False):  # the nodes run this same installation
+        say(f"each node runs {code}")
     for place in places:
         line(f"node {place.node_id} is ready: {place.address}, metrics {place.metrics_url}, log {place.log}")
     where = "" if places[0].ports.client == 9092 else f" --bootstrap-server {places[0].address}"

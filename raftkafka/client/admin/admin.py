@@ -47,6 +47,7 @@ from raftkafka.model.ids import NodeId, Offset, PartitionIndex, TimestampMs
 if TYPE_CHECKING:
     from raftkafka.client.admin.configs import ConfigResource
     from raftkafka.client.admin.risks import Survey
+    from raftkafka.model.api.compiled_code import CompiledCode
     from raftkafka.model.api.configs import (
         AlterableConfig,
         DescribedConfig,
@@ -401,6 +402,16 @@ class Admin(
     async def describe_quorum(self) -> DescribeQuorumResponse:
         """Return the Raft leader's view of the voters. Waits while there is no leader."""
         return await self._read(DescribeQuorum(), DescribeQuorumResponse, lambda answer: answer.error_code)
+
+    async def describe_compiled_code(self) -> dict[NodeId, CompiledCode]:
+        """Return the compiled modules that each node has and lacks. Needs DESCRIBE on the cluster. Raises ApiError.
+
+        Nodes that do not respond, or run a release before 0.4.0, are omitted.
+        """
+        from raftkafka.client.admin.compiled_code import describe
+        from raftkafka.model.api.compiled_code import DescribeCompiledCodeResponse
+
+        return await describe(self._router, lambda request: self._read(request, DescribeCompiledCodeResponse))
 
     async def survey(self) -> Survey:
         """Return the brokers, voters, disks, topics and moves at once. Needs DESCRIBE on the cluster. Raises ApiError."""

@@ -84,6 +84,7 @@ def build_broker(given: Given, member: Member, security: Security) -> Broker:
         log_dirs=member.log_dirs,
         consensus=raft.consensus,
         channel=raft.channel,
+        peers=raft.peers,
         controller=raft.controller,
         groups=groups,
         shares=shares,

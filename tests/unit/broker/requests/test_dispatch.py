@@ -36,6 +36,7 @@ async def dispatch(world) -> Dispatch:
         log_dirs=world.logs,
         consensus=world.consensus,
         channel=world.channel,
+        peers=None,
         controller=world.controller,
         groups=world.groups,
         transactions=world.transactions,

@@ -1,0 +1,53 @@
+"""DescribeCompiledCode: the compiled modules of this node, or of all. Layer 3. The nodes are asked; nothing is stored."""
+
+from __future__ import annotations
+
+import asyncio
+from typing import Final
+
+from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.requests.services import Routes, Services
+from raftkafka.compiled.status import status
+from raftkafka.model.api.compiled_code import (
+    CompiledCode,
+    DescribeCompiledCode,
+    DescribeCompiledCodeResponse,
+    MissingModules,
+)
+from raftkafka.model.context import RequestContext
+from raftkafka.model.errors import ApiError
+from raftkafka.model.ids import NodeId
+from raftkafka.ports.peer import Peers, PeerUnavailableError
+
+WAIT_S: Final = 3.0
+
+
+class CompiledCodeHandler:
+    def __init__(self, *, node_id: NodeId, store: MetadataStore, peers: Peers) -> None:
+        loaded, missing = status()
+        gaps = [MissingModules(modules=names, reason=reason) for reason, names in missing.items()]
+        self._own = CompiledCode(node_id=node_id, loaded=loaded, missing=tuple(gaps))
+        self._store = store
+        self._peers = peers
+
+    async def describe(self, context: RequestContext, request: DescribeCompiledCode) -> DescribeCompiledCodeResponse:
+        others = sorted(self._store.image.active() - {self._own.node_id}) if request.all_nodes else []
+        answers = await asyncio.gather(*map(self._ask, others))
+        return DescribeCompiledCodeResponse(nodes=(self._own, *[each for answer in answers for each in answer]))
+
+    async def _ask(self, node_id: NodeId) -> tuple[CompiledCode, ...]:
+        request = DescribeCompiledCode(all_nodes=False)
+        try:
+            async with asyncio.timeout(
+                WAIT_S
+            ):  # the timeout between nodes grows while they stall; the client's does not
+                answer = await self._peers.request(node_id, request, timeout_s=WAIT_S, purpose="compiled code")
+        except (PeerUnavailableError, ApiError, TimeoutError):
+            return ()
+        assert isinstance(answer, DescribeCompiledCodeResponse)
+        return answer.nodes
+
+
+def routes(services: Services) -> Routes:
+    handler = CompiledCodeHandler(node_id=services.settings.node_id, store=services.store, peers=services.peers)
+    return {DescribeCompiledCode: handler.describe}

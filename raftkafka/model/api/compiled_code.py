@@ -1,0 +1,42 @@
+"""DescribeCompiledCode (10019): which nodes run without compiled modules, and why."""
+
+from __future__ import annotations
+
+from typing import ClassVar
+
+from raftkafka.model.api import Request, Response
+from raftkafka.model.frozen import frozen
+from raftkafka.model.ids import NodeId
+
+
+@frozen
+class DescribeCompiledCode(Request):
+    """With `all_nodes`, the receiving node also asks the others. Clients cannot reach dedicated controllers."""
+
+    api_key: ClassVar[int] = 10_019
+
+    all_nodes: bool = True
+
+
+@frozen
+class MissingModules:
+    """Modules that do not load for one reason. `reason` includes the remedy."""
+
+    modules: tuple[str, ...]
+    reason: str
+
+
+@frozen
+class CompiledCode:
+    """The compiled modules of one node."""
+
+    node_id: NodeId
+    loaded: tuple[str, ...]
+    missing: tuple[MissingModules, ...]
+
+
+@frozen
+class DescribeCompiledCodeResponse(Response):
+    """Omits nodes that are fenced, do not answer in time, or run a release without this API."""
+
+    nodes: tuple[CompiledCode, ...] = ()
