@@ -23,7 +23,7 @@ PIP := $(BIN)/python -m pip --disable-pip-version-check $(shell test -t 2 || ech
 
 include tools/install.mk tools/lint.mk tools/coverage.mk
 
-.PHONY: help demo test test-all ci-parts release-check bench dist wheels clean distclean
+.PHONY: help demo test test-all ci-parts release-check bench docs dist wheels clean distclean
 .PHONY: conformance conformance-jars conformance-clients conformance-programs conformance-kazoo jars-flink histories
 .PHONY: sim sim-bugs sim-bugs-broker sim-bugs-others sim-raft fuzz fuzz-compiled chaos
 .PHONY: test-console test-alerts test-runbooks test-systemd test-containers test-chart test-upgrade test-pythons
@@ -65,10 +65,10 @@ test-all: $(VENV)/.installed-browser lint-python ## lint the Python code and run
 	$(call pytest,,$(PARALLEL))
 
 # The parts run side by side, so install first what several of them use.
-ci-parts: $(VENV)/.installed-dev $(VENV)/.installed-browser ## what .ci/run runs after `make test`, as root; PARTS="name ..." selects some
+ci-parts: $(VENV)/.installed-dev $(VENV)/.installed-docs $(VENV)/.installed-browser ## what .ci/run runs after `make test`, as root; PARTS="name ..." selects some
 	@$(BIN)/python -m tests.checks ci $(PARTS)
 
-release-check: $(VENV)/.installed-dev $(VENV)/.installed-browser ## everything, with fresh seeds and all versions, as root; resumes an unfinished run; PARTS="name ..." selects some
+release-check: $(VENV)/.installed-dev $(VENV)/.installed-docs $(VENV)/.installed-browser ## everything, with fresh seeds and all versions, as root; resumes an unfinished run; PARTS="name ..." selects some
 	@bash .ci/prepare release
 	@$(BIN)/python -m tests.checks release $(PARTS)
 
@@ -112,6 +112,12 @@ histories: $(VENV)/.installed-test jars-kafka-4.4 ## the same random requests to
 # Kazoo's package includes its tests. Those that need packages outside the set `kazoo` are skipped.
 conformance-kazoo: $(VENV)/.installed-kazoo ## kazoo's own tests against the ZooKeeper ports of three nodes
 	@RAFTKAFKA_SKIPS= $(BIN)/python -m pytest -q -rfEs -p tests.conformance.kazoo_cluster -p no:randomly -W default --timeout 60 -c /dev/null --rootdir $(VENV) --pyargs kazoo.tests
+
+# Start afresh: Sphinx does not check the links of an unchanged page again, and keeps the files of removed pages.
+docs: $(VENV)/.installed-docs ## the manual as a site with search, in build/docs/html; fails on a broken link or anchor
+	@rm -rf build/docs
+	@$(BIN)/python -m sphinx --quiet --fail-on-warning --conf-dir tools/site --doctree-dir build/docs/cache . build/docs/html
+	@echo "open build/docs/html/index.html"
 
 bench: $(VENV)/.installed ## throughput and latency on this machine
 	@$(BIN)/python -m benchmarks

@@ -19,7 +19,7 @@ format: linters ## format the Python and C code
 	@$(BIN)/ruff format .
 	@$(call linter,clang-format) -i $(C_FILES)
 
-lint-python: $(VENV)/.installed-dev
+lint-python: $(VENV)/.installed-dev $(VENV)/.installed-docs
 	@$(BIN)/ruff check .
 	@$(BIN)/ruff format --check .
 	@$(BIN)/mypy

@@ -32,6 +32,7 @@ PARTS = with_pytest(
         Part("runbooks", tests="runbooks", commands=("python -m tests.alerts.run RaftKafkaNodeDown",)),
         Part("flink", tests="conformance/programs", needs="jars-flink"),
         Part("console", tests="console"),
+        Part("docs", tests="pages/test_site.py", commands=("make docs",)),
         Part("rights", tests="rights"),
         Part("lint", commands=("make lint",), needs="linters", is_patient=True),
         Part("simulator", tests="simulation extremes", is_patient=True),

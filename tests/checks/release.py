@@ -46,6 +46,7 @@ PARTS = with_pytest(
         Part("pages", tests="pages", needs="jars-kafka-4.4"),
         Part("examples", tests="examples platforms"),
         Part("console", tests="console"),
+        Part("docs", tests="pages/test_site.py", commands=("make docs",)),
         Part("rights", tests="rights", commands=(f"python -m tests.rights {_FRESH} --count 40",)),
         Part("upgrade", tests="compatibility/test_upgrade*.py"),
         Part("histories", commands=(f"python -m tests.histories {_FRESH} --count 1000",), needs="jars-kafka-4.4"),
