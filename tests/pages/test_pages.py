@@ -26,13 +26,18 @@ ELSEWHERE: Final = {
 }
 """Pages whose blocks another test runs."""
 
-PAGES: Final = sorted([ROOT / "README.md", *ROOT.glob("docs/*.md")])
+PAGES: Final = sorted([ROOT / "README.md", *ROOT.glob("docs/**/*.md")])
 RUNNING: Final = [
     page
     for page in PAGES
     if str(page.relative_to(ROOT)) not in ELSEWHERE and any(block.language in RUN for block in blocks(page))
 ]
 SERVER: Final = re.compile(r"^rk up\b[^&]*$")
+
+
+def test_the_pages_are_found():
+    assert {ROOT / each for each in ELSEWHERE} <= set(PAGES)
+    assert {"guides", "operations", "reference", "internals"} <= {page.parent.name for page in RUNNING}
 
 
 def test_every_block_says_what_it_is():

@@ -12,7 +12,7 @@ import click
 from raftkafka.cli.commands import root
 
 ROOT: Final = Path(__file__).parents[2]
-_TREES: Final = ("benchmarks", "deploy", "docs", "ops", "raftkafka", "tests")
+_TREES: Final = ("benchmarks", "deploy", "docs", "ops", "raftkafka", "tests", "tools")
 
 
 def files(pattern: str) -> list[Path]:
@@ -40,8 +40,36 @@ def test_relative_links_and_their_anchors_exist():
     assert not broken, "\n".join(broken)
 
 
+def test_source_files_that_pages_name_exist():
+    """A page may give the end of a path, such as `metadata/apply.py`."""
+    paths = [str(path) for pattern in ("*.py", "*.[ch]") for path in files(pattern)]
+    named = {
+        (name, str(page.relative_to(ROOT)))
+        for page in files("*.md")
+        if page.name != "client-suites.md"  # it names files of other projects
+        for name in re.findall(r"`([\w/]+\.(?:py|c|h))[`:]", prose(page))
+    }
+    assert len(named) > 100
+    missing = [f"{page}: {name}" for name, page in named if not any(path.endswith(f"/{name}") for path in paths)]
+    assert not missing, "\n".join(sorted(missing))
+
+
+def test_pages_that_messages_and_settings_files_name_exist():
+    named = {
+        (name, str(path.relative_to(ROOT)))
+        for pattern in ("*.py", "*.js", "*.md", "*.sh", "*.y*ml", "*.txt", "*.properties", "Containerfile")
+        for path in files(pattern)
+        if not path.is_relative_to(ROOT / "tests")
+        for name in re.findall(r"(?<![\w/])(?:docs|ops)/[\w/-]+\.md", path.read_text(encoding="utf-8"))
+    }
+    assert len(named) > 100
+    missing = [f"{path}: {name}" for name, path in named if not (ROOT / name).exists()]
+    assert not missing, "\n".join(sorted(missing))
+
+
 def test_both_readmes_link_to_every_page():
-    pages = {f"docs/{page.name}" for page in ROOT.glob("docs/*.md")}
+    pages = {str(page.relative_to(ROOT)) for page in ROOT.glob("docs/**/*.md") if page.parent.name != "adr"}
+    assert "docs/guides/tutorial.md" in pages
     for name in ("README.md", "README.ko.md"):
         assert not pages - set(re.findall(r"\]\(([^)#]+)", prose(ROOT / name))), name
 

@@ -20,7 +20,7 @@ TITLE: Final = "A systemd walkthrough"
 INTRODUCTION: Final = """
 This transcript follows three nodes from installation to removal, in a container that runs systemd without network access.
 `make test-systemd TRANSCRIPT=docs/operations/systemd.md` checks every step and generates this page.
-[The deployment guide](../deploy/README.md) explains the units.
+[The deployment guide](../../deploy/README.md) explains the units.
 """
 
 
