@@ -82,7 +82,7 @@ def timeout_option(command: Command) -> Command:
 def json_option(command: Command) -> Command:
     """`json`: a flag."""
     return click.option(
-        "--json", is_flag=True, help="Print JSON (documented in docs/reference/cli.md) instead of text."
+        "--json", is_flag=True, help="Print JSON (documented in docs/reference/cli-json.md) instead of text."
     )(command)
 
 

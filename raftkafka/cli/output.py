@@ -1,6 +1,6 @@
 """The output of `rk`: tables for people, JSON for programs, one line for errors. Layer 5.
 
-Only results go to stdout. The JSON formats are documented in docs/reference/cli.md and change only by additions.
+Only results go to stdout. The JSON formats are documented in docs/reference/cli-json.md and change only by additions.
 """
 
 from __future__ import annotations

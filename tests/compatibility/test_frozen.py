@@ -1,4 +1,4 @@
-"""Clusters of earlier releases start with the present code and lose nothing: see docs/operations/compatibility.md."""
+"""Clusters of earlier releases start with this code and lose nothing (docs/internals/keeping-compatible.md)."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Compares raftkafka with Apache Kafka on histories of requests. See docs/internals/verification.md."""
+"""Compares raftkafka with Apache Kafka on histories of requests. See docs/internals/histories.md."""
 
 from __future__ import annotations
 

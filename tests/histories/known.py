@@ -49,10 +49,9 @@ KNOWN: Final = (
     ),
     Known(
         "consumer protocol: timing",
-        "Unless they are set, the heartbeat interval is 500 ms and grows to 5 s with the members on the node. It begins at "
-        "5 s for clients other than Java, franz-go and raftkafka's. The assignor "
-        "runs at once. A regex resolves in the heartbeat that brings it, without an epoch of its own. Kafka's intervals are "
-        "5 s and 1 s, and it resolves regexes later.",
+        "Some clients get [shorter heartbeat intervals](../guides/consumer-groups.md#short-heartbeats). Unless an interval "
+        "is set, the assignor runs at once, where Kafka waits 1 s. A regex resolves in the heartbeat that brings it, "
+        "without an epoch of its own. Kafka resolves it later.",
         "A new member gets its partitions sooner.",
     ),
     Known(
@@ -346,7 +345,7 @@ KNOWN: Final = (
     ),
     Known(
         "feature levels",
-        "`metadata.version` uses raftkafka's [own levels](compatibility.md#rolling-upgrades). When `metadata.version` is "
+        "`metadata.version` uses raftkafka's [own levels](../operations/compatibility.md#rolling-upgrades). When `metadata.version` is "
         "4 or higher, the cluster reports `transaction.version=2`. Clients can still use the older transaction protocol. "
         "From level 6 on, it reports `group.version=1`, and from level 7 on, `share.version=2`.",
         "The levels describe raftkafka's formats, which are not Kafka's.",
@@ -465,7 +464,7 @@ KNOWN: Final = (
         "malformed batches",
         "A compressed record with a wrong length, bytes after a compressed stream, and a producer id with epoch -1 are "
         "refused. Attributes that only a broker may set are cleared. Some malformed batches get another error code "
-        "([ADR 36](adr/0036-checking-produced-records.md)).",
+        "([ADR 36](../adr/0036-checking-produced-records.md)).",
         "Kafka stores some batches that no consumer can read.",
         reads.append_time_attribute,
     ),

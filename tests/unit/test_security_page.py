@@ -1,4 +1,4 @@
-"""Every threat in docs/operations/security.md names tests that exist and are not skipped."""
+"""Every threat in docs/internals/threats.md names tests that exist and are not skipped."""
 
 from __future__ import annotations
 
@@ -10,9 +10,8 @@ from typing import Final
 import pytest
 
 ROOT: Final = Path(__file__).parents[2]
-PAGE: Final = (ROOT / "docs" / "operations" / "security.md").read_text(encoding="utf-8")
-_SECTION: Final = PAGE.split("\n## Threats\n")[1].split("\n## ")[0]
-ROWS: Final = [line.strip("| ").split(" | ") for line in _SECTION.splitlines() if line.startswith("|")][2:]
+PAGE: Final = (ROOT / "docs" / "internals" / "threats.md").read_text(encoding="utf-8")
+ROWS: Final = [line.strip("| ").split(" | ") for line in PAGE.splitlines() if line.startswith("|")][2:]
 
 
 def marks_of(path: str, function: str) -> set[str]:

@@ -15,13 +15,13 @@ from tools.pages.security_keys import security_sections
 _PREAMBLE: Final = """\
 # Configuration
 
-Start a node with `rk broker server.properties`. Add `--check` to validate the file without starting, or use [`rk lint`](cli.md#check-settings-files) for a
+Start a node with `rk broker server.properties`. Add `--check` to validate the file without starting, or use [`rk lint`](cli-files.md#check-settings-files) for a
 whole cluster. [Sizing and tuning](../operations/sizing.md) and [durability](../operations/durability.md) help you choose values.
 
 The file uses Java properties syntax, in UTF-8, ISO 8859-1 or UTF-16. Spaces around values are ignored, and booleans are case-insensitive. If a key is repeated,
 the last value wins. A finer unit overrides a coarser one, so `log.retention.ms` overrides `log.retention.hours`.
 
-This page is generated: `python -m tools.pages.configuration > docs/reference/configuration.md`.
+<!-- Generated: python -m tools.pages.configuration > docs/reference/configuration.md -->
 
 ## Keys
 

@@ -21,7 +21,7 @@ Only the controller exports the series of [links](../operations/links.md). A pro
 A node counts the records and dead letters of at most 250 share groups separately, and those of the others under `group=""`.
 These counters stay for an hour after the group last used the node.
 
-This page is generated: `python -m tools.pages.metrics > docs/reference/metrics.md`.
+<!-- Generated: python -m tools.pages.metrics > docs/reference/metrics.md -->
 
 | metric | type | unit | labels | meaning |
 |---|---|---|---|---|

@@ -151,7 +151,7 @@ async def _arrivals(consumer: Consumer, records: int) -> list[float]:
 
 
 def throughput(records: int, size_bytes: int, seconds: float) -> dict[str, Any]:
-    """The form documented in docs/reference/cli.md."""
+    """The form documented in docs/reference/cli-json.md."""
     return {
         "records": records,
         "bytes": size_bytes,
@@ -162,7 +162,7 @@ def throughput(records: int, size_bytes: int, seconds: float) -> dict[str, Any]:
 
 
 def summary(times_ms: Sequence[float]) -> dict[str, Any]:
-    """The format documented in docs/reference/cli.md. Percentiles use the nearest-rank method."""
+    """The format documented in docs/reference/cli-json.md. Percentiles use the nearest-rank method."""
     ordered = sorted(times_ms)
 
     def at(share: float) -> float:

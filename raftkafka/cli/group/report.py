@@ -140,7 +140,7 @@ def state_table(groups: Sequence[GroupDescription]) -> tuple[Head, Rows]:
 
 
 def as_document(report: GroupReport, unfinished: Unfinished | None = None) -> dict[str, Any]:
-    """The form documented in docs/reference/cli.md."""
+    """The form documented in docs/reference/cli-json.md."""
     group = report.group
     return {
         "group": group.group_id,

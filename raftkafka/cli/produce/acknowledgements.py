@@ -69,7 +69,7 @@ class DeliveryReport:
         return (self._now_ms() - self._began_ms) / 1000
 
     def as_json(self) -> dict[str, Any]:
-        """The form documented in docs/reference/cli.md."""
+        """The form documented in docs/reference/cli-json.md."""
         seconds = self.seconds
         return {
             "topic": self._topic,
