@@ -9,6 +9,28 @@ import { startKeyboard } from "./keyboard.js";
 
 const RETRY_MS = 1_000;
 
+/** Pattern, the module that shows it, and the entry of the navigation that it belongs to. */
+const ROUTES = [
+  ["/", () => import("./pages/overview.js"), "overview"],
+  ["/brokers", () => import("./pages/brokers.js"), "brokers"],
+  ["/brokers/:id", () => import("./pages/broker.js"), "brokers"],
+  ["/topics", () => import("./pages/topics.js"), "topics"],
+  ["/topics/:topic", () => import("./pages/topic.js"), "topics"],
+  ["/map", () => import("./pages/map.js"), "map"],
+  ["/groups", () => import("./pages/groups.js"), "groups"],
+  ["/groups/:group", () => import("./pages/group.js"), "groups"],
+  ["/transactions", () => import("./pages/transactions.js"), "transactions"],
+  ["/links", () => import("./pages/links.js"), "links"],
+  ["/links/:link", () => import("./pages/link.js"), "links"],
+  ["/upkeep", () => import("./pages/upkeep.js"), "upkeep"],
+  ["/reassign", () => import("./pages/reassign.js"), "reassign"],
+  ["/election", () => import("./pages/election.js"), "election"],
+  ["/messages", () => import("./pages/messages.js"), "messages"],
+  ["/timeline", () => import("./pages/timeline.js"), "timeline"],
+  ["/rights", () => import("./pages/rights.js"), "rights"],
+  ["/login", () => import("./pages/login.js"), null],
+];
+
 async function start() {
   onUnauthorized(() => {
     if (current() !== "/login") go("/login", { back: location.hash.slice(1) });
@@ -29,7 +51,7 @@ async function start() {
   if (session.login_required && session.user === null && current() !== "/login") {
     history.replaceState(null, "", `#/login?back=${encodeURIComponent(location.hash.slice(1) || "/")}`);
   }
-  const shown = startRouter(main, markEntry);
+  const shown = startRouter(ROUTES, main, markEntry);
   if (!session.login_required || session.user !== null) startEvents();
   await shown;
   performance.mark("raftkafka.shown");

@@ -1,37 +1,16 @@
 // From #/topics/orders?tab=configs to a page. A page is a module with `open(view)`; the view ends when another opens.
+// Pages import the router, so it imports no page: app.js passes it the table of routes.
 
 import { h, put } from "./dom.js";
 import { isDenied } from "./api.js";
 import { t } from "./i18n/texts.js";
 import { problem } from "./components/notice.js";
 
-/** Pattern, the module that shows it, and the entry of the navigation that it belongs to. */
-const ROUTES = [
-  ["/", () => import("./pages/overview.js"), "overview"],
-  ["/brokers", () => import("./pages/brokers.js"), "brokers"],
-  ["/brokers/:id", () => import("./pages/broker.js"), "brokers"],
-  ["/topics", () => import("./pages/topics.js"), "topics"],
-  ["/topics/:topic", () => import("./pages/topic.js"), "topics"],
-  ["/map", () => import("./pages/map.js"), "map"],
-  ["/groups", () => import("./pages/groups.js"), "groups"],
-  ["/groups/:group", () => import("./pages/group.js"), "groups"],
-  ["/transactions", () => import("./pages/transactions.js"), "transactions"],
-  ["/links", () => import("./pages/links.js"), "links"],
-  ["/links/:link", () => import("./pages/link.js"), "links"],
-  ["/upkeep", () => import("./pages/upkeep.js"), "upkeep"],
-  ["/reassign", () => import("./pages/reassign.js"), "reassign"],
-  ["/election", () => import("./pages/election.js"), "election"],
-  ["/messages", () => import("./pages/messages.js"), "messages"],
-  ["/timeline", () => import("./pages/timeline.js"), "timeline"],
-  ["/rights", () => import("./pages/rights.js"), "rights"],
-  ["/login", () => import("./pages/login.js"), null],
-];
-
 let leaving = new AbortController();
-let shown = { main: null, onShow: () => {} };
+let shown = { routes: [], main: null, onShow: () => {} };
 
-export function startRouter(main, onShow) {
-  shown = { main, onShow };
+export function startRouter(routes, main, onShow) {
+  shown = { routes, main, onShow };
   addEventListener("hashchange", () => show());
   return show();
 }
@@ -63,7 +42,7 @@ function parse(hash) {
 
 function match(path) {
   const parts = path.split("/");
-  for (const [pattern, load, entry] of ROUTES) {
+  for (const [pattern, load, entry] of shown.routes) {
     const wanted = pattern.split("/");
     if (wanted.length !== parts.length) continue;
     const params = {};
