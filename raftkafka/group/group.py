@@ -10,7 +10,7 @@ from collections.abc import Iterable
 from functools import partial
 
 from raftkafka.group import consumer_protocol
-from raftkafka.group.classic import ClassicMembership
+from raftkafka.group.classic.membership import ClassicMembership
 from raftkafka.group.consumer.membership import ConsumerMembership
 from raftkafka.group.effects import GroupLimits, GroupState, Now
 from raftkafka.group.offsets import NO_TOPICS, CommittedOffsets, Place

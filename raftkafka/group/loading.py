@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TypeVar
 
-from raftkafka.group.classic import ClassicMembership
+from raftkafka.group.classic import restoring
 from raftkafka.group.consumer import codec
 from raftkafka.group.consumer.loading import Key, restored
 from raftkafka.group.consumer.values import ConsumerRecord, Kind
@@ -103,7 +103,7 @@ class LoadedGroups:
         table = self._table
         consumers = {each for each, raw in sliced(self._consumers.items()) if self._restore(each, raw, now)}
         for group_id, stored in sliced(self._stored.items()):
-            table.made(group_id).membership = ClassicMembership.restored(table.limits, stored, now)
+            table.made(group_id).membership = restoring.restored(table.limits, stored, now)
         consumers |= {each for each, raw in sliced(self._shares.items()) if self._restore_share(each, raw, now)}
         for group in sliced(table):
             if self._stored.pop(group.group_id, None) is None and not group.offsets and group.group_id not in consumers:

@@ -28,7 +28,7 @@ from raftkafka.broker.replication.fetcher import LeaderFetcher
 from raftkafka.broker.replication.followed import Followed
 from raftkafka.client.producer.batch import PartitionQueue
 from raftkafka.client.producer.sender import Sender
-from raftkafka.group.classic import ClassicMembership
+from raftkafka.group.classic.membership import ClassicMembership
 from raftkafka.metadata import apply, election
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.ids import NO_NODE

@@ -12,7 +12,8 @@ from typing import Any, Final
 
 from raftkafka.broker.coordinators.log import Encoded
 from raftkafka.broker.groups.parts import SCAN_GAP_S, ShardParts
-from raftkafka.group.classic import ClassicMembership
+from raftkafka.group.classic import joining
+from raftkafka.group.classic.membership import ClassicMembership
 from raftkafka.group.effects import Answer, AssignmentOf, Client, Effect, GroupState, Store, Ticket
 from raftkafka.group.group import Group
 from raftkafka.group.records import GroupRecord
@@ -38,7 +39,9 @@ class ClassicGroups:
         self, group: Group, membership: ClassicMembership, request: JoinGroup, client: Client, new_member_id: MemberId
     ) -> asyncio.Future[JoinGroupResponse]:
         ticket, answer = self._wait_for_answer()
-        effects = membership.join(request, ticket, client=client, new_member_id=new_member_id, now=self._parts.now())
+        effects = joining.join(
+            membership, request, ticket, client=client, new_member_id=new_member_id, now=self._parts.now()
+        )
         self._perform(group, effects)
         return answer
 

@@ -13,7 +13,7 @@ from typing import Final, TypeAlias, TypeVar
 from raftkafka.broker.groups.assigning import Assigning
 from raftkafka.broker.groups.classic_groups import ClassicGroups
 from raftkafka.broker.groups.parts import SCAN_GAP_S, ShardParts
-from raftkafka.group.classic import ClassicMembership
+from raftkafka.group.classic.membership import ClassicMembership
 from raftkafka.group.consumer import classic_members, heartbeats, migration
 from raftkafka.group.consumer.heartbeats import Beat
 from raftkafka.group.consumer.membership import ConsumerMembership

@@ -12,7 +12,7 @@ from raftkafka.broker.groups.catalog import TopicCatalog
 from raftkafka.broker.groups.configs import GroupConfigs
 from raftkafka.broker.groups.journal import Journal
 from raftkafka.broker.groups.pace import HeartbeatPace
-from raftkafka.group.classic import ClassicMembership
+from raftkafka.group.classic.membership import ClassicMembership
 from raftkafka.group.effects import GroupLimits, Now
 from raftkafka.group.group import Group
 from raftkafka.group.records import GroupLogRecord

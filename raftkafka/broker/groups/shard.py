@@ -23,7 +23,7 @@ from raftkafka.broker.groups.share_groups import ShareGroups
 from raftkafka.broker.groups.share_states import ShareStateKeeper
 from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.broker.turns import in_slices
-from raftkafka.group.classic import ClassicMembership
+from raftkafka.group.classic.membership import ClassicMembership
 from raftkafka.group.commits import CommitPlan
 from raftkafka.group.consumer import classic_members, descriptions
 from raftkafka.group.consumer.commits import why_not_commit, why_not_fetch

@@ -12,8 +12,9 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Final
 
-from raftkafka.group import consumer_protocol, members
-from raftkafka.group.classic import ClassicMembership
+from raftkafka.group import consumer_protocol
+from raftkafka.group.classic import members, restoring
+from raftkafka.group.classic.membership import ClassicMembership
 from raftkafka.group.consumer import targets
 from raftkafka.group.consumer.classic_members import by_id, encoded_assignment
 from raftkafka.group.consumer.membership import ConsumerMembership
@@ -160,6 +161,6 @@ def downgraded(
         return None
     # The members have not seen the epoch that the last departure has raised. It becomes their next generation.
     generation = GenerationId(max(group.generation - 1, group.target_epoch.epoch))
-    classic = ClassicMembership.taking_over(limits, generation, taken, group.history, now)
+    classic = restoring.taking_over(limits, generation, taken, group.history, now)
     stored = GroupRecord(group_id=group.group_id, value=replace(classic.snapshot(), leader=None))
     return classic, [stored, *tombstones, *group.tombstones()]

@@ -8,7 +8,7 @@ from random import Random
 from typing import Any
 
 from raftkafka.broker.groups.shard import GroupShard
-from raftkafka.group.classic import ClassicMembership
+from raftkafka.group.classic.membership import ClassicMembership
 from raftkafka.group.consumer.membership import ConsumerMembership
 from raftkafka.group.effects import GroupState
 from raftkafka.group.loading import LoadedGroups

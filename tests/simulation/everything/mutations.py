@@ -6,7 +6,7 @@ from typing import Any
 
 from raftkafka.broker.authorization.authorizer import Authorizer
 from raftkafka.broker.links.rights import Rights
-from raftkafka.group.classic import ClassicMembership
+from raftkafka.group.classic.membership import ClassicMembership
 from raftkafka.metadata.commands import RemoveAcl
 from raftkafka.storage.cleanup import compaction
 from tests.simulation.consumer_groups.mutations import grant_what_is_not_released

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from raftkafka.group.classic import ClassicMembership
+from raftkafka.group.classic import joining
+from raftkafka.group.classic.membership import ClassicMembership
 from raftkafka.group.consumer_protocol import Subscription, encode_subscription
 from raftkafka.group.effects import Answer, Client, GroupLimits, Now, Store, Ticket
 from raftkafka.group.records import StoredGroup
@@ -62,8 +63,8 @@ class Driver:
             "protocols": protocols(),
             **changes,
         }
-        effects = self.group.join(
-            JoinGroup(**values), ticket, client=CLIENT, new_member_id=f"m{self.ids}", now=self.now
+        effects = joining.join(
+            self.group, JoinGroup(**values), ticket, client=CLIENT, new_member_id=f"m{self.ids}", now=self.now
         )
         self.take(effects)
         return ticket

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import pytest
 
-from raftkafka.group.classic import ClassicMembership
+from raftkafka.group.classic import restoring
+from raftkafka.group.classic.members import Members
 from raftkafka.group.effects import GroupLimits, GroupState, Now
 from raftkafka.group.history import EVENT_MAX_CHARS, HISTORY_MAX
-from raftkafka.group.members import Members
 from raftkafka.model.errors import ErrorCode
 from tests.unit.group.driver import LIMITS, Driver, protocols
 
@@ -282,7 +282,7 @@ def test_a_full_group_takes_nobody_but_its_own():
 
 
 def test_ids_that_nobody_comes_back_for_are_bounded(group, monkeypatch):
-    monkeypatch.setattr("raftkafka.group.classic.PENDING_MAX", 2)
+    monkeypatch.setattr("raftkafka.group.classic.joining.PENDING_MAX", 2)
     answers = [group.answers[group.join()].error_code for _ in range(3)]
     assert answers == [E.MEMBER_ID_REQUIRED, E.MEMBER_ID_REQUIRED, E.GROUP_MAX_SIZE_REACHED]
     group.advance(10)
@@ -421,7 +421,7 @@ def test_an_administrator_removes_a_static_member_by_its_instance(group):
 def test_a_stored_generation_comes_back_as_it_was(group):
     leader, follower = group.formed(2)
     stored = group.group.snapshot()
-    again = ClassicMembership.restored(LIMITS, stored, Now(loop_s=5.0, wall_ms=5))
+    again = restoring.restored(LIMITS, stored, Now(loop_s=5.0, wall_ms=5))
     assert again.state is S.STABLE
     assert again.snapshot() == stored
     again.subscriptions.read()
@@ -434,7 +434,7 @@ def test_a_stored_generation_comes_back_as_it_was(group):
 def test_an_empty_group_comes_back_empty_with_its_generation(group):
     (member,) = group.formed(1)
     group.leave(member)
-    again = ClassicMembership.restored(LIMITS, group.stores[-1].value, group.now)
+    again = restoring.restored(LIMITS, group.stores[-1].value, group.now)
     assert (again.state, again.generation, again.protocol_type) == (S.EMPTY, 2, "consumer")
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from raftkafka.group.classic import ClassicMembership
+from raftkafka.group.classic import joining, restoring
 from raftkafka.group.commits import CommitPlan, plan_commit
 from raftkafka.group.effects import Client, GroupLimits, Now
 from raftkafka.group.group import Group
@@ -47,7 +47,7 @@ def with_members(group: Group, *, protocol_type: str = "consumer", topics: tuple
         assignment=b"A",
     )
     stored = StoredGroup(protocol_type=protocol_type, generation=3, protocol="range", leader="m", members=(member,))
-    group.membership = ClassicMembership.restored(LIMITS, stored, NOW)
+    group.membership = restoring.restored(LIMITS, stored, NOW)
     return group
 
 
@@ -107,7 +107,7 @@ def test_only_a_transaction_commits_while_the_assignment_is_awaited(group):
         protocol_type="consumer",
         protocols=protocols("range", topics=("v",)),
     )
-    group.membership.join(again, 1, client=Client(client_id="", client_host=""), new_member_id="", now=NOW)
+    joining.join(group.membership, again, 1, client=Client(client_id="", client_host=""), new_member_id="", now=NOW)
     assert group.membership.state.value == "CompletingRebalance"
 
     def code(generation, *, in_transaction):
@@ -180,7 +180,7 @@ def test_offsets_of_a_standalone_consumer_expire_from_their_commit_on(group):
 def test_offsets_of_an_empty_group_expire_together_from_its_last_member_on(group):
     put(group, commit())
     stored = StoredGroup(protocol_type="consumer", generation=4, current_state_timestamp_ms=NOW.wall_ms + 3 * DAY_MS)
-    group.membership = ClassicMembership.restored(LIMITS, stored, NOW)
+    group.membership = restoring.restored(LIMITS, stored, NOW)
     assert expiry(group, 9.9) == ()
     assert [type(each) for each in expiry(group, 10)] == [OffsetRecord, GroupRecord]
 
@@ -202,7 +202,7 @@ def test_nothing_expires_with_a_commit_on_its_way_or_a_member_about_to_join(grou
     group.offsets.settled(on_its_way)
     assert len(expiry(group, 100)) == 2
     request = JoinGroup(group_id="g", session_timeout_ms=10_000, protocol_type="consumer", protocols=protocols())
-    group.membership.join(request, 1, client=Client(client_id="", client_host=""), new_member_id="m", now=NOW)
+    joining.join(group.membership, request, 1, client=Client(client_id="", client_host=""), new_member_id="m", now=NOW)
     assert [type(each) for each in expiry(group, 100)] == [OffsetRecord]
 
 
@@ -257,7 +257,7 @@ def test_a_group_tells_metadata_only_while_it_is_stable(group):
         protocol_type="consumer",
         protocols=protocols("range", topics=("v",)),
     )
-    group.membership.join(request, 1, client=Client(client_id="", client_host=""), new_member_id="", now=NOW)
+    joining.join(group.membership, request, 1, client=Client(client_id="", client_host=""), new_member_id="", now=NOW)
     group.membership.leave("m", None, None, now=NOW)
     described = group.described(include_history=False)
     assert (described.protocol_data, described.history) == ("", ())
