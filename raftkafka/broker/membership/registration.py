@@ -20,6 +20,7 @@ from raftkafka.broker.membership.controller_channel import ControllerChannel
 from raftkafka.broker.membership.metadata_store import MetadataStore
 from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.metadata.changes import Changes
+from raftkafka.metadata.decide.brokers import exceeded_limit
 from raftkafka.metadata.image import Image
 from raftkafka.model.api.broker_lifecycle import (
     BrokerHeartbeat,
@@ -238,7 +239,7 @@ class Registration:
         assert isinstance(answer, BrokerRegistrationResponse)
         if answer.error_code in _FATAL:
             foreign = answer.error_code is ErrorCode.INCONSISTENT_CLUSTER_ID
-            kind = UnfitSettingsError if foreign else StartupError
+            kind = UnfitSettingsError if foreign or exceeded_limit(request) else StartupError
             self._on_fatal(kind(f"the cluster refuses this broker: {answer.error_message or answer.error_code.name}"))
             return False
         if answer.error_code is not ErrorCode.NONE:

@@ -170,6 +170,18 @@ def heartbeat_response(image: Image, node_id: NodeId, epoch: BrokerEpoch) -> Bro
     return BrokerHeartbeatResponse(is_fenced=broker.fenced, should_shut_down=broker.in_controlled_shutdown)
 
 
+def exceeded_limit(request: BrokerRegistration) -> str | None:
+    """Why no cluster accepts a broker with these settings, or None."""
+    if not 0 < len(request.listeners) <= LISTENERS_MAX:
+        return f"1 to {LISTENERS_MAX} advertised listeners are needed"
+    names = [request.rack or "", *(name for each in request.listeners for name in (each.name, each.host))]
+    if max(map(len, names)) > NAME_CHARS_MAX or not all(0 < each.port < 1 << 16 for each in request.listeners):
+        return f"a rack, listener or host is longer than {NAME_CHARS_MAX} characters, or a port is invalid"
+    if len(request.directories) > DIRECTORIES_MAX:
+        return f"at most {DIRECTORIES_MAX} log directories are possible"
+    return None
+
+
 def _why_not_register(
     image: Image, request: BrokerRegistration, known: Broker | None, *, alive: bool
 ) -> BrokerRegistrationResponse | None:
@@ -190,17 +202,8 @@ def _why_not_register(
         return _refused(
             ErrorCode.INVALID_REQUEST, "a broker id >= 0 and an incarnation id of 16 bytes are needed", image
         )
-    if not 0 < len(request.listeners) <= LISTENERS_MAX:
-        return _refused(ErrorCode.INVALID_REQUEST, f"1 to {LISTENERS_MAX} advertised listeners are needed", image)
-    names = [request.rack or "", *(name for each in request.listeners for name in (each.name, each.host))]
-    if max(map(len, names)) > NAME_CHARS_MAX or not all(0 < each.port < 1 << 16 for each in request.listeners):
-        return _refused(
-            ErrorCode.INVALID_REQUEST,
-            f"a rack, listener or host is longer than {NAME_CHARS_MAX} characters, or a port is invalid",
-            image,
-        )
-    if len(request.directories) > DIRECTORIES_MAX:
-        return _refused(ErrorCode.INVALID_REQUEST, f"at most {DIRECTORIES_MAX} log directories are possible", image)
+    if problem := exceeded_limit(request):
+        return _refused(ErrorCode.INVALID_REQUEST, problem, image)
     if request.held is not None and sum(len(each.partitions) + 4 for each in request.held) > HELD_MAX:
         return _refused(ErrorCode.INVALID_REQUEST, f"a registration may list at most {HELD_MAX} logs", image)
     if known is not None and request.held is None:

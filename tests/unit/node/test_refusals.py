@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from raftkafka.adapters.disk.os_disk import OsDisk
-from raftkafka.metadata.decide.brokers import decide_register
+from raftkafka.metadata.decide.brokers import decide_register, exceeded_limit
 from raftkafka.metadata.image import Image
 from raftkafka.model.api.broker_lifecycle import BrokerRegistration, BrokerRegistrationResponse, ListenerEndpoint
 from raftkafka.model.errors import ConfigurationError, RaftKafkaError, StartupError, StorageError, UnfitSettingsError
@@ -56,7 +56,8 @@ def test_a_registration_that_no_cluster_takes(facts: dict[str, Any], blamed: boo
     image = replace(Image.empty(), cluster_id="c", feature_level=1)
     answer = decide_register(image, replace(request, **facts), alive=False).respond(image)
     assert isinstance(answer, BrokerRegistrationResponse)
-    assert blames_settings(StartupError(f"the cluster refuses this broker: {answer.error_message}")) is blamed
+    assert answer.error_message
+    assert exceeded_limit(replace(request, **facts)) == (answer.error_message if blamed else None)
 
 
 def caused(error: RaftKafkaError, cause: Exception) -> RaftKafkaError:
