@@ -110,10 +110,6 @@ class CommittedOffsets:
             or self.is_changing(topic, partition)
         )
 
-    def is_undecided(self, topic: str, partition: PartitionIndex) -> bool:
-        """Whether an open transaction has an offset for the partition."""
-        return partition in self._undecided.get(topic, ())
-
     def is_changing(self, topic: str, partition: PartitionIndex) -> bool:
         return partition in self._on_their_way.get(topic, ()) or partition in self._undecided.get(topic, ())
 

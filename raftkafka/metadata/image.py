@@ -325,13 +325,6 @@ class Image(_Derived):
             for partition in topic.partitions:
                 yield TopicIdPartition(topic_id, partition.index), partition
 
-    def led_by(self, node_id: NodeId) -> Iterator[tuple[TopicIdPartition, PartitionState]]:
-        """The partitions that `node_id` leads: a scan, O(partitions)."""
-        for topic_id, topic in self.topics.items():
-            for partition in topic.partitions:
-                if partition.leader == node_id:
-                    yield TopicIdPartition(topic_id, partition.index), partition
-
 
 _EMPTY: Final = Image(
     cluster_id="",

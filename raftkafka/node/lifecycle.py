@@ -75,10 +75,6 @@ class Node:
         return self._parts
 
     @property
-    def broker_port(self) -> int:
-        return self.parts.servers[0].port
-
-    @property
     def http_port(self) -> int | None:
         return self.parts.http.port if self.parts.http is not None else None
 

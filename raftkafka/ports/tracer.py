@@ -8,9 +8,9 @@ semantic conventions where they exist.
 from __future__ import annotations
 
 from collections.abc import Mapping
-from contextlib import AbstractContextManager, nullcontext
+from contextlib import AbstractContextManager
 from enum import Enum
-from typing import Final, Protocol
+from typing import Protocol
 
 Attribute = str | int | float | bool
 
@@ -53,32 +53,3 @@ class Tracer(Protocol):
     def carrier(self, span: Span) -> Mapping[str, str]:
         """Return `traceparent` and, if set, `tracestate` (W3C Trace Context), to continue the trace in another process."""
         ...
-
-
-class NullSpan:
-    __slots__ = ()
-
-    @property
-    def is_recording(self) -> bool:
-        return False
-
-    def set(self, name: str, value: Attribute) -> None: ...
-    def fail(self, error_type: str, message: str = "") -> None: ...
-    def end(self) -> None: ...
-
-
-_NOTHING: Final = NullSpan()
-_NOWHERE: Final[AbstractContextManager[object]] = nullcontext()
-
-
-class NullTracer:
-    """A tracer that keeps nothing."""
-
-    def begin(self, name: str, kind: SpanKind, *, carrier: Mapping[str, str] | None = None) -> Span:
-        return _NOTHING
-
-    def active(self, span: Span) -> AbstractContextManager[object]:
-        return _NOWHERE
-
-    def carrier(self, span: Span) -> Mapping[str, str]:
-        return {}

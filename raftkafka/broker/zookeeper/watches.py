@@ -68,9 +68,6 @@ class WatchTable(Generic[_W]):
         """The number of watched paths."""
         return len(self._by_path)
 
-    def count_of(self, watcher: _W) -> int:
-        return len(self._by_watcher.get(watcher, ()))
-
     def paths_of(self, watcher: _W) -> tuple[str, ...]:
         return tuple(self._by_watcher.get(watcher, ()))
 

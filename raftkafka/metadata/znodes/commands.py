@@ -9,7 +9,6 @@ from __future__ import annotations
 from dataclasses import field
 from typing import Any, Final
 
-from raftkafka.model import cbor
 from raftkafka.model.fields import SessionId
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import NO_NODE, NodeId, RaftIndex
@@ -69,11 +68,6 @@ class ChangeZnodes:
 
 
 ZnodeCommand = CreateZkSession | MoveZkSession | EndZkSession | ChangeZnodes
-
-
-def bytes_of(command: ChangeZnodes) -> int:
-    """The size of the command in an entry."""
-    return len(cbor.encode(pack_change(command)))
 
 
 def pack_change(each: ChangeZnodes) -> list[object]:

@@ -107,12 +107,6 @@ def below(image: Image, path: str) -> int | None:
     return count
 
 
-def ephemerals_of_broker(image: Image, session_id: int) -> list[str]:
-    """The sorted paths that a broker's session owns, for `dump`."""
-    owned = [f"{IDS}/{each.node_id}" for each in _visible(image) if session_of(each.epoch) == session_id]
-    return sorted(owned)
-
-
 def session_of(epoch: BrokerEpoch) -> int:
     """The session that owns the nodes of a broker with this epoch."""
     return _BROKER_SESSIONS | epoch

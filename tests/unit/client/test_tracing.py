@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import asyncio
+from contextlib import nullcontext
+from unittest.mock import Mock
 
 import pytest
 from opentelemetry.sdk.trace.sampling import ALWAYS_OFF
@@ -11,7 +13,7 @@ from opentelemetry.trace import SpanKind
 from raftkafka.client.tracing import CARRIED_MAX_BYTES, TracedProducer, carrier_of, process
 from raftkafka.client.types import ConsumerRecord, RecordMetadata
 from raftkafka.model.errors import ApiError, ErrorCode
-from raftkafka.ports.tracer import NullTracer
+from raftkafka.ports.tracer import Span, Tracer
 from raftkafka.ports.tracer import SpanKind as Kind
 from tests.spans import SpansInMemory
 
@@ -156,10 +158,12 @@ async def test_what_is_not_sampled_says_so_to_the_consumer():
     assert spans.finished == []
 
 
-async def test_with_the_null_tracer_headers_stay_as_they_are():
+async def test_with_a_tracer_that_keeps_nothing_headers_stay_as_they_are():
+    tracer = Mock(Tracer, carrier=lambda _: {}, active=nullcontext)
+    tracer.begin.return_value = Mock(Span, is_recording=False)
     producer = FakeProducer()
     given = (("source", b"shop"),)
-    TracedProducer(producer, NullTracer()).send("orders", b"x", headers=given)
+    TracedProducer(producer, tracer).send("orders", b"x", headers=given)
     assert producer.headers is given
-    with process(NullTracer(), record(given)) as span:
+    with process(tracer, record(given)) as span:
         assert not span.is_recording

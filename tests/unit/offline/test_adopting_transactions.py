@@ -226,7 +226,7 @@ async def test_groups_stand_where_their_transactions_have_put_them(node: Node) -
     committed = offsets.get("source", PartitionIndex(0))
     assert committed is not None
     assert f"group billing {committed.offset}" in (node.kafka / "records.txt").read_text(encoding="utf-8").splitlines()
-    assert offsets.is_undecided("source", PartitionIndex(0))
+    assert offsets.is_changing("source", PartitionIndex(0))
 
 
 @pytest.mark.parametrize("name", ["__transaction_state-0", "__consumer_offsets-0"])

@@ -104,10 +104,10 @@ def test_what_a_connection_leaves_behind_is_nothing():
     for path in ("/a", "/b"):
         table.add("c", path, Watch.DATA | Watch.RECURSIVE)
     table.add("d", "/a", Watch.DATA)
-    assert (table.count, table.count_of("c"), table.paths_of("c")) == (3, 2, ("/a", "/b"))
+    assert (table.count, table.paths_of("c")) == (3, ("/a", "/b"))
     table.forget("c")
     table.forget("nobody")
-    assert (table.count, table.count_of("c"), table.paths_of("c")) == (1, 0, ())
+    assert (table.count, table.paths_of("c")) == (1, ())
     assert table.fire(CREATED, "/a/x") == []
     assert table.fire(CHANGED, "/a") == ["d"]
     assert (table._by_path, table._by_watcher, table._recursive) == ({}, {}, 0)

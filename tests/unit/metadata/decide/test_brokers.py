@@ -153,7 +153,7 @@ def test_who_shuts_down_leads_nothing_any_more(cluster):
     cluster.create("a", (1, 2), (1,))
     answer = carry_out(cluster, decide_controlled_shutdown(cluster.image, NodeId(1)))
     assert answer.should_shut_down
-    assert not list(cluster.image.led_by(NodeId(1)))
+    assert all(each.leader != 1 for _, each in cluster.image.partitions())
     assert decide_controlled_shutdown(cluster.image, NodeId(1)).commands == ()
     assert decide_unfence(cluster.image, NodeId(1), cluster.epoch(1)).commands == ()
     assert decide_controlled_shutdown(cluster.image, NodeId(9)).commands == ()

@@ -8,7 +8,7 @@ from raftkafka.metadata import snapshot
 from raftkafka.metadata.changes import Changes
 from raftkafka.metadata.command_codec import ENTRY_BYTES_MAX, decode, encode_entries
 from raftkafka.metadata.commands import NoteTime
-from raftkafka.metadata.znodes.commands import OPERATION_BYTES_MAX, ChangeZnodes, bytes_of
+from raftkafka.metadata.znodes.commands import OPERATION_BYTES_MAX, ChangeZnodes, pack_change
 from raftkafka.metadata.znodes.draft import WatchEvent
 from raftkafka.metadata.znodes.snapshot import BYTES_PER_PIECE
 from raftkafka.model import cbor
@@ -86,14 +86,14 @@ def test_an_operation_that_is_as_large_as_may_be_fits_into_an_entry():
     change = ChangeZnodes(
         session_id=(1 << 63) - 1, cxid=(1 << 31) - 1, node_id=NodeId(1), operation=SetData(path="/", data=b"")
     )
-    room = OPERATION_BYTES_MAX - bytes_of(change) - 8
+    room = OPERATION_BYTES_MAX - len(cbor.encode(pack_change(change))) - 8
     large = ChangeZnodes(
         session_id=(1 << 63) - 1,
         cxid=(1 << 31) - 1,
         node_id=NodeId(1),
         operation=SetData(path="/", data=bytes(room)),
     )
-    assert OPERATION_BYTES_MAX - 8 <= bytes_of(large) <= OPERATION_BYTES_MAX
+    assert OPERATION_BYTES_MAX - 8 <= len(cbor.encode(pack_change(large))) <= OPERATION_BYTES_MAX
     (entry,) = encode_entries([large], time_ms=TimestampMs(1 << 60))
     assert len(entry) <= ENTRY_BYTES_MAX
     assert decode(entry) == (NoteTime(time_ms=TimestampMs(1 << 60)), large)

@@ -88,7 +88,6 @@ def test_a_broker_is_there_while_it_is_not_fenced(kafka):
     }
     first = stat(kafka.image, "/brokers/ids/3")
     assert first.ephemeral_owner == view.session_of(registered.epoch) > SESSION
-    assert view.ephemerals_of_broker(kafka.image, first.ephemeral_owner) == ["/brokers/ids/3"]
     assert (first.czxid, first.mzxid, first.version, first.ctime_ms) == (6, 6, 0, 1_050)
     ids = stat(kafka.image, "/brokers/ids")
     assert (ids.num_children, ids.cversion, ids.pzxid) == (3, 3, 6)
