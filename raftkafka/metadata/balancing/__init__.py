@@ -11,7 +11,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from collections.abc import Set as AbstractSet
 from typing import Final
 
-from raftkafka.metadata.balancing import evenness, leaders, rules
+from raftkafka.metadata.balancing import draining, evenness, leaders, separation
 from raftkafka.metadata.balancing.layout import Layout, Placed, Room, Seat
 from raftkafka.model.ids import NodeId
 from raftkafka.model.slices import sliced
@@ -31,11 +31,11 @@ def plan(
     replicas that share a machine or rack, and evens out replicas, bytes and leaders.
     """
     layout = Layout(seats, placed, leaving)
-    rules.evacuate(layout, leaving)
+    draining.drain(layout, leaving)
     if not balance:
         leaders.even_out(layout, list(layout.changed()))
         return layout.changed()
-    rules.separate(layout)
+    separation.separate(layout)
     for _ in range(ROUNDS_MAX):
         before = layout.moves
         evenness.even_out_replicas(layout)

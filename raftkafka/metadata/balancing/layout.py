@@ -85,6 +85,18 @@ class Layout:
         other._added = self._added.copy()
         return other
 
+    def best_taker(self, at: int, others: Sequence[NodeId]) -> NodeId | None:
+        return min(
+            (each for each in self.takers if each not in others and self.has_room(at, each)),
+            key=lambda each: (
+                self.crowding(each, others),
+                self.overloads(at, each),
+                self.counts[each],
+                self.sizes[each],
+            ),
+            default=None,
+        )
+
     def has_room(self, at: int, taker: NodeId) -> bool:
         """Replicas that leave the broker do not make room, because their moves may end last."""
         room, placed = self._rooms.get(taker), self.placed[at]

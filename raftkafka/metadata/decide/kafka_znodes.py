@@ -72,7 +72,7 @@ class _Meaning:
     stored: bool = False
 
 
-def meant(image: Image, change: ChangeZnodes, rules: Rules) -> ChangeZnodes | ChangeKafkaNodes:
+def command_for(image: Image, change: ChangeZnodes, rules: Rules) -> ChangeZnodes | ChangeKafkaNodes:
     """The command for a client's write: the operation itself, unless it concerns Kafka's znodes."""
     operation = change.operation
     singles = operation.operations if isinstance(operation, Multi) else (operation,)
@@ -119,14 +119,14 @@ def _meaning(image: Image, operation: SingleOp, rules: Rules, who: tuple[Identit
         return _topic(image, operation, name, rules, who)
     own = ("/brokers/ids/", "/brokers/topics/", "/cluster/", "/latest_producer_id_block")
     if path.startswith(own) or path == "/controller_epoch":
-        raise _not_yours(image, operation)
+        raise _read_only_error(image, operation)
     if path == view.CONTROLLER:
         if isinstance(operation, Delete):
             # Old runbooks delete it to force a controller election, which the same node may win.
             _check_permission(image, directory, permission.DELETE, who)
             _check_version(image, path, operation.version)
             return _Meaning(effects=(LeaveOffice(epoch=image.controller_epoch),))
-        raise _not_yours(image, operation)
+        raise _read_only_error(image, operation)
     if directory == view.TOPIC_CONFIGS:
         return _topic_configs(image, operation, name, who)
     if directory == "/config/brokers":
@@ -230,7 +230,7 @@ def _topic_configs(
             _check_configs(why_illegal(name) or why_not_for_topic(formats.parsed_configs(operation.data)))
         return None
     if not isinstance(operation, SetData):
-        raise _not_yours(image, operation)
+        raise _read_only_error(image, operation)
     _check_permission(image, operation.path, permission.WRITE, who)
     _check_version(image, operation.path, operation.version)
     wanted = formats.parsed_configs(operation.data)
@@ -244,7 +244,7 @@ def _broker_configs(
     image: Image, operation: Create | Delete | SetData, name: str, who: tuple[Identity, ...]
 ) -> _Meaning:
     if isinstance(operation, Delete):
-        raise _not_yours(image, operation)
+        raise _read_only_error(image, operation)
     if isinstance(operation, Create):
         _check_permission(image, paths.parent(operation.path), permission.CREATE, who)
         _check_persistent(operation)
@@ -396,7 +396,7 @@ def _check_version(image: Image, path: str, expected: int) -> None:
         raise ZkError(ZkErrorCode.BADVERSION, f"{path} has version {found.stat.version}, not {expected}")
 
 
-def _not_yours(image: Image, operation: Create | Delete | SetData) -> ZkError:
+def _read_only_error(image: Image, operation: Create | Delete | SetData) -> ZkError:
     """The error for a write to a node that only the cluster may write. ZooKeeper's own errors take precedence."""
     path = operation.path
     found = view.find(image, path)

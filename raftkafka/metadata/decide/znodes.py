@@ -12,7 +12,7 @@ from hmac import compare_digest
 from raftkafka.metadata.command_codec import encode
 from raftkafka.metadata.commands import ChangeKafkaNodes, Command
 from raftkafka.metadata.decide import Decision
-from raftkafka.metadata.decide.kafka_znodes import Rules, meant
+from raftkafka.metadata.decide.kafka_znodes import Rules, command_for
 from raftkafka.metadata.image import Image
 from raftkafka.metadata.znodes import commands
 from raftkafka.metadata.znodes.tree import SESSIONS_MAX
@@ -91,7 +91,7 @@ def decide_change_znodes(image: Image, request: ChangeZnodes, rules: Rules) -> D
         identities=request.identities,
         operation=_to_the_letter(request.change),
     )
-    command = meant(image, change, rules)
+    command = command_for(image, change, rules)
     if isinstance(command, ChangeKafkaNodes) and not command.stored:
         command = replace(command, change=replace(change, operation=_without_data(change.operation)))
     if len(encode((command,))) > commands.OPERATION_BYTES_MAX:

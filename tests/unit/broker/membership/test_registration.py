@@ -18,7 +18,7 @@ from raftkafka.model.api.broker_lifecycle import (
     ListenerEndpoint,
     OfflineReplica,
 )
-from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.errors import ApiError, ErrorCode, StartupError, UnfitSettingsError
 from raftkafka.model.ids import BrokerEpoch, NodeId, PartitionIndex, TopicId
 from raftkafka.model.settings.values import ControllerSettings
 
@@ -165,6 +165,14 @@ async def test_a_cluster_that_will_not_have_it_is_fatal(membership, channel, tol
     await asyncio.sleep(0.01)
     assert "broker 1 is at home" in str(told.fatal[0])
     assert told.registered == []
+
+
+@pytest.mark.parametrize(("count", "kind"), [(1, StartupError), (17, UnfitSettingsError)])
+async def test_only_a_refusal_of_too_much_blames_the_settings(membership, channel, told, count, kind):
+    channel.registration = BrokerRegistrationResponse(error_code=ErrorCode.INVALID_REQUEST, error_message="any words")
+    membership.start(LISTENERS * count)
+    await asyncio.sleep(0.01)
+    assert type(told.fatal[0]) is kind
 
 
 async def test_another_refusal_is_not_fatal(membership, channel, told):

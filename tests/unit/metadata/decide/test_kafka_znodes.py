@@ -12,7 +12,7 @@ from raftkafka.metadata.command_codec import decode, encode
 from raftkafka.metadata.commands import BeginControlledShutdown, ChangeKafkaNodes, TakeOffice
 from raftkafka.metadata.decide import kafka_znodes as kafka_nodes
 from raftkafka.metadata.decide.brokers import decide_take_office
-from raftkafka.metadata.decide.kafka_znodes import Rules, meant
+from raftkafka.metadata.decide.kafka_znodes import Rules, command_for
 from raftkafka.metadata.decide.kafka_znodes_upkeep import upkeep
 from raftkafka.metadata.decide.znodes import decide_change_znodes
 from raftkafka.metadata.image import ALL_BROKERS, QuotaEntity
@@ -540,7 +540,9 @@ def test_a_transaction_takes_one_rendered_node_and_others_that_are_not_kafkas(to
 
 def test_a_transaction_whose_topic_came_meanwhile_leaves_nothing_behind(tool):
     operation = Multi(operations=(new("/a"), new("/brokers/topics/t", assignment({0: [1]})), new("/b")))
-    decided = meant(tool.image, ChangeZnodes(session_id=SESSION, node_id=NodeId(1), operation=operation), tool.rules())
+    decided = command_for(
+        tool.image, ChangeZnodes(session_id=SESSION, node_id=NodeId(1), operation=operation), tool.rules()
+    )
     tool.cluster.create("t", (1,))
     before = tool.image
     applied = tool.cluster.apply(decided)
@@ -563,7 +565,7 @@ def test_a_transaction_checks_rendered_nodes_when_it_is_applied(tool):
     assert codes(tool.ask(wanted("/b", version + 1))) == [CODE.BADVERSION, CODE.RUNTIMEINCONSISTENCY]
     assert codes(tool.ask(wanted("/b", path="/brokers/topics/none"))) == [CODE.NONODE, CODE.RUNTIMEINCONSISTENCY]
     change = ChangeZnodes(session_id=SESSION, node_id=NodeId(1), operation=wanted("/b"))
-    decided = meant(tool.image, change, tool.rules())
+    decided = command_for(tool.image, change, tool.rules())
     # Both commands in one entry, as the controller batches them: the second sees the effect of the first.
     broker = tool.image.brokers[NodeId(1)]
     applied = tool.cluster.apply(BeginControlledShutdown(node_id=NodeId(1), epoch=broker.epoch), decided)
@@ -604,7 +606,7 @@ def test_a_decision_that_has_become_stale_is_an_error_of_zookeeper(tool):
     change = ChangeZnodes(
         session_id=SESSION, node_id=NodeId(1), operation=new("/brokers/topics/t", assignment({0: [1]}))
     )
-    decided = meant(tool.image, change, tool.rules())
+    decided = command_for(tool.image, change, tool.rules())
     assert isinstance(decided, ChangeKafkaNodes)
     tool.cluster.create("t", (1,))
     ((_, _, result),) = tool.cluster.apply(decided).outcomes
