@@ -47,6 +47,7 @@ class Timers(Generic[_K]):
 
     def stop(self) -> None:
         self._stopped = True
+        self._on_due = lambda _: None  # ends the reference cycle with the owner
         self._times.clear()
         self._heap.clear()
         if self._timer is not None:

@@ -135,6 +135,7 @@ class StoredDeliveries:
             for on_synced in waiting:
                 on_synced(error)
             self._on_change()
+            self._on_change = lambda: None  # ends the reference cycle with the share-partition
 
     # For the link
 

@@ -50,6 +50,7 @@ class Deadlines:
 
     def stop(self) -> None:
         self._deadlines.clear()
+        self._on_due = lambda: None  # ends the reference cycle with the shard
         if self._timer is not None:
             self._timer.cancel()
 

@@ -9,6 +9,7 @@ import asyncio
 import logging
 from asyncio.tasks import sleep
 from collections import OrderedDict
+from collections.abc import Container
 from functools import partial
 from typing import Final, Protocol, cast
 
@@ -27,7 +28,7 @@ from raftkafka.model.api.transactions import (
 )
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.features import EPOCH_PER_TRANSACTION
-from raftkafka.model.ids import NO_NODE, LeaderEpoch, NodeId, Offset, TopicIdPartition
+from raftkafka.model.ids import NO_NODE, LeaderEpoch, NodeId, Offset, TopicId, TopicIdPartition
 from raftkafka.model.slices import sliced
 from raftkafka.ports.clock import Clock
 from raftkafka.ports.peer import Peers, PeerUnavailableError
@@ -69,6 +70,12 @@ class MarkerWriter:
         nothing about a later leader epoch, because the marker may have been truncated in between. This need not be
         stored: a delayed request cannot survive a restart, which closes its connection.
         """
+
+    def forget_topics(self, deleted: Container[TopicId]) -> None:
+        """May pause."""
+        for entry in sliced(list(dict.keys(self._newest))):  # copying them in order would hash each one
+            if entry[0].topic_id in deleted:
+                self._newest.pop(entry, None)
 
     async def write(self, request: WriteTxnMarkers) -> WriteTxnMarkersResponse:
         outcomes = await in_slices(self._write_all, request)

@@ -10,6 +10,9 @@ from raftkafka.broker.partitions.replicas import ReplicaTable
 from raftkafka.broker.transactions.coordinator import TransactionCoordinator
 from raftkafka.broker.transactions.marking import MarkerWriter
 from raftkafka.broker.transactions.statistics import CountingMarkerSender, TransactionStatisticsReader
+from raftkafka.broker.turns import in_slices
+from raftkafka.metadata.changes import Changes
+from raftkafka.metadata.image import Image
 from raftkafka.model.api.topics import NewTopic
 from raftkafka.model.ids import ProducerId
 from raftkafka.model.settings.values import TransactionSettings
@@ -29,6 +32,12 @@ def build_transactions(
 ) -> tuple[TransactionCoordinator, TransactionStatisticsReader]:
     settings, store = given.settings.transactions, given.store
     writer = MarkerWriter(replicas=replicas, clock=given.clock, on_marked=groups.transaction_ended)
+
+    def on_change(_: Image, changes: Changes) -> None:
+        if changes.topics_deleted:
+            in_slices(writer.forget_topics, frozenset(changes.topics_deleted))
+
+    store.subscribe(on_change)
     sender = CountingMarkerSender(
         node_id=given.settings.node_id, store=store, peers=raft.peers, writer=writer, timeout_s=given.timeout_s
     )

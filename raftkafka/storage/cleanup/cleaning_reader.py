@@ -69,20 +69,28 @@ class Workers(Protocol):
     def in_thread(self, work: Callable[[], _T], /) -> Awaitable[_T]: ...
 
 
-class CleaningReader:
-    """`check` is called after every wait, and raises if the cleaning was stopped."""
+class StoppedError(Exception):
+    """The log was truncated, closed or taken offline, so the unfinished work is discarded."""
 
-    def __init__(self, disk: Disk, segments: Segments, workers: Workers, check: Callable[[], None]) -> None:
+
+class CleaningReader:
+    """Reads the segments for one cleaning. `check` follows every wait, and raises if the cleaning was stopped."""
+
+    def __init__(self, disk: Disk, segments: Segments, workers: Workers) -> None:
         self._disk = disk
         self._segments = segments
         self._workers = workers
-        self._check = check
+        self.is_stopped = False
         self._room = lazy_buffer(STEP_UNFOLDED_BYTES + ROOM_AHEAD_BYTES)
         """Every step reuses it, because fresh memory costs more than decompressing into it."""
 
+    def check(self) -> None:
+        if self.is_stopped:
+            raise StoppedError
+
     async def run(self, work: Callable[[], _T], *, in_thread: bool = False) -> _T:
         result = await (self._workers.in_thread if in_thread else self._workers.in_slices)(work)
-        self._check()
+        self.check()
         return result
 
     async def batches(self, segment: Segment) -> AsyncIterator[list[Batch]]:
@@ -95,7 +103,7 @@ class CleaningReader:
                 self._segments.touch(segment)
                 count = min(max(READ_BYTES, size), segment.size - position)
                 chunk = memoryview(await self._disk.read_cold(segment.opened(), position, count))
-                self._check()
+                self.check()
                 if len(chunk) < count:
                     break
                 continue

@@ -35,7 +35,14 @@ from raftkafka.replica.epochs import EpochHistory
 from raftkafka.storage.cleanup.cleanable import Cleanable, cleanable_part, groups
 from raftkafka.storage.cleanup.cleaned_copy import CleanedCopy
 from raftkafka.storage.cleanup.cleaned_transactions import CleanedTransactions
-from raftkafka.storage.cleanup.cleaning_reader import LOOP_UNFOLDED_BYTES_MAX, Batch, CleaningReader, Workers, are_large
+from raftkafka.storage.cleanup.cleaning_reader import (
+    LOOP_UNFOLDED_BYTES_MAX,
+    Batch,
+    CleaningReader,
+    StoppedError,
+    Workers,
+    are_large,
+)
 from raftkafka.storage.config import LogConfig
 from raftkafka.storage.segment.segment import Segment
 from raftkafka.storage.segment.segments import Segments
@@ -54,10 +61,6 @@ class Cleaned:
     bytes_before: int
     bytes_after: int
     unread_batches: int
-
-
-class _StoppedError(Exception):
-    """The log was truncated, closed or taken offline, so the unfinished work is discarded."""
 
 
 class Compactor:
@@ -117,7 +120,7 @@ class Compactor:
         run = self._run = _Run(self, part, now_ms=now_ms, workers=workers, key_map_bytes=key_map_bytes)
         try:
             cleaned = await run.clean()
-        except _StoppedError:
+        except StoppedError:
             return None
         except (CorruptionError, StorageError):
             # If the log was closed or truncated meanwhile, the error does not indicate a disk failure.
@@ -149,7 +152,7 @@ class _Run:
         self._part = part
         self._now_ms = now_ms
         self._horizon_ms = min(now_ms + log._config.delete_retention_ms, TIME_MAX_MS)
-        self._reader = CleaningReader(log._disk, log._segments, workers, self._check)
+        self._reader = CleaningReader(log._disk, log._segments, workers)
         self._compiled = workers.compiled
         self._keys = sifting.key_map(key_map_bytes, compiled=workers.compiled)
         self._transactions = CleanedTransactions()
@@ -164,12 +167,11 @@ class _Run:
         self._dropped: BatchHeader | None = None
         """The latest batch of the group, if it was omitted."""
         self._rewritten = False
-        self._stopped = False
         self._end: int = part.end
         self._unread = 0
 
     def stop(self) -> None:
-        self._stopped = True
+        self._reader.is_stopped = True
         if self._copy is not None:
             self._copy.discard()
 
@@ -259,18 +261,18 @@ class _Run:
         log._before_swap(group)
         copy.publish()
         await log._disk.sync_names(log._directory)
-        self._check()
+        self._reader.check()
         log._segments.replace(group, copy.finish(group[-1]))
         self._copy = None
         await log._disk.sync_names(log._directory)
-        self._check()
+        self._reader.check()
         return copy.segment.size
 
     def _discard_aborted(self) -> None:
         """The old segments have no records of these transactions either, so readers do not miss the rows."""
         markers, self._useless_markers = self._useless_markers, []
         for at in sliced(range(0, len(markers), DISCARDED_AT_ONCE)):
-            self._check()
+            self._reader.check()
             self._log._aborted.discard(markers[at : at + DISCARDED_AT_ONCE])
 
     async def _sift(self, batches: list[Batch], plain: list[Plain]) -> dict[int, Sifted]:
@@ -288,7 +290,7 @@ class _Run:
 
     def _write(self, copy: CleanedCopy, batches: list[Batch], sifted: dict[int, Sifted]) -> None:
         for header, batch in sliced(batches):
-            self._check()
+            self._reader.check()
             kept: Buffer | None
             if header.attributes & CONTROL:
                 kept = self._marker(header, batch)
@@ -313,7 +315,7 @@ class _Run:
 
     async def _sync(self, copy: CleanedCopy) -> None:
         await self._log._disk.sync(copy.written())
-        self._check()
+        self._reader.check()
 
     def _stays_empty(self, header: BatchHeader) -> bool:
         """Whether the batch must be kept although all its records are removed."""
@@ -334,16 +336,12 @@ class _Run:
         if horizon is None:
             reduced = sifting.with_horizon(header, rewrite.section_of(batch, header), self._horizon_ms)
             # Cleaning may have been stopped while the records were read.
-            self._check()
+            self._reader.check()
             return batch if reduced is None else self._rebuilt(header, _compressed(header, reduced))
         if self._now_ms < horizon:
             return batch
         self._useless_markers.append(header.base_offset)
         return None
-
-    def _check(self) -> None:
-        if self._stopped:
-            raise _StoppedError
 
 
 def _packed(plain: list[Plain], results: list[Sifted]) -> dict[int, Sifted]:

@@ -1,0 +1,95 @@
+"""Deleted topics and groups and expired transactions leave nothing in a node, even if the cycle collector never runs."""
+
+from __future__ import annotations
+
+import asyncio
+import time
+
+import pytest
+
+from raftkafka.client import Admin, Consumer, Producer, ShareConsumer, TopicPartition
+from raftkafka.testing import Cluster
+from tests.clusters import PATIENCE_S
+from tests.heap import dead_cycles, paths_to, without_collector
+
+pytestmark = pytest.mark.integration
+
+GONE = "short-lived"
+"""Every name of something that is deleted begins with this."""
+STAYS = "stays"
+PACKAGES = (
+    "broker.coordinators",
+    "broker.groups",
+    "broker.shares",
+    "broker.transactions",
+    "group",
+    "share",
+    "transaction",
+)
+BOUNDED = ("Timers", "TopicCatalog", "FetchSession")
+"""These keep a name for one session timeout, or in a cache of fixed size."""
+MONTH_S = 30 * 86_400
+PROPERTIES = {"offsets.topic.num.partitions": "3", "transaction.state.log.num.partitions": "3"}
+
+
+async def read_all(reader, topics: list[str]) -> None:
+    reader.subscribe(topics)
+    left = set(topics)
+    while left:
+        left -= {each.topic for each in await reader.poll(timeout_ms=100)}
+
+
+async def use(cluster: Cluster, name: str, topics: list[str]) -> list[str]:
+    """Write in transactions, and read in a group of each kind. Returns the ids of the groups."""
+    async with Producer(cluster.bootstrap, transactional_id=name) as producer:
+        async with producer.transaction():
+            for topic in topics:
+                producer.send(topic, b"value")
+        for kind in ("classic", "consumer"):
+            async with Consumer(
+                cluster.bootstrap,
+                group_id=f"{name}-{kind}",
+                group_protocol=kind,
+                auto_offset_reset="earliest",
+                enable_auto_commit=False,
+            ) as reader:
+                await read_all(reader, topics)
+                async with producer.transaction() as transaction:
+                    await transaction.send_positions(reader)
+    async with Admin(cluster.bootstrap) as admin:
+        starts = {TopicPartition(topic, index): 0 for topic in topics for index in range(3)}
+        await admin.alter_share_group_offsets(f"{name}-share", starts)
+    async with ShareConsumer(cluster.bootstrap, group_id=f"{name}-share") as worker:
+        await read_all(worker, topics)
+    return [f"{name}-{kind}" for kind in ("classic", "consumer", "share")]
+
+
+async def test_nothing_is_left_of_topics_groups_transactions_and_shards():
+    async with Cluster(nodes=3, topics={GONE: 3, STAYS: 3}, properties=PROPERTIES) as cluster:
+        nodes = [each.node.parts for each in cluster._nodes._running.values()]
+        topic_id = nodes[0].store.image.topic_ids[GONE]
+
+        def is_gone(each: object) -> bool:
+            return GONE in each if isinstance(each, str) else isinstance(each, bytes) and each == topic_id
+
+        def holders() -> set[str]:
+            series = {line for node in nodes for line in node.probe.expose().decode().splitlines() if GONE in line}
+            return series | paths_to(nodes, is_gone, not_through=BOUNDED)
+
+        with without_collector():
+            groups = await use(cluster, GONE, [GONE, STAYS])
+            await use(cluster, STAYS, [GONE, STAYS])
+            assert any("GroupTable" in each for each in holders())
+            async with Admin(cluster.bootstrap) as admin:
+                await admin.delete_groups(groups)
+                await admin.delete_topics([GONE])
+            deadline = time.monotonic() + PATIENCE_S
+            while left := holders():
+                assert time.monotonic() < deadline, "\n".join(sorted(left))
+                await cluster.advance(MONTH_S)
+                await asyncio.sleep(0.5)
+            for node in nodes:  # as after a change of leaders
+                node.groups.stop()
+                node.transactions.stop()
+            await cluster.advance(0)
+            assert not dead_cycles(*[f"raftkafka.{each}" for each in PACKAGES])
