@@ -38,31 +38,31 @@ class InternalTopic:
         self._store = store
         self._channel = channel
         self._topic = topic
-        self._name = topic().name
+        self.name = topic().name
         self._timeout_s = timeout_s
         self._creating: asyncio.Task[None] | None = None
         self._failure = ""
 
     @property
     def exists(self) -> bool:
-        return self._name in self._store.image.topic_ids
+        return self.name in self._store.image.topic_ids
 
     def partition_of(self, key: str) -> TopicIdPartition | None:
         """Where the records of `key` belong; None while there is no such topic."""
-        topic = self._store.image.topic_by_name(self._name)
+        topic = self._store.image.topic_by_name(self.name)
         if topic is None:
             return None
         return TopicIdPartition(topic.topic_id, partition_of(key, len(topic.partitions)))
 
     def count_led_by(self, node_id: NodeId) -> int:
         """How many partitions the image assigns to this leader. Each needs a loaded shard for a complete listing."""
-        topic = self._store.image.topic_by_name(self._name)
+        topic = self._store.image.topic_by_name(self.name)
         return 0 if topic is None else sum(each.leader == node_id for each in topic.partitions)
 
     async def create(self) -> None:
         """Try to create the topic with its own settings. A failure is logged, and the topic stays missing."""
         if self._creating is None:
-            self._creating = background.start(TaskKind.INTERNAL_TOPIC, self._create, of=self._name)
+            self._creating = background.start(TaskKind.INTERNAL_TOPIC, self._create, of=self.name)
         await asyncio.shield(self._creating)
 
     async def require(self, key: str) -> PartitionState:
@@ -80,14 +80,14 @@ class InternalTopic:
         place = self.partition_of(key)
         state = None if place is None else self._store.image.partition(place)
         if state is None:
-            raise ApiError(ErrorCode.COORDINATOR_NOT_AVAILABLE, f"{self._name} does not exist yet: {self._failure}")
+            raise ApiError(ErrorCode.COORDINATOR_NOT_AVAILABLE, f"{self.name} does not exist yet: {self._failure}")
         return state
 
     async def _create(self) -> None:
         try:
             self._failure = await self._ask()
             if self._failure:
-                _log.warning("%s cannot be created: %s", self._name, self._failure)
+                _log.warning("%s cannot be created: %s", self.name, self._failure)
         except ApiError as error:
             self._failure = str(error)
         finally:
@@ -102,5 +102,5 @@ class InternalTopic:
         (created,) = answer.topics
         if created.error_code not in (ErrorCode.NONE, ErrorCode.TOPIC_ALREADY_EXISTS):
             return created.error_message or created.error_code.name
-        known = await self._store.wait_for(lambda image: self._name in image.topic_ids, timeout_s=self._timeout_s)
+        known = await self._store.wait_for(lambda image: self.name in image.topic_ids, timeout_s=self._timeout_s)
         return "" if known else "it was created, but is not in this broker's metadata yet"

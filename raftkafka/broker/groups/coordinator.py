@@ -14,6 +14,7 @@ from itertools import islice
 from raftkafka.broker import background
 from raftkafka.broker.coordinators.internal_topic import InternalTopic
 from raftkafka.broker.coordinators.log import CoordinatorLog
+from raftkafka.broker.coordinators.shards import Shards
 from raftkafka.broker.groups.catalog import TopicCatalog
 from raftkafka.broker.groups.configs import GroupConfigs
 from raftkafka.broker.groups.consumer_groups import Soon
@@ -36,18 +37,17 @@ from raftkafka.model.api.share_state import (
     ShareStateResult,
     ShareStateRow,
 )
-from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.errors import ErrorCode
 from raftkafka.model.ids import GroupId, Offset, PartitionIndex, TopicIdPartition
 from raftkafka.model.settings.values import GroupSettings
 from raftkafka.model.slices import sliced, sliced_rows
-from raftkafka.model.topics import OFFSETS_TOPIC
 from raftkafka.ports.clock import Clock
 from raftkafka.ports.probe import GROUP_ID_MAX_CHARS, GROUP_OFFSETS_MAX, GroupOffsetStatistics, GroupStatistics
 
 LagOf = Callable[[str, PartitionIndex, Offset], int | None]
 
 
-class GroupCoordinator:
+class GroupCoordinator(Shards[GroupShard]):
     def __init__(
         self,
         *,
@@ -58,7 +58,7 @@ class GroupCoordinator:
         has_lease: Callable[[], bool],
         new_uuid: Callable[[], str],
     ) -> None:
-        self.topic = topic
+        super().__init__(topic, spans_epochs=True)
         self._settings = settings
         self._clock = clock
         self._has_lease = has_lease
@@ -70,43 +70,24 @@ class GroupCoordinator:
             configs=GroupConfigs(settings.consumer, settings.share),
             pace=HeartbeatPace(),
         )
-        self._shards: dict[TopicIdPartition, GroupShard] = {}
         self._commits_before = 0
         self._rebalances_before = 0
         store.subscribe(self._on_change)
-
-    def __iter__(self) -> Iterator[GroupShard]:
-        return iter(list(self._shards.values()))
 
     def plan_commit(self, request: OffsetCommit, why_not: WhyNot) -> CommitPlan:
         limit = self._settings.offset_metadata_max_bytes
         return plan_commit(request, why_not, metadata_max_bytes=limit, now_ms=self._clock.now_ms())
 
-    def role_changed(self, partition: Partition) -> None:
-        """Called when `partition` may have gained or lost leadership."""
-        if partition.topic != OFFSETS_TOPIC:
-            return
-        key = partition.topic_partition
-        leads = partition.leader is not None and partition.offline is None
-        shard = self._shards.get(key)
-        if shard is not None:
-            log = shard.log
-            if leads and log.partition is partition and partition.leader_epoch in (log.epoch, log.epoch + 1):
-                log.epoch = partition.leader_epoch
-                return
-            self._drop(key, shard)
-        if leads:
-            log = CoordinatorLog(
-                partition=partition,
-                epoch=partition.leader_epoch,
-                clock=self._clock,
-                has_lease=self._has_lease,
-                encode=encode_checked,
-                on_abandoned=partial(self._reload, key),
-            )
-            shard = GroupShard(self.parts, log)
-            self._shards[key] = shard
-            shard.start()
+    def _new_shard(self, partition: Partition) -> GroupShard:
+        log = CoordinatorLog(
+            partition=partition,
+            epoch=partition.leader_epoch,
+            clock=self._clock,
+            has_lease=self._has_lease,
+            encode=encode_checked,
+            on_abandoned=partial(self._reload, partition.topic_partition),
+        )
+        return GroupShard(self.parts, log)
 
     def _reload(self, key: TopicIdPartition) -> None:
         if (shard := self._shards.get(key)) is not None and shard.log.is_abandoned:
@@ -118,20 +99,6 @@ class GroupCoordinator:
         key = self.topic.partition_of(group_id)
         shard = None if key is None else self._shards.get(key)
         return shard if shard is not None and shard.is_loaded and shard.log.is_led else None
-
-    def shard_of(self, group_id: GroupId) -> GroupShard:
-        """The shard that coordinates the group.
-
-        Raises:
-            ApiError: NOT_COORDINATOR, COORDINATOR_LOAD_IN_PROGRESS.
-        """
-        key = self.topic.partition_of(group_id)
-        shard = None if key is None else self._shards.get(key)
-        if shard is None or not shard.log.is_led:
-            raise ApiError(ErrorCode.NOT_COORDINATOR, f"this broker does not coordinate the group {group_id!r}")
-        if not shard.is_loaded:
-            raise ApiError(ErrorCode.COORDINATOR_LOAD_IN_PROGRESS, f"the group {group_id!r} is still loading")
-        return shard
 
     async def exchange_share_state(self, request: ExchangeShareState) -> ExchangeShareStateResponse:
         results = [ShareStateResult()] * len(request.rows)
@@ -166,10 +133,6 @@ class GroupCoordinator:
             if shard.is_loaded:
                 with background.contained(TaskKind.OFFSET_EXPIRY, of=shard.log.partition):
                     await in_slices(shard.offsets.expire)
-
-    def stop(self) -> None:
-        for key, shard in list(self._shards.items()):
-            self._drop(key, shard)
 
     def statistics(self, lag_of: LagOf) -> GroupStatistics:
         """`lag_of` returns the number of records from an offset onwards, if this broker knows it. May pause."""
@@ -211,10 +174,9 @@ class GroupCoordinator:
                         return
 
     def _drop(self, key: TopicIdPartition, shard: GroupShard) -> None:
-        del self._shards[key]
         self._commits_before += shard.offsets.commits if shard.is_loaded else 0
         self._rebalances_before += shard.rebalances
-        shard.close()
+        super()._drop(key, shard)
 
     def _on_change(self, image: Image, changes: Changes) -> None:
         before = self.parts.catalog.image
