@@ -19,7 +19,7 @@ _ROOT: Final = re.compile(r"\$(?=[.\[])")
 
 @frozen
 class JsonField:
-    """`wanted`: the text after the equals sign; None for any value."""
+    """A filter on one field of a JSON value. `wanted`: the text after the equals sign; None for any value."""
 
     steps: tuple[str | int, ...]
     wanted: str | None

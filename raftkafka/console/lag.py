@@ -44,7 +44,7 @@ class LagSample:
 
 
 class LagSamples:
-    """`told` is called with the total lag of each sampled group."""
+    """The recent lag of groups. `told` is called with the total lag of each sampled group."""
 
     def __init__(
         self, *, broker: OwnBroker, clients: Clients, clock: Clock, told: Callable[[int, Mapping[str, int]], None]

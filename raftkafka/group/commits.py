@@ -32,7 +32,7 @@ _TOO_LARGE: Final = ErrorCode.OFFSET_METADATA_TOO_LARGE
 
 @frozen
 class CommitPlan:
-    """`reaches_group` is False if `why_not` has refused every partition."""
+    """The records and refusals of a commit. `reaches_group` is False if `why_not` has refused every partition."""
 
     records: tuple[OffsetRecord, ...]
     topics: tuple[OffsetCommitTopicResponse, ...]

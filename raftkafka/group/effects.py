@@ -39,7 +39,7 @@ class GroupState(Enum):
 
 @frozen
 class Now:
-    """`loop_s` measures time-outs and never jumps; `wall_ms` is written into records."""
+    """The time on both clocks. `loop_s` measures time-outs and never jumps; `wall_ms` is written into records."""
 
     loop_s: float
     wall_ms: TimestampMs
@@ -60,7 +60,7 @@ class Client:
 
 @frozen
 class GroupLimits:
-    """`group.*` settings of the broker."""
+    """The limits of classic groups, which are the `group.*` settings of the broker."""
 
     min_session_timeout_ms: int = 6_000
     max_session_timeout_ms: int = 1_800_000

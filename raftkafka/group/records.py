@@ -47,8 +47,8 @@ COPIED_EPOCH: Final = LeaderEpoch(-2)
 
 @frozen
 class CommittedOffset:
-    """`commit_timestamp_ms` uses the coordinator's clock. `expire_timestamp_ms` appears only in records from Kafka
-    before 2.1.
+    """A group's position in one partition. `commit_timestamp_ms` uses the coordinator's clock. `expire_timestamp_ms`
+    appears only in records from Kafka before 2.1.
     """
 
     offset: Offset
@@ -86,7 +86,7 @@ class StoredGroup:
 
 @frozen
 class OffsetRecord:
-    """`value` None: the offset was deleted."""
+    """The log record of a committed offset. `value` None: the offset was deleted."""
 
     group_id: GroupId
     topic: str
@@ -96,7 +96,7 @@ class OffsetRecord:
 
 @frozen
 class GroupRecord:
-    """`value` None: the group was deleted."""
+    """The log record of a classic group's generation. `value` None: the group was deleted."""
 
     group_id: GroupId
     value: StoredGroup | None

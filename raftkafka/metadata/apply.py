@@ -85,8 +85,8 @@ PRODUCER_ID_MAX: Final = (1 << 63) - 1
 
 @frozen
 class Applied:
-    """`error` is the first refusal among the commands, `errors` has one code per command. `outcomes` are the results of
-    ZooKeeper operations, one per ChangeZnodes, in order.
+    """The result of applying one entry. `error` is the first refusal among the commands, `errors` has one code per
+    command. `outcomes` are the results of ZooKeeper operations, one per ChangeZnodes, in order.
     """
 
     image: Image

@@ -106,7 +106,7 @@ def without(
 
 
 class Leaving:
-    """`without` for all partitions with the same rules, for a node with intact logs.
+    """A cache of `without` for all partitions with the same rules, for a node with intact logs.
 
     The result depends on only a few fields. Round-robin placement gives thousands of partitions the same values, so the
     result is cached.

@@ -33,7 +33,7 @@ _DURATION: Final = re.compile(
 
 @frozen
 class GroupConfig:
-    """`broker_key` names the broker setting that supplies the default, if Kafka has one.
+    """The definition of a config. `broker_key` names the broker setting that supplies the default, if Kafka has one.
 
     A config with a `field` overrides that field of the `section` of `GroupSettings`, which also has its default. If it
     has a `broker_key` too, the section has its bounds. The others are stored and have no effect.

@@ -173,8 +173,8 @@ class Event(NamedTuple):
 
 @frozen
 class PartitionState:
-    """`leader` is NO_NODE while no replica may lead. `elr` are the eligible leader replicas of KIP-966, see `election`;
-    `emptied` are replicas that have lost their logs and have not been in sync since.
+    """A partition's metadata. `leader` is NO_NODE while no replica may lead. `elr` are the eligible leader replicas of
+    KIP-966, see `election`; `emptied` are replicas that have lost their logs and have not been in sync since.
     """
 
     index: PartitionIndex
@@ -205,7 +205,7 @@ class Growth(NamedTuple):
 
 @frozen
 class Topic:
-    """`partitions[i].index == i`. `configs` holds only what was set for this topic.
+    """A topic's metadata. `partitions[i].index == i`. `configs` holds only what was set for this topic.
 
     `growth` records when partitions were added, starting with the topic's creation. `assigned` and `configured` record
     the last changes of its replicas and configs.
@@ -237,7 +237,7 @@ class _Derived:
 
 @frozen
 class Image(_Derived):
-    """`cluster_id` is empty until the first controller has initialized the cluster.
+    """The metadata of the whole cluster. `cluster_id` is empty until the first controller has initialized the cluster.
 
     `defaults` are the effective rules: `configured_defaults` from the controller's file, overridden by the cluster-wide
     dynamic configs.

@@ -29,7 +29,7 @@ QuotaSubject = tuple[QuotaEntityPart, ...]
 
 @frozen
 class Link:
-    """`sealed_access` is an encrypted `SourceAccess`. `epoch` rises with every change."""
+    """A link to a source cluster. `sealed_access` is an encrypted `SourceAccess`. `epoch` rises with every change."""
 
     name: str
     settings: LinkSettings

@@ -29,7 +29,7 @@ _URGENCY: Final = {kind: rank for rank, kind in enumerate(RiskKind)}
 
 
 class PartitionFacts(NamedTuple):
-    """`isr` is empty if there is no leader."""
+    """What the assessment knows about one partition. `isr` is empty if there is no leader."""
 
     replicas: tuple[NodeId, ...]
     isr: tuple[NodeId, ...]
@@ -84,7 +84,7 @@ def assess(facts: ClusterFacts) -> Assessment:
 
 
 class _Finding(NamedTuple):
-    """`nodes` should not stop because of it, and `action` applies to `waits_for`."""
+    """One risk that was found. `nodes` should not stop because of it, and `action` applies to `waits_for`."""
 
     kind: RiskKind
     action: Action

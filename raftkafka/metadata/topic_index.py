@@ -24,7 +24,7 @@ class _Topic(Protocol):
 
 @frozen
 class TopicIndex:
-    """`names` has the names of `topics` by their `collision_key`."""
+    """A summary of all topics. `names` has the names of `topics` by their `collision_key`."""
 
     topics: Mapping[TopicId, _Topic]
     partition_count: int

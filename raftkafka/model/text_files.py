@@ -27,7 +27,7 @@ _SAMPLE_BYTES: Final = 4_096
 
 @frozen
 class TextFile:
-    """`text` is without the byte-order mark; `encoding` is Python's name."""
+    """A decoded text file. `text` is without the byte-order mark; `encoding` is Python's name."""
 
     text: str
     encoding: str = "utf-8"

@@ -41,7 +41,7 @@ RESTART: Final = "start Kafka, stop it in order and try again"
 
 @frozen
 class KafkaSegment:
-    """`next_base` is the base offset of the following segment; None for the last one."""
+    """A segment that Kafka wrote. `next_base` is the base offset of the following segment; None for the last one."""
 
     base_offset: int
     next_base: int | None

@@ -21,9 +21,9 @@ class Connection(Protocol):
 
 @frozen
 class Caller:
-    """`session_id` is None without a valid cookie, and `user` is None for an anonymous caller. `by_token` marks a
-    program that sends the token with each request. `address` is the caller's address. `credential` identifies the
-    stored password that such a program has sent.
+    """The sender of an HTTP request. `session_id` is None without a valid cookie, and `user` is None for an anonymous
+    caller. `by_token` marks a program that sends the token with each request. `address` is the caller's address.
+    `credential` identifies the stored password that such a program has sent.
     """
 
     address: str = ""

@@ -149,8 +149,8 @@ class FetchMemoryStatistics:
 
 @frozen
 class LogDirectoryStatistics:
-    """`size_bytes` is the size of the logs. Free space and capacity describe the file system; if it does not respond,
-    they are None and the directory counts as offline.
+    """The state and size of one log directory. `size_bytes` is the size of the logs. Free space and capacity describe
+    the file system; if it does not respond, they are None and the directory counts as offline.
     """
 
     path: str
@@ -261,7 +261,7 @@ class ShareGroupStatistics:
 
 @frozen
 class ShareStatistics:
-    """`offsets` are those of the groups that this node coordinates, at most GROUP_OFFSETS_MAX."""
+    """Share group figures. `offsets` are those of the groups that this node coordinates, at most GROUP_OFFSETS_MAX."""
 
     sessions: int = 0
     loaded_partitions: int = 0

@@ -54,7 +54,7 @@ class SourceCluster:
 
 
 class SourceConfig(NamedTuple):
-    """`is_own` is false for a value that the topic or group inherits from the broker."""
+    """A config value at the source. `is_own` is false for a value that the topic or group inherits from the broker."""
 
     value: str
     is_own: bool
@@ -84,7 +84,7 @@ class Wanted(NamedTuple):
 
 
 class Received(NamedTuple):
-    """`records` may end with a part of a batch. `aborted` has producer ids and first offsets."""
+    """A fetched partition. `records` may end with a part of a batch. `aborted` has producer ids and first offsets."""
 
     error_code: ErrorCode
     high_watermark: int

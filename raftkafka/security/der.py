@@ -22,7 +22,7 @@ _MALFORMED: Final = "is damaged: malformed ASN.1"
 
 @frozen
 class Element:
-    """`encoded` is the whole element, and `content` is what follows its tag and length."""
+    """One DER element. `encoded` is the whole element, and `content` is what follows its tag and length."""
 
     tag: int
     content: bytes

@@ -30,7 +30,7 @@ _HEADER: Final = re.compile(rb"^[ \t]*[A-Za-z][\w -]*:.*\n", re.MULTILINE)
 
 @frozen
 class Block:
-    """`encryption` is the DEK-Info header of a key in OpenSSL's traditional format."""
+    """One block of a PEM file. `encryption` is the DEK-Info header of a key in OpenSSL's traditional format."""
 
     label: str
     content: bytes

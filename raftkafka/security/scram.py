@@ -34,7 +34,7 @@ def salted_password(mechanism: ScramMechanism, password: str, salt: bytes, itera
 
 
 class ScramServer:
-    """`first` and `final` answer the client's messages, and `user` has logged in after `final`.
+    """SCRAM's server side. `first` and `final` answer the client's messages, and `user` has logged in after `final`.
 
     `find` gives the credential of a user, and a decoy for an unknown one: see `security.decoys`.
     """
@@ -83,7 +83,7 @@ class ScramServer:
 
 
 class ScramClient:
-    """`first()`, then `final(answer)`, then `check(answer)`."""
+    """The client's side of a SCRAM login. Call `first()`, then `final(answer)`, then `check(answer)`."""
 
     def __init__(self, mechanism: ScramMechanism, *, user: str, password: str, nonce: str) -> None:
         self._mechanism = mechanism

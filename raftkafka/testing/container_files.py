@@ -8,7 +8,7 @@ from pathlib import Path, PurePosixPath
 
 
 class ContainerFiles:
-    """`mounts` maps a path in the container to a file or directory of the host.
+    """The files that a container would see. `mounts` maps a path in the container to a file or directory of the host.
 
     With the container's `environment`, this implements `model.settings.surroundings.Surroundings`.
     """

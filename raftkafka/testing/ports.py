@@ -15,7 +15,7 @@ from raftkafka.testing.errors import ClusterError
 
 
 class ReservedPort:
-    """`number` is free for our own servers until `release`."""
+    """A TCP port that is held for a test cluster. `number` is free for our own servers until `release`."""
 
     def __init__(self, number: int = 0) -> None:
         self._socket = socket.socket()

@@ -25,8 +25,8 @@ _S = TransactionState
 
 @frozen
 class Decision:
-    """`error` is the response once `store`, if any, is committed. With `needs_id`, the caller must retry with a new
-    producer id.
+    """What the coordinator does about one request. `error` is the response once `store`, if any, is committed. With
+    `needs_id`, the caller must retry with a new producer id.
     """
 
     error: ErrorCode = ErrorCode.NONE

@@ -24,7 +24,7 @@ _TOPIC_MIN_BYTES: Final = 2
 
 @frozen
 class TransactionRecord:
-    """`value` None: the transactional id has expired."""
+    """The log record of a transactional id. `value` None: the transactional id has expired."""
 
     transactional_id: str
     value: Transaction | None

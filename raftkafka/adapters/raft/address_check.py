@@ -37,7 +37,7 @@ async def answers(voter: RaftVoter, auth: NodeAuthClient, tls: SSLContext | None
 
 
 class _Check(asyncio.Protocol):
-    """`proved` is done when the server has proved its identity."""
+    """A connection that tests a voter's address. `proved` is done when the server has proved its identity."""
 
     def __init__(self, auth: NodeAuthClient) -> None:
         self._auth = auth

@@ -48,7 +48,7 @@ class _Peer:
 
 
 class HistoryGuard:
-    """`landmarks_in` reads the state of a snapshot. `attach` completes the construction."""
+    """Keeps other histories out. `landmarks_in` reads the state of a snapshot. `attach` completes the construction."""
 
     def __init__(
         self, *, history: OwnHistory, landmarks_in: Callable[[bytes], Lineage], network: Network, quorum: Quorum

@@ -15,7 +15,7 @@ KINDS_MAX: Final = 256
 
 
 class LimitedLog:
-    """`log` gets at most one line per subject and reason in AGAIN_S seconds."""
+    """A logger with a rate limit. `log` gets at most one line per subject and reason in AGAIN_S seconds."""
 
     def __init__(self, log: logging.Logger) -> None:
         self._log = log

@@ -90,7 +90,7 @@ class PreVoteRequest:
 
 @frozen
 class PreVoteAnswer:
-    """`term` is the answering voter's own."""
+    """A voter's response to a pre-vote. `term` is the answering voter's own."""
 
     round: int
     term: int

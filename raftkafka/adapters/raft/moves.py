@@ -25,9 +25,9 @@ RETRY_S: Final = 5.0
 
 
 class Moves:
-    """`own` is this node's announcement. It includes the directory id if the settings say that other nodes reach the
-    voter at this address. Without the id, it is only a bind address, possibly behind a gateway; an empty host means all
-    interfaces.
+    """The changes of address that voters announce. `own` is this node's announcement. It includes the directory id if
+    the settings say that other nodes reach the voter at this address. Without the id, it is only a bind address,
+    possibly behind a gateway; an empty host means all interfaces.
     """
 
     def __init__(

@@ -63,7 +63,7 @@ class Surroundings:
 
 
 class Parts:
-    """`await Parts.load(...)`; then `driver.start()`."""
+    """The Raft library and the adapters around it. `await Parts.load(...)`; then `driver.start()`."""
 
     core: RaftCore
     journal: Journal

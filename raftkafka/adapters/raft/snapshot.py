@@ -74,7 +74,7 @@ def decode(content: bytes) -> Snapshot:
 
 
 class SnapshotStore:
-    """`index` is the index of the snapshot on the disk, or 0 if there is none."""
+    """The file of the Raft snapshot. `index` is the index of the snapshot on the disk, or 0 if there is none."""
 
     def __init__(self, disk: Disk, directory: str) -> None:
         self._disk = disk

@@ -32,7 +32,7 @@ REACH_TIMEOUT_S: Final = 2.0
 
 
 class VoterChanges:
-    """`core` returns the library while this node is running, and None otherwise."""
+    """Adds and removes voters. `core` returns the library while this node is running, and None otherwise."""
 
     def __init__(self, *, quorum: Quorum, network: Network, core: Callable[[], RaftCore | None]) -> None:
         self._quorum = quorum

@@ -43,7 +43,7 @@ def goes_to_journal(environment: Mapping[str, str], descriptor: int) -> bool:
 
 
 class JournalHandler(logging.Handler):
-    """`node_id` is added to every record, once it is known."""
+    """A log handler that writes to systemd's journal. `node_id` is added to every record, once it is known."""
 
     def __init__(self, *, path: str = JOURNAL_SOCKET, fallback: TextIO | None = None) -> None:
         super().__init__()

@@ -29,7 +29,7 @@ QUEUE_MAX: Final = 2_048
 
 
 class Pipeline:
-    """`provider` makes tracers; their spans go through `queue` and `exporter`."""
+    """The parts that export traces. `provider` makes tracers; their spans go through `queue` and `exporter`."""
 
     def __init__(self, provider: TracerProvider, queue: BoundedQueue, exporter: CountingExporter) -> None:
         self.provider = provider

@@ -27,7 +27,7 @@ def without_stores(resource: AlterConfigsResource) -> AlterConfigsResource:
 
 
 class StoreReload:
-    """`tls` is by the names of the listeners."""
+    """Reloads key stores and trust stores on request. `tls` is by the names of the listeners."""
 
     def __init__(self, settings: Settings, tls: Mapping[str, Tls]) -> None:
         self._node_id = settings.node_id

@@ -41,8 +41,8 @@ GLANCE_S: Final = 10.0
 
 
 class Mover:
-    """`elect_preferred` returns all leaderships to their preferred replicas. `remove_voter` is that of
-    `ReturningVoters`, which knows the votes that are about to be returned.
+    """Moves replicas towards the goals in the image. `elect_preferred` returns all leaderships to their preferred
+    replicas. `remove_voter` is that of `ReturningVoters`, which knows the votes that are about to be returned.
     """
 
     def __init__(

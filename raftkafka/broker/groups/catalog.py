@@ -58,8 +58,8 @@ class _Selection:
 
 
 class TopicCatalog:
-    """`version` rises when a topic is created or deleted, or gains partitions. `match_version` rises when a regex
-    subscription may resolve to other topics: the names or the ACLs have changed.
+    """The topics as groups see them. `version` rises when a topic is created or deleted, or gains partitions.
+    `match_version` rises when a regex subscription may resolve to other topics: the names or the ACLs have changed.
     """
 
     def __init__(self, image: Image) -> None:

@@ -27,7 +27,7 @@ _NONE: Final = ErrorCode.NONE
 
 
 class ClassicGroups:
-    """`membership` is always the group's current one."""
+    """The driver of a shard's classic groups. `membership` is always the group's current one."""
 
     def __init__(self, parts: ShardParts) -> None:
         self._parts = parts

@@ -33,7 +33,7 @@ class _OfOneKind(Generic[_Settings]):
 
 
 class GroupConfigs:
-    """`of` and `share_of` return the broker's settings, overridden by the configs of a group.
+    """The settings of groups. `of` and `share_of` return the broker's settings, overridden by the configs of a group.
 
     Every heartbeat and every share fetch calls one of them. They never pause and never raise.
     """

@@ -39,7 +39,7 @@ _Batches = list[tuple[Sequence[GroupLogRecord], Encoded | None]]
 
 
 class OffsetWriter:
-    """`commits` counts offsets since the shard was loaded; for the metrics."""
+    """Writes and deletes a shard's offsets. `commits` counts offsets since the shard was loaded; for the metrics."""
 
     def __init__(
         self,

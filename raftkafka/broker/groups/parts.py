@@ -48,7 +48,7 @@ class NodeParts:
 
 
 class ShardParts:
-    """`rebalances` counts the generations and targets since the shard was loaded."""
+    """What the drivers of a shard share. `rebalances` counts the generations and targets since the shard was loaded."""
 
     def __init__(
         self, node: NodeParts, log: CoordinatorLog[GroupLogRecord], time_is_up: Callable[[GroupId], None]

@@ -39,7 +39,7 @@ _NOT_COMMITTED: Final = "the change is not committed"
 
 
 class StoredPartition(NamedTuple):
-    """`snapshot` is empty if the group has no start offset there."""
+    """A share group's stored state of one partition. `snapshot` is empty if the group has no start offset there."""
 
     partition: PartitionIndex
     leader_epoch: LeaderEpoch
@@ -47,7 +47,7 @@ class StoredPartition(NamedTuple):
 
 
 class StoredTopic(NamedTuple):
-    """`topic_id` is None if the topic does not exist."""
+    """A share group's stored states of one topic. `topic_id` is None if the topic does not exist."""
 
     name: str
     topic_id: TopicId | None

@@ -54,7 +54,7 @@ from raftkafka.ports.tls import Tls
 
 
 class ConfigsHandler:
-    """`settings` are those of this broker's file."""
+    """The handler of requests about configs. `settings` are those of this broker's file."""
 
     def __init__(
         self,

@@ -37,7 +37,7 @@ POLL_S: Final = 0.1
 
 
 class DeleteRecordsHandler:
-    """`save` makes the log starts of partitions durable and removes whole segments below."""
+    """Handles DeleteRecords. `save` makes the log starts of partitions durable and removes whole segments below."""
 
     def __init__(
         self,

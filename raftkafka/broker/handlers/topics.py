@@ -36,7 +36,7 @@ _DEFAULTS: Final = Settings()
 
 
 class TopicsHandler:
-    """`settings` come from this broker's file and supply the defaults of topic configs."""
+    """Handles topic requests. `settings` come from this broker's file and supply the defaults of topic configs."""
 
     def __init__(self, *, channel: ControllerChannel, store: MetadataStore, settings: Settings = _DEFAULTS) -> None:
         self._channel = channel

@@ -35,7 +35,7 @@ RETRY_MAX_S: Final = 3.0
 
 
 class Copy:
-    """`source_start` and `source_end` are -1 until they are known."""
+    """The copying of one mirrored partition. `source_start` and `source_end` are -1 until they are known."""
 
     def __init__(self, partition: Partition, mirror: Mirror, now_ms: Callable[[], TimestampMs]) -> None:
         self.partition = partition

@@ -47,7 +47,7 @@ AWAY_S: Final = 15.0
 
 
 class Follower:
-    """`problems` are by the part of the work that has them."""
+    """Keeps a link's metadata in line with its source. `problems` are by the part of the work that has them."""
 
     def __init__(self, site: Site, link: Link) -> None:
         self.site = site

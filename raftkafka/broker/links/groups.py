@@ -40,7 +40,7 @@ _Read = dict[str, GroupOffsets | ApiError]
 
 
 class Reading(NamedTuple):
-    """`gaps` say why the list of groups may be incomplete."""
+    """The groups and offsets that were read from a source. `gaps` say why the list of groups may be incomplete."""
 
     groups: dict[str, SourceGroup]
     offsets: dict[str, GroupOffsets]

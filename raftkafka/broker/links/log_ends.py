@@ -15,7 +15,7 @@ from raftkafka.record.header import HEADER_BYTES
 
 
 class LogEnd(NamedTuple):
-    """`header` is that of the batch before `offset`, or empty if the log has none."""
+    """The end of a partition's log. `header` is that of the batch before `offset`, or empty if the log has none."""
 
     offset: Offset
     header: bytes

@@ -34,7 +34,7 @@ _Answers = Mapping[NodeId, Sequence[LedMirror]]
 
 
 class SourceEnd(NamedTuple):
-    """`since` is the loop's time at which this offset was first seen."""
+    """The end offset of a partition at the source. `since` is the loop's time at which this offset was first seen."""
 
     offset: int
     since: float

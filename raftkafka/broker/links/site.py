@@ -23,7 +23,7 @@ Plan = Callable[[Image], Iterable[Command]]
 
 @frozen
 class Site:
-    """`create_offsets_topic` returns once it has tried."""
+    """The parts of this node that links use. `create_offsets_topic` returns once it has tried."""
 
     store: MetadataStore
     live: LiveSettings

@@ -20,8 +20,8 @@ _BATCHES_PER_MARK: Final = 512
 
 
 class Batches:
-    """`stretches` covers the offsets from `first` to the end of the last batch. Each says whether it has records to
-    deliver. Markers, `aborted` batches and the gaps that compaction has left have none.
+    """The batches of one read. `stretches` covers the offsets from `first` to the end of the last batch. Each says
+    whether it has records to deliver. Markers, `aborted` batches and the gaps that compaction has left have none.
     """
 
     __slots__ = ("_ends", "_lasts", "_records", "stretches")

@@ -34,8 +34,8 @@ OnSynced = Callable[[ErrorCode], object]
 
 
 class StoredDeliveries:
-    """`deliveries` is None until the state is loaded and has a start offset. Once `error` is set, the object is of no
-    more use. `on_change` is called when the state is loaded, and when it is closed.
+    """A share-partition's durable state. `deliveries` is None until the state is loaded and has a start offset. Once
+    `error` is set, the object is of no more use. `on_change` is called when the state is loaded, and when it is closed.
     """
 
     def __init__(

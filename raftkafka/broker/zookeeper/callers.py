@@ -13,7 +13,7 @@ from raftkafka.ports.zookeeper import ZooKeeperLink
 
 
 class Callers:
-    """`listener` is the name of the ZooKeeper listener."""
+    """Identifies the clients of the ZooKeeper port. `listener` is the name of the ZooKeeper listener."""
 
     def __init__(self, listener: str) -> None:
         self._listener = listener

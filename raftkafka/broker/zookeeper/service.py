@@ -83,7 +83,7 @@ _NOTHING: Final = Multi(operations=())
 
 
 class ZooKeeperService:
-    """`new_session` returns a random positive 63-bit id and a random password."""
+    """Serves the ZooKeeper port. `new_session` returns a random positive 63-bit id and a random password."""
 
     def __init__(
         self,

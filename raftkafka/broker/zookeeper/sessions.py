@@ -65,8 +65,8 @@ class Client:
 
 
 class Sessions:
-    """`new_session` returns a random positive 63-bit id and a random password. `left` is called for each link whose
-    session ends here.
+    """The ZooKeeper sessions of this node. `new_session` returns a random positive 63-bit id and a random password.
+    `left` is called for each link whose session ends here.
     """
 
     def __init__(

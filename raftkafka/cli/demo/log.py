@@ -21,7 +21,7 @@ _FILES_LOOKED_AT_MAX: Final = 20_000
 
 @frozen
 class ChosenLog:
-    """`note` is set if the file is not a log."""
+    """The file that the demo sends. `note` is set if the file is not a log."""
 
     path: Path
     note: str = ""

@@ -18,7 +18,7 @@ _TIMEOUT_S: Final = 10.0
 
 
 class KubernetesError(RaftKafkaError):
-    """`status` is the HTTP status, or 0 if no response says anything about the object."""
+    """A failed Kubernetes request. `status` is the HTTP status, or 0 if no response says anything about the object."""
 
     def __init__(self, path: str, reason: str, status: int = 0) -> None:
         super().__init__(f"the request for {path} to the Kubernetes API has failed: {reason}")

@@ -27,7 +27,7 @@ Range = tuple[int, int]
 
 @frozen
 class Served:
-    """`apis` by their keys; `epoch` of the finalized features, None where there are none yet."""
+    """A broker's versions. `apis` by their keys; `epoch` of the finalized features, None where there are none yet."""
 
     apis: Mapping[int, Range]
     supported: Mapping[str, Range]

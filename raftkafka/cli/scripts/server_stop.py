@@ -38,7 +38,7 @@ _WITH_VALUE: Final = ("-X", "-W")
 
 @frozen
 class RunningBroker:
-    """`properties` is the file that it was started with, as a path that this process can open."""
+    """A broker's process. `properties` is the file that it was started with, as a path that this process can open."""
 
     pid: int
     properties: Path

@@ -20,7 +20,7 @@ Metrics = Mapping[str, Any]
 
 
 class StatusLine(LiveLine):
-    """`look` refreshes the line."""
+    """The line in which `rk up` shows the state of its cluster. `look` refreshes the line."""
 
     def __init__(self, places: Sequence[NodePlace]) -> None:
         super().__init__()

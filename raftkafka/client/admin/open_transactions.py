@@ -27,7 +27,7 @@ _OUTCOMES: Final = {"CompleteCommit": "commit", "CompleteAbort": "abort"}
 
 @frozen
 class OpenTransaction:
-    """`transactional_id` and `description` are None where no coordinator knows the producer."""
+    """An open transaction. `transactional_id` and `description` are None where no coordinator knows the producer."""
 
     topic_partition: TopicPartition
     producer: ActiveProducer

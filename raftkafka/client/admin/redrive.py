@@ -59,7 +59,7 @@ class SkippedLetter:
 
 @frozen
 class Redriven:
-    """`sent` counts records by partition. `skipped` has the first 1,000 of `skipped_count` letters.
+    """A redrive's result. `sent` counts records by partition. `skipped` has the first 1,000 of `skipped_count` letters.
 
     `repeated` letters named a record that the run had already sent. `ends` are the offsets in `topic`, by partition,
     at which the run stops. `is_complete` is false if its limit stopped it earlier.

@@ -9,7 +9,7 @@ from raftkafka.model.ids import NodeId
 
 @frozen
 class TransactionListing:
-    """`state`: Empty, Ongoing, PrepareCommit, PrepareAbort, CompleteCommit or CompleteAbort."""
+    """A listed transaction. `state`: Empty, Ongoing, PrepareCommit, PrepareAbort, CompleteCommit or CompleteAbort."""
 
     transactional_id: str
     coordinator_id: NodeId

@@ -35,7 +35,7 @@ class Page(NamedTuple):
 
 
 class WaitingLetters:
-    """`starts` and `ends` are the offsets between which letters wait. `pages` moves the starts."""
+    """Unsent dead letters. `starts` and `ends` are the offsets between which letters wait. `pages` moves the starts."""
 
     def __init__(self, admin: RedriveCalls, reader: LogReader, group_id: str) -> None:
         self.group_id = group_id

@@ -66,7 +66,7 @@ class Call(Generic[Q, B]):
 
 @frozen
 class Route:
-    """`path` is relative to /api/v1 and may contain `{names}`.
+    """One operation of the JSON API. `path` is relative to /api/v1 and may contain `{names}`.
 
     `answer` is None for an empty response. `refusals` lists error statuses beyond those common to all routes.
     """

@@ -57,7 +57,7 @@ class UnfinishedRanges:
 
 @frozen
 class Letter:
-    """`partition` and `offset` are its place in the dead-letter topic."""
+    """A dead letter. `partition` and `offset` are its place in the dead-letter topic."""
 
     partition: int
     offset: int

@@ -36,7 +36,7 @@ class Epoch:
 
 @frozen
 class TargetEpoch:
-    """`time_ms` is when the target was computed or the group became empty; 0 if that is unknown."""
+    """A target's epoch. `time_ms` is when the target was computed or the group became empty; 0 if that is unknown."""
 
     epoch: int
     time_ms: TimestampMs

@@ -49,7 +49,7 @@ class Team:
 
 
 class ShareMembership:
-    """`generation` is the group epoch. Treat public attributes as read-only."""
+    """The members of one share group. `generation` is the group epoch. Treat public attributes as read-only."""
 
     protocol_type: Final = "share"
     is_idle: Final = False

@@ -51,7 +51,7 @@ Value = int | Profile | StoredState
 
 @frozen
 class ShareRecord:
-    """`value` None is a tombstone."""
+    """A log record of a share group. `value` None is a tombstone."""
 
     kind: Kind
     group_id: GroupId

@@ -16,8 +16,8 @@ from raftkafka.model.ids import NO_EPOCH, GroupId, PartitionIndex, TopicId, Topi
 
 
 class ShareStates:
-    """`first_counts` has the number of partitions that each topic had when the group first saw it. Treat the attributes
-    as read-only.
+    """The stored states of a share group's partitions. `first_counts` has the number of partitions that each topic had
+    when the group first saw it. Treat the attributes as read-only.
     """
 
     def __init__(self, group_id: GroupId, out: list[ShareRecord]) -> None:

@@ -29,8 +29,8 @@ from raftkafka.model.ids import (
 
 @frozen
 class OffsetCommitPartition:
-    """`committed_offset` is the offset of the next record to read. `committed_leader_epoch` is the leader epoch of the
-    last record read (KIP-320).
+    """The offset to commit for one partition. `committed_offset` is the offset of the next record to read.
+    `committed_leader_epoch` is the leader epoch of the last record read (KIP-320).
 
     OFFSET_METADATA_TOO_LARGE: `committed_metadata` exceeds `offset.metadata.max.bytes`.
     """

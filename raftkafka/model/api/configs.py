@@ -60,7 +60,7 @@ class AlterOperation(IntEnum):
 
 @frozen
 class AlterableConfig:
-    """`operation` is an `AlterOperation`; `value` is None for DELETE."""
+    """A change to one config. `operation` is an `AlterOperation`; `value` is None for DELETE."""
 
     name: str
     operation: Annotated[Int8, "0 set, 1 delete, 2 append or 3 subtract"] = AlterOperation.SET
@@ -69,7 +69,7 @@ class AlterableConfig:
 
 @frozen
 class AlterConfigsResource:
-    """`resource_type` is a `ResourceType`. The changes to one resource are atomic."""
+    """A resource and its changes. `resource_type` is a `ResourceType`. The changes to one resource are atomic."""
 
     resource_type: Int8
     resource_name: str

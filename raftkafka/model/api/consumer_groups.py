@@ -54,8 +54,8 @@ class ConsumerGroupHeartbeat(Request):
 
 @frozen
 class ConsumerGroupHeartbeatResponse(Response):
-    """`assignment` is None once the member has reported it. After UNKNOWN_MEMBER_ID or FENCED_MEMBER_EPOCH, the member
-    gives up its partitions and joins again.
+    """The member's epoch and assignment. `assignment` is None once the member has reported it. After UNKNOWN_MEMBER_ID
+    or FENCED_MEMBER_EPOCH, the member gives up its partitions and joins again.
     """
 
     error_code: ErrorCode = ErrorCode.NONE
@@ -111,7 +111,7 @@ class DescribedConsumer:
 
 @frozen
 class DescribedConsumerGroup:
-    """`group_state`: Empty, Assigning, Reconciling, Stable or Dead.
+    """A consumer group and its members. `group_state`: Empty, Assigning, Reconciling, Stable or Dead.
 
     GROUP_ID_NOT_FOUND: the group does not exist, or is a classic one. MESSAGE_TOO_LARGE: the preceding groups filled the
     response; request this group separately.

@@ -35,7 +35,7 @@ class DeleteRecords(Request):
 
 @frozen
 class DeleteRecordsPartitionResponse:
-    """`low_watermark` is the lowest log start offset among the live replicas, or -1 on error."""
+    """A partition's result. `low_watermark` is the lowest log start offset among the live replicas, or -1 on error."""
 
     topic_id: TopicId
     partition: PartitionIndex

@@ -26,8 +26,8 @@ class TopicToElect:
 
 @frozen
 class ElectLeaders(Request):
-    """`election_type` is an `ElectionType`. If `topics` is None, the request covers every partition that needs an
-    election.
+    """Asks the controller to elect partition leaders. `election_type` is an `ElectionType`. If `topics` is None, the
+    request covers every partition that needs an election.
     """
 
     api_key: ClassVar[int] = 43
@@ -56,8 +56,8 @@ class ElectedTopic:
 
 @frozen
 class ElectLeadersResponse(Response):
-    """`error_code` applies to the whole request. If the request covered all partitions, the response omits those that
-    needed no election.
+    """The result of each election. `error_code` applies to the whole request. If the request covered all partitions,
+    the response omits those that needed no election.
     """
 
     error_code: ErrorCode = ErrorCode.NONE

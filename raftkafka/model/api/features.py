@@ -12,7 +12,7 @@ from raftkafka.model.frozen import frozen
 
 @frozen
 class FeatureUpdate:
-    """`metadata.version` is the only feature; `max_version_level` is the requested level."""
+    """A change of feature level. `metadata.version` is the only feature; `max_version_level` is the requested level."""
 
     feature: str
     max_version_level: Int32

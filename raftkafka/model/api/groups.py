@@ -73,7 +73,7 @@ class ListGroups(Request):
 
 @frozen
 class ListedGroup:
-    """`group_state`: Empty, PreparingRebalance, CompletingRebalance, Stable or Dead."""
+    """One group in a listing. `group_state`: Empty, PreparingRebalance, CompletingRebalance, Stable or Dead."""
 
     group_id: GroupId
     protocol_type: str

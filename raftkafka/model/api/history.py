@@ -53,8 +53,8 @@ class DescribePartitionHistory(Request):
 
 @frozen
 class PartitionEvent:
-    """`cause` is a `PartitionCause`, and `node_id` is the broker involved. The other fields give the state after the
-    event.
+    """One change in a partition's history. `cause` is a `PartitionCause`, and `node_id` is the broker involved. The
+    other fields give the state after the event.
     """
 
     time_ms: AnyTime

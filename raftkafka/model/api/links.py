@@ -211,8 +211,8 @@ class DescribeLinks(Request):
 
 @frozen
 class MirroredPartition:
-    """`end_offset` is the high watermark here, and `source_end_offset` the last one seen at the source. Any of the
-    numbers is -1 if it is unknown.
+    """The progress of one partition of a link. `end_offset` is the high watermark here, and `source_end_offset` the
+    last one seen at the source. Any of the numbers is -1 if it is unknown.
     """
 
     partition: PartitionIndex
@@ -223,8 +223,8 @@ class MirroredPartition:
 
 @frozen
 class MirroredTopic:
-    """`lag` counts offsets, and is -1 if that of any partition is unknown. `problem` says why the topic is stopped or
-    makes no progress.
+    """The progress of one topic of a link. `lag` counts offsets, and is -1 if that of any partition is unknown.
+    `problem` says why the topic is stopped or makes no progress.
     """
 
     name: str

@@ -24,7 +24,7 @@ class DescribeLogDirs(Request):
 
 @frozen
 class LogDirPartition:
-    """`offset_lag` is how far the log end is behind the high watermark known to this replica."""
+    """One replica's log. `offset_lag` is how far the log end is behind the high watermark known to this replica."""
 
     topic: str
     partition: PartitionIndex
@@ -34,8 +34,8 @@ class LogDirPartition:
 
 @frozen
 class DescribedLogDir:
-    """`error_code` is KAFKA_STORAGE_ERROR if the directory is offline. Total and usable bytes refer to its file system
-    and are -1 if unknown.
+    """A log directory and its replicas. `error_code` is KAFKA_STORAGE_ERROR if the directory is offline. Total and
+    usable bytes refer to its file system and are -1 if unknown.
     """
 
     error_code: ErrorCode = ErrorCode.NONE

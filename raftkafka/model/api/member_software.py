@@ -21,7 +21,7 @@ class DescribeMemberSoftware(Request):
 
 @frozen
 class MemberSoftware:
-    """`name` and `version` are reported by the client. Both are empty if it reports none."""
+    """A member's client library. `name` and `version` are reported by the client. Both are empty if it reports none."""
 
     member_id: MemberId
     name: str

@@ -42,9 +42,9 @@ class FinalState:
 
 @frozen
 class LedMirror:
-    """`mirror_epoch` is the version of the topic's mark that the leader acts on. `is_verified` means that the source is
-    known to continue this log, and `divergence` says why it does not. `problem` is the last passing failure.
-    Without `final`, `log_start_offset` is the lowest among the in-sync replicas.
+    """A leader's report on a mirrored partition. `mirror_epoch` is the version of the topic's mark that the leader acts
+    on. `is_verified` means that the source is known to continue this log, and `divergence` says why it does not.
+    `problem` is the last passing failure. Without `final`, `log_start_offset` is the lowest among the in-sync replicas.
     """
 
     topic_id: TopicId

@@ -28,8 +28,8 @@ MAX_TIMESTAMP: Final = TimestampMs(-3)
 
 @frozen
 class ListOffsetsPartition:
-    """`timestamp` is a time in milliseconds, LATEST (the high watermark), EARLIEST (the log start) or MAX_TIMESTAMP
-    (KIP-734).
+    """The offset to look up in one partition. `timestamp` is a time in milliseconds, LATEST (the high watermark),
+    EARLIEST (the log start) or MAX_TIMESTAMP (KIP-734).
     """
 
     topic_id: TopicId

@@ -37,7 +37,7 @@ class ProducePartition:
 
 @frozen
 class Produce(Request):
-    """`acks` is 0, 1 or -1 (all); `timeout_ms` bounds the wait for followers.
+    """Appends batches to partitions. `acks` is 0, 1 or -1 (all); `timeout_ms` bounds the wait for followers.
 
     Batches of a transaction need a fourth field, `transactional_id` string. The first batch in a partition adds the
     partition to the transaction (KIP-890). Kafka clients that use the older transaction protocol send
@@ -55,8 +55,8 @@ class Produce(Request):
 
 @frozen
 class ProducePartitionResponse:
-    """`base_offset` is the offset of the first record. A leadership error names the leader that this broker knows
-    (KIP-951).
+    """The result of the append to one partition. `base_offset` is the offset of the first record. A leadership error
+    names the leader that this broker knows (KIP-951).
 
     The batches of an idempotent producer are numbered. The broker checks all batches for one partition together, in
     their order, and appends none of them if it answers with one of these errors:

@@ -15,8 +15,8 @@ NO_DIRECTORY: Final = bytes(16)
 
 @frozen
 class AddRaftVoter(Request):
-    """`host` and `port` are the node's Raft listener. The node must be connected as an observer, with the given
-    directory id.
+    """Makes a node a voter. `host` and `port` are the node's Raft listener. The node must be connected as an observer,
+    with the given directory id.
     """
 
     api_key: ClassVar[int] = 80

@@ -74,7 +74,7 @@ class AlterClientQuotasResponse(Response):
 
 @frozen
 class QuotaFilter:
-    """`match_type` is a `QuotaMatch`. For an exact match, `match` is the name."""
+    """A condition on a quota's entity. `match_type` is a `QuotaMatch`. For an exact match, `match` is the name."""
 
     entity_type: Annotated[str, "`user`, `client-id` or `ip`"]
     match_type: Annotated[Int8, "0 this name, 1 the default, 2 any"]

@@ -78,7 +78,7 @@ class ListPartitionReassignments(Request):
 
 @frozen
 class OngoingReassignment:
-    """`replicas` lists all current replicas, including those being added or removed."""
+    """A partition that is moving. `replicas` lists all current replicas, including those being added or removed."""
 
     partition: AnyPartition
     replicas: tuple[AnyNode, ...]

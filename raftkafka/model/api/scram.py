@@ -54,7 +54,7 @@ class ScramDeletion:
 
 @frozen
 class ScramUpsertion:
-    """`salted_password` is the PBKDF2 hash of the password. The password itself is never sent."""
+    """A credential to set. `salted_password` is the PBKDF2 hash of the password. The password itself is never sent."""
 
     name: str
     mechanism: Int8

@@ -40,8 +40,8 @@ class AcknowledgeType(IntEnum):
 
 @frozen
 class AcknowledgementBatch:
-    """`acknowledge_types` has one byte for the whole range, or one for each offset: 0 gap, 1 accept, 2 release, 3 reject
-    or 4 renew.
+    """The acknowledgements for a range of offsets. `acknowledge_types` has one byte for the whole range, or one for
+    each offset: 0 gap, 1 accept, 2 release, 3 reject or 4 renew.
     """
 
     first_offset: Int64

@@ -21,8 +21,8 @@ UNKNOWN_TOPIC: Final = TopicId(bytes(16))
 
 @frozen
 class ShareGroupHeartbeat(Request):
-    """`member_epoch` 0 joins, and needs topic names. -1 leaves. A field that is None is unchanged. The client chooses
-    `member_id`.
+    """Joins a share group, stays in it, or leaves it. `member_epoch` 0 joins, and needs topic names. -1 leaves. A field
+    that is None is unchanged. The client chooses `member_id`.
     """
 
     api_key: ClassVar[int] = 76
@@ -36,8 +36,8 @@ class ShareGroupHeartbeat(Request):
 
 @frozen
 class ShareGroupHeartbeatResponse(Response):
-    """`assignment` is None if it is unchanged. Several members may have one partition. After UNKNOWN_MEMBER_ID or
-    FENCED_MEMBER_EPOCH, the member joins again.
+    """The member's epoch and assignment. `assignment` is None if it is unchanged. Several members may have one
+    partition. After UNKNOWN_MEMBER_ID or FENCED_MEMBER_EPOCH, the member joins again.
     """
 
     error_code: ErrorCode = ErrorCode.NONE
@@ -72,7 +72,7 @@ class DescribedShareMember:
 
 @frozen
 class DescribedShareGroup:
-    """`group_state`: Empty, Stable or Dead.
+    """A share group and its members. `group_state`: Empty, Stable or Dead.
 
     GROUP_ID_NOT_FOUND: the group does not exist, or is of another kind. MESSAGE_TOO_LARGE: the preceding groups filled
     the response; request this group separately.
@@ -103,7 +103,7 @@ class ShareOffsetsTopic:
 
 @frozen
 class ShareOffsetsGroup:
-    """`topics` None asks for all topics that the group has read or subscribed to."""
+    """A group whose offsets are wanted. `topics` None asks for all topics that the group has read or subscribed to."""
 
     group_id: GroupId
     topics: tuple[ShareOffsetsTopic, ...] | None = None

@@ -65,7 +65,7 @@ class ExchangeShareState(Request):
 
 @frozen
 class ShareStateResult:
-    """`snapshot` comes with a new claim, and is empty if the group has no start offset yet.
+    """The result for one row. `snapshot` comes with a new claim, and is empty if the group has no start offset yet.
 
     FENCED_STATE_EPOCH: the claim is void. FENCED_LEADER_EPOCH: a later leader has claimed the state.
     UNKNOWN_TOPIC_OR_PARTITION: the group does not exist, or has not subscribed to the topic.
@@ -102,8 +102,8 @@ class DescribeSharePartitions(Request):
 
 @frozen
 class UnfinishedRecords:
-    """`member_id` holds acquired records. `due_in_ms` is the time until their lock ends, or until the back-off of
-    available ones does.
+    """A range of unfinished records in the same state. `member_id` holds acquired records. `due_in_ms` is the time
+    until their lock ends, or until the back-off of available ones does.
     """
 
     first_offset: Offset

@@ -161,8 +161,8 @@ class ListTransactions(Request):
 
 @frozen
 class ListedTransaction:
-    """`transaction_state` uses Kafka's names: Empty, Ongoing, PrepareCommit, PrepareAbort, CompleteCommit,
-    CompleteAbort.
+    """One transaction in a listing. `transaction_state` uses Kafka's names: Empty, Ongoing, PrepareCommit,
+    PrepareAbort, CompleteCommit, CompleteAbort.
     """
 
     transactional_id: str

@@ -71,7 +71,7 @@ class PlannedMove:
 
 @frozen
 class BrokerLoad:
-    """`leaders` counts the partitions that prefer the broker as their leader."""
+    """What one broker holds. `leaders` counts the partitions that prefer the broker as their leader."""
 
     replicas: int = 0
     leaders: int = 0
@@ -90,8 +90,8 @@ class PlannedBroker:
 
 @frozen
 class AlterUpkeepResponse(Response):
-    """`moves` lists the first 10,000 of `move_count` partitions that change. They need `copy_count` new replicas with
-    `copy_bytes` in all; a move that only changes the preferred leader copies nothing.
+    """The plan for the request. `moves` lists the first 10,000 of `move_count` partitions that change. They need
+    `copy_count` new replicas with `copy_bytes` in all; a move that only changes the preferred leader copies nothing.
 
     BROKER_ID_NOT_REGISTERED: an unknown node. INVALID_REPLICATION_FACTOR: too few brokers would remain for a topic.
     BROKER_NOT_AVAILABLE: a broker is down, so the cluster cannot be balanced. UNSUPPORTED_VERSION: the feature level is
@@ -123,7 +123,7 @@ class DescribeUpkeep(Request):
 
 @frozen
 class LeavingBroker:
-    """`replicas` is the number that the broker still holds."""
+    """A broker that is being drained or removed. `replicas` is the number that the broker still holds."""
 
     node_id: NodeId
     replicas: int

@@ -46,8 +46,8 @@ class AlterZkSession(Request):
 
 @frozen
 class AlterZkSessionResponse(Response):
-    """`attached` is the Raft entry that attached the session to its broker. The broker waits until it has applied that
-    entry.
+    """The result of a change to a ZooKeeper session. `attached` is the Raft entry that attached the session to its
+    broker. The broker waits until it has applied that entry.
 
     RESOURCE_NOT_FOUND: the session does not exist. SASL_AUTHENTICATION_FAILED: the password is wrong. POLICY_VIOLATION:
     there are too many sessions.
@@ -59,8 +59,8 @@ class AlterZkSessionResponse(Response):
 
 @frozen
 class ChangeZnodes(Request):
-    """`cxid` identifies the change and is unique until the broker restarts. `identities` lists the client's
-    authenticated identities.
+    """A ZooKeeper client's write, forwarded to the controller. `cxid` identifies the change and is unique until the
+    broker restarts. `identities` lists the client's authenticated identities.
     """
 
     api_key: ClassVar[int] = 10_003

@@ -14,7 +14,7 @@ _HOST_NAME: Final = re.compile(r"[A-Za-z0-9_-]{1,63}(\.[A-Za-z0-9_-]{1,63})*\.?"
 
 @frozen
 class AddressLimit:
-    """`host` is an address or a host name."""
+    """The maximum number of connections from one host. `host` is an address or a host name."""
 
     host: str
     connections_max: int

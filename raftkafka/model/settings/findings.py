@@ -19,7 +19,7 @@ class Level(Enum):
 
 @frozen
 class Finding:
-    """`line` counts from 1; 0 where the file has no such line."""
+    """An error, warning or note about a settings file. `line` counts from 1; 0 where the file has no such line."""
 
     file: str
     line: int

@@ -37,8 +37,8 @@ NO_CHECKS: Final[Checks] = MappingProxyType({})
 
 
 class Reading:
-    """`settings` are usable if no finding is an error. `found` has the effective properties, overrides included, with
-    their placeholders unresolved. `changes` are notes about an upgrade.
+    """The result of reading a settings file. `settings` are usable if no finding is an error. `found` has the effective
+    properties, overrides included, with their placeholders unresolved. `changes` are notes about an upgrade.
 
     `is_elsewhere`: the node may have other files and variables than `surroundings`, so a missing one is only a warning.
     The setting that needs it then has its default. `origins` name the source of an override in messages, and `defaults`

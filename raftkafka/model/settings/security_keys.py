@@ -47,8 +47,8 @@ class Need(Enum):
 
 @frozen
 class SecurityKey:
-    """`parse` is None if no listener reads the key. `guards`: a node that missed the key would be more open than the
-    file says. `default` is for the manual.
+    """One row of the table of security keys. `parse` is None if no listener reads the key. `guards`: a node that missed
+    the key would be more open than the file says. `default` is for the manual.
     """
 
     name: str

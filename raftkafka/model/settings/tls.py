@@ -40,7 +40,7 @@ class SecurityProtocol(Enum):
 
 
 class ClientAuth(Enum):
-    """`ssl.client.auth`: whether clients present a certificate."""
+    """The values of `ssl.client.auth`: whether clients present a certificate."""
 
     NONE = "none"
     REQUESTED = "requested"

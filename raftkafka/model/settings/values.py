@@ -23,7 +23,7 @@ _KAFKAS_INTERVALS_MS: Final = {"heartbeat_interval_ms": 5_000, "assignment_inter
 
 
 class FlushPolicy(Enum):
-    """`log.flush.policy`: how durable a record is when acks=all acknowledges it.
+    """The values of `log.flush.policy`: how durable a record is when acks=all acknowledges it.
 
     GROUP: synced to the disks of the leader and of the in-sync replicas, one sync serving all batches that wait. OS: in
     the page caches (Kafka's default). INTERVAL: as OS, and synced every `log.flush.interval.ms`.
@@ -35,7 +35,7 @@ class FlushPolicy(Enum):
 
 
 class ReplicaSelector(Enum):
-    """`replica.selector.class`: from which replica a consumer with a `client_rack` reads (KIP-392).
+    """The values of `replica.selector.class`: from which replica a consumer with a `client_rack` reads (KIP-392).
 
     LEADER: from the leader. RACK_AWARE: from an in-sync one in its rack, if there is any.
     """
@@ -301,7 +301,7 @@ class AuthorizerSettings:
 
 
 class TracesExporter(Enum):
-    """`otel.traces.exporter`: where traces are sent. OTLP: to a collector, over HTTP."""
+    """The values of `otel.traces.exporter`: where traces are sent. OTLP: to a collector, over HTTP."""
 
     NONE = "none"
     OTLP = "otlp"

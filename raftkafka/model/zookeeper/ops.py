@@ -46,7 +46,7 @@ class SetData:
 
 @frozen
 class SetAcl:
-    """`version` is compared with the Stat's aversion."""
+    """Replaces the ACL of a znode. `version` is compared with the Stat's aversion."""
 
     path: str
     acl: tuple[Acl, ...]
@@ -75,7 +75,7 @@ Operation = SingleOp | Multi
 
 @frozen
 class CreateResult:
-    """`path` with the number of a sequential node; `stat` where the operation asked for it."""
+    """A created znode: `path` with the number of a sequential node; `stat` where the operation asked for it."""
 
     path: str
     stat: Stat | None = None

@@ -100,7 +100,7 @@ class RemoveWatches:
 
 @frozen
 class Auth:
-    """`auth` is `user:password` under `digest`. A refusal ends the connection."""
+    """Adds an identity to the connection. `auth` is `user:password` under `digest`. A refusal ends the connection."""
 
     scheme: str
     auth: bytes

@@ -29,8 +29,8 @@ class ConnectRequest:
 
 @frozen
 class ConnectResponse:
-    """`timeout_ms` is the negotiated timeout. NO_SESSION with no timeout means that the session expired; the connection
-    then closes.
+    """The session that a client gets. `timeout_ms` is the negotiated timeout. NO_SESSION with no timeout means that the
+    session expired; the connection then closes.
     """
 
     timeout_ms: int

@@ -52,8 +52,8 @@ class TrafficStatus:
 
 @frozen
 class ConnectionStatus:
-    """`session_id` is 0 until the session is established. `established_ms` is Unix time; `answered_ms` uses a separate
-    clock.
+    """The state and counters of one ZooKeeper connection. `session_id` is 0 until the session is established.
+    `established_ms` is Unix time; `answered_ms` uses a separate clock.
     """
 
     address: str

@@ -27,7 +27,7 @@ _QUOTAS: Final = frozenset({"users", "clients"})
 
 
 class _Part(NamedTuple):
-    """`name` is the path component; None selects all names."""
+    """One part of an entity's znode path. `name` is the path component; None selects all names."""
 
     kind: str
     name: str | None

@@ -15,7 +15,7 @@ from raftkafka.model.slices import sliced, sliced_sort, sliced_sparsely
 
 
 class Candidate(NamedTuple):
-    """`topics` are the subscribed ones that exist. Members with one subscription share one tuple.
+    """A member to assign. `topics` are the subscribed ones that exist. Members with one subscription share one tuple.
 
     `target` is the previous one. It may have partitions that no longer exist, that the member no longer subscribes to,
     or that are also in another member's target.

@@ -18,14 +18,14 @@ _END: Final = re.compile(r"[\r\n]*\Z")
 
 @frozen
 class Change:
-    """`line` counts from 1 in the original file and is 0 for an added line."""
+    """One edit of a settings file. `line` counts from 1 in the original file and is 0 for an added line."""
 
     line: int
     text: str
 
 
 class Draft:
-    """`name` identifies the file in messages. Raises ValueError if the content is not text."""
+    """A file under repair. `name` identifies the file in messages. Raises ValueError if the content is not text."""
 
     def __init__(self, name: str, content: bytes) -> None:
         self.name = name

@@ -28,7 +28,7 @@ def type_of(field: Field) -> str:
 
 
 class Printer:
-    """`pool` holds the file and its imports. `normalize` sorts imports, fields and enum values."""
+    """Prints a schema. `pool` holds the file and its imports. `normalize` sorts imports, fields and enum values."""
 
     def __init__(self, file: pb.FileDescriptorProto, pool: DescriptorPool, *, normalize: bool) -> None:
         self._file = file
