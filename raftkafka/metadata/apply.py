@@ -12,7 +12,9 @@ from dataclasses import replace
 from types import MappingProxyType
 from typing import Any, Final
 
-from raftkafka.metadata import assignments, configs, departures, election, ip_rates, mirroring, quotas, rights
+from raftkafka.metadata import election, ip_rates, quotas, rights
+from raftkafka.metadata.applying import assignments, configs, departures, mirroring
+from raftkafka.metadata.applying.draft import Draft
 from raftkafka.metadata.changes import Changes
 from raftkafka.metadata.commands import (
     AddAcl,
@@ -54,7 +56,6 @@ from raftkafka.metadata.commands import (
     TakeOffice,
     UnfenceBroker,
 )
-from raftkafka.metadata.draft import Draft
 from raftkafka.metadata.election import Log, Rules
 from raftkafka.metadata.image import Broker, Growth, Image, PartitionState, Topic
 from raftkafka.metadata.znodes import apply as znodes

@@ -6,8 +6,8 @@ import ipaddress
 from collections.abc import Mapping
 from typing import Final
 
+from raftkafka.metadata.applying.draft import Draft
 from raftkafka.metadata.commands import SetIpRate
-from raftkafka.metadata.draft import Draft
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.hosts import Address, address_of
 from raftkafka.model.ids import RaftIndex

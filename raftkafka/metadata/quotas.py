@@ -10,8 +10,8 @@ import math
 from collections.abc import Iterator, Mapping
 from typing import Final, NamedTuple
 
+from raftkafka.metadata.applying.draft import Draft
 from raftkafka.metadata.commands import AlterClientQuotas
-from raftkafka.metadata.draft import Draft
 from raftkafka.metadata.image import ANY_NAME, NO_NAME, QuotaEntity
 from raftkafka.metadata.znodes import kafka_znodes
 from raftkafka.model.errors import ErrorCode

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import Final
 
+from raftkafka.metadata.applying.draft import Draft
 from raftkafka.metadata.commands import AddAcl, RemoveAcl, SetScramCredential
-from raftkafka.metadata.draft import Draft
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.ids import RaftIndex
 from raftkafka.model.rights import (

@@ -23,7 +23,7 @@ from raftkafka.adapters.raft.journal import Journal
 from raftkafka.adapters.raft.library import COMMAND_NO_OP, COMMAND_VOTERS
 from raftkafka.adapters.raft.snapshot import Snapshot, SnapshotStore
 from raftkafka.metadata import snapshot as image_snapshot
-from raftkafka.metadata.draft import Draft
+from raftkafka.metadata.applying.draft import Draft
 from raftkafka.metadata.znodes import kafka_znodes
 from raftkafka.model.errors import ConfigurationError, StartupError
 from raftkafka.model.frozen import frozen

@@ -7,10 +7,10 @@ from types import MappingProxyType
 from typing import Final
 
 from raftkafka.adapters.system.surroundings import OsSurroundings
-from raftkafka.model.settings.findings import Finding
-from raftkafka.model.settings.lint import lint
+from raftkafka.model.settings.files.findings import Finding
+from raftkafka.model.settings.files.lint import lint
+from raftkafka.model.settings.files.reading import Reading
 from raftkafka.model.settings.load import Loaded, load
-from raftkafka.model.settings.reading import Reading
 from raftkafka.model.settings.values import Settings
 from raftkafka.security.principals import notes_on, parse_rules
 

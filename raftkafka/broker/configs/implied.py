@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from typing import Final
 
 from raftkafka.model.api.configs import ConfigType
-from raftkafka.model.settings.roles import CONTROLLER
+from raftkafka.model.settings.files.roles import CONTROLLER
 from raftkafka.model.settings.sasl import SaslSettings
 from raftkafka.model.settings.tls import TlsSettings
 from raftkafka.model.settings.values import INT64_MAX, Settings

@@ -17,11 +17,11 @@ from raftkafka.adapters.system.surroundings import OsSurroundings
 from raftkafka.cli.container.storage import stored_users
 from raftkafka.model.errors import ConfigurationError
 from raftkafka.model.frozen import frozen
-from raftkafka.model.settings import properties
-from raftkafka.model.settings.findings import Level
-from raftkafka.model.settings.java_options import JAAS_FILE, system_properties
+from raftkafka.model.settings.files import properties
+from raftkafka.model.settings.files.findings import Level
+from raftkafka.model.settings.files.java_options import JAAS_FILE, system_properties
+from raftkafka.model.settings.files.reading import OVERRIDE
 from raftkafka.model.settings.load import UnusableSettingsError
-from raftkafka.model.settings.reading import OVERRIDE
 from raftkafka.model.settings.validate import faults
 from raftkafka.model.settings.values import Settings
 from raftkafka.model.settings.variables import bitnami, defaults, guards

@@ -17,8 +17,8 @@ from raftkafka.metadata.idle_acls import why_idle
 from raftkafka.metadata.image import Image
 from raftkafka.model.errors import StartupError, StorageError
 from raftkafka.model.rights import USER_PREFIX, AclBinding, AclPermission
-from raftkafka.model.settings.findings import Finding, Level
-from raftkafka.model.settings.reading import Reading
+from raftkafka.model.settings.files.findings import Finding, Level
+from raftkafka.model.settings.files.reading import Reading
 from raftkafka.model.settings.values import Settings
 from raftkafka.security.upgraded_names import is_misspelt_subject, is_new_host, is_new_user
 

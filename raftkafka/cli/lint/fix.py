@@ -18,9 +18,9 @@ from raftkafka.adapters.system.settings_files import lint_files
 from raftkafka.cli.conflicts import one_value_each
 from raftkafka.cli.output import as_json, line, printable, say
 from raftkafka.model.frozen import frozen
-from raftkafka.model.settings.findings import Finding, Level
+from raftkafka.model.settings.files.findings import Finding, Level
+from raftkafka.model.settings.files.properties import natural_lines
 from raftkafka.model.settings.parsers import integer, listener
-from raftkafka.model.settings.properties import natural_lines
 from raftkafka.model.settings.repair import Draft, Known, Repair, repair
 
 

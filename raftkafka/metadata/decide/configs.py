@@ -11,8 +11,8 @@ from collections.abc import Iterable, Mapping
 from itertools import chain
 from typing import Final
 
+from raftkafka.metadata.applying.configs import altered, why_not_for_broker, why_not_for_topic
 from raftkafka.metadata.commands import AlterBrokerConfigs, AlterGroupConfigs, AlterTopicConfigs
-from raftkafka.metadata.configs import altered, why_not_for_broker, why_not_for_topic
 from raftkafka.metadata.decide import Decision
 from raftkafka.metadata.group_configs import GROUP_CONFIGS, GROUPS_MAX, why_not_for_group, why_too_large
 from raftkafka.metadata.image import ALL_BROKERS, Image, Topic

@@ -12,6 +12,7 @@ from collections.abc import Callable, Iterable, Mapping
 from typing import Final
 
 from raftkafka.metadata import reassignment
+from raftkafka.metadata.applying.configs import why_not_for_broker, why_not_for_topic
 from raftkafka.metadata.commands import (
     AlterBrokerConfigs,
     AlterClientQuotas,
@@ -22,7 +23,6 @@ from raftkafka.metadata.commands import (
     LeaveOffice,
     ReassignPartition,
 )
-from raftkafka.metadata.configs import why_not_for_broker, why_not_for_topic
 from raftkafka.metadata.decide.configs import why_followed
 from raftkafka.metadata.decide.elections import decide_elect_leaders
 from raftkafka.metadata.decide.new_partitions import decide_create_partitions

@@ -51,7 +51,7 @@ from raftkafka.model.zookeeper.ops import (
 from raftkafka.model.zookeeper.sessions import NO_SESSION, PASSWORD_BYTES
 
 if TYPE_CHECKING:
-    from raftkafka.metadata.draft import Draft
+    from raftkafka.metadata.applying.draft import Draft
 
 NOWHERE: Final = -1
 Result = OperationResult | SingleOp | tuple[SingleResult | SingleOp, ...]

@@ -16,8 +16,8 @@ from raftkafka.model.ids import NodeId, RaftIndex
 from raftkafka.model.zookeeper.errors import ZkError
 
 if TYPE_CHECKING:
+    from raftkafka.metadata.applying.draft import Draft
     from raftkafka.metadata.commands import LeaveOffice, TakeOffice
-    from raftkafka.metadata.draft import Draft
 
 CLUSTER_ID: Final = "/cluster/id"
 CONTROLLER: Final = "/controller"

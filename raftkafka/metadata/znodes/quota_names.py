@@ -19,7 +19,7 @@ from raftkafka.model.zookeeper.acl import OPEN_ACL
 from raftkafka.model.zookeeper.errors import ZkError
 
 if TYPE_CHECKING:
-    from raftkafka.metadata.draft import Draft
+    from raftkafka.metadata.applying.draft import Draft
 
 _DIRECTORIES: Final = ("/config/clients/", "/config/users/")
 

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from raftkafka.model.settings.kafka_key_names import NAMES
+from raftkafka.model.settings.keys.kafka_key_names import NAMES
 
 ZOOKEEPER_NOTE: Final = (
     "there is no ZooKeeper to connect to: the nodes keep the cluster's metadata themselves, with Raft; "

@@ -12,10 +12,10 @@ from types import MappingProxyType
 from raftkafka.model.errors import ConfigurationError
 from raftkafka.model.escaping import shell_command
 from raftkafka.model.frozen import frozen
-from raftkafka.model.settings.findings import Finding, Level
-from raftkafka.model.settings.reading import NO_CHECKS, Checks, Reading
-from raftkafka.model.settings.recognition import is_known, nearest
-from raftkafka.model.settings.surroundings import NOTHING, Surroundings
+from raftkafka.model.settings.files.findings import Finding, Level
+from raftkafka.model.settings.files.reading import NO_CHECKS, Checks, Reading
+from raftkafka.model.settings.files.recognition import is_known, nearest
+from raftkafka.model.settings.files.surroundings import NOTHING, Surroundings
 from raftkafka.model.settings.values import Settings
 
 __all__ = ["Loaded", "UnusableSettingsError", "is_known", "load", "nearest"]

@@ -12,9 +12,9 @@ from collections.abc import Iterator, Mapping
 from pathlib import PurePosixPath
 from typing import Final
 
+from raftkafka.model.settings.files.properties import scan
+from raftkafka.model.settings.files.surroundings import Surroundings, UnavailableError
 from raftkafka.model.settings.parsers import split_list
-from raftkafka.model.settings.properties import scan
-from raftkafka.model.settings.surroundings import Surroundings, UnavailableError
 from raftkafka.model.text_files import text_of
 
 PROVIDERS: Final = "config.providers"

@@ -11,9 +11,10 @@ from enum import Enum
 from typing import Final
 
 from raftkafka.model.frozen import frozen
-from raftkafka.model.settings import logins, tls
+from raftkafka.model.settings import tls
 from raftkafka.model.settings.keys import BY_NAME
 from raftkafka.model.settings.parsers import Parser
+from raftkafka.model.settings.security import logins
 
 
 class Fate(Enum):

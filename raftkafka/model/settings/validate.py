@@ -13,7 +13,7 @@ from itertools import combinations
 
 from raftkafka.model.errors import ConfigurationError
 from raftkafka.model.frozen import frozen
-from raftkafka.model.settings import consumer_groups
+from raftkafka.model.settings.keys import consumer_groups
 from raftkafka.model.settings.sasl import PLAIN
 from raftkafka.model.settings.tls import ClientAuth, TlsSettings
 from raftkafka.model.settings.values import Listener, Settings

@@ -11,7 +11,8 @@ from raftkafka.adapters.raft.voters import Quorum
 from raftkafka.broker.controller import returning_voters
 from raftkafka.broker.controller.absences import Absences
 from raftkafka.broker.controller.returning_voters import Step
-from raftkafka.metadata import departures, moves, reassignment
+from raftkafka.metadata import moves, reassignment
+from raftkafka.metadata.applying import departures
 from raftkafka.metadata.balancing.layout import Layout
 from raftkafka.metadata.decide import upkeep
 from tests.simulation.detection import Bug, Hunts

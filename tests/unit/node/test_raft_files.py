@@ -18,7 +18,7 @@ from raftkafka.adapters.raft.library import COMMAND_NO_OP, COMMAND_VOTERS
 from raftkafka.adapters.raft.snapshot import Snapshot, SnapshotStore
 from raftkafka.adapters.raft.voters import encode
 from raftkafka.metadata import snapshot as image_snapshot
-from raftkafka.metadata.draft import Draft
+from raftkafka.metadata.applying.draft import Draft
 from raftkafka.metadata.image import Image
 from raftkafka.model.errors import ConfigurationError, StartupError
 from raftkafka.model.features import SUPPORTED

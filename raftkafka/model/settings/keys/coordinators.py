@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from typing import Final
 
-from raftkafka.model.settings import consumer_groups, parsers, share_groups
+from raftkafka.model.settings import parsers
+from raftkafka.model.settings.keys import consumer_groups, share_groups
 from raftkafka.model.settings.keys.key import COUNT, MINUTE_MS, MS, Key, row
 from raftkafka.model.settings.parsers import Parser, duration, integer
 

@@ -9,7 +9,7 @@ import re
 from typing import Final
 
 from raftkafka.model.frozen import frozen
-from raftkafka.model.settings.properties import Property, scan
+from raftkafka.model.settings.files.properties import Property, scan
 from raftkafka.model.text_files import decode
 
 _LINE: Final = re.compile(r"[^\r\n]*(?:\r\n|\r|\n|$)")

@@ -7,8 +7,8 @@ from __future__ import annotations
 
 from typing import Final
 
+from raftkafka.model.settings.files.recognition import is_known, similar
 from raftkafka.model.settings.keys import BY_NAME
-from raftkafka.model.settings.recognition import is_known, similar
 from raftkafka.model.settings.repair.draft import Draft
 
 _LIKENESS: Final = 0.9

@@ -10,9 +10,9 @@ from collections.abc import Iterator, Mapping
 from typing import Final
 
 from raftkafka.model.errors import ConfigurationError
-from raftkafka.model.settings import jaas, server_jaas
-from raftkafka.model.settings.key_forms import PREFIX
-from raftkafka.model.settings.surroundings import Surroundings
+from raftkafka.model.settings.files.surroundings import Surroundings
+from raftkafka.model.settings.security import jaas, server_jaas
+from raftkafka.model.settings.security.key_forms import PREFIX
 from raftkafka.model.settings.variables.translation import Value, content_of
 
 CONFIG_DIRECTORIES: Final = ("/bitnami/kafka/config", "/opt/bitnami/kafka/config")

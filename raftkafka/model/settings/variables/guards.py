@@ -10,10 +10,10 @@ from collections.abc import Mapping
 from typing import Final
 
 from raftkafka.model.errors import ConfigurationError
-from raftkafka.model.settings.java_options import system_properties
+from raftkafka.model.settings.files.java_options import system_properties
+from raftkafka.model.settings.files.recognition import similar
 from raftkafka.model.settings.kafka_keys import UNENFORCED
-from raftkafka.model.settings.key_forms import is_about_security
-from raftkafka.model.settings.recognition import similar
+from raftkafka.model.settings.security.key_forms import is_about_security
 from raftkafka.model.settings.variables.defaults import protocols_of
 from raftkafka.model.settings.variables.translation import PROTOCOLS, Value
 

@@ -12,10 +12,10 @@ from typing import Final
 
 from raftkafka.model.errors import ConfigurationError
 from raftkafka.model.frozen import frozen
-from raftkafka.model.settings import properties
-from raftkafka.model.settings.key_forms import PREFIX, is_about_security
-from raftkafka.model.settings.recognition import is_known
-from raftkafka.model.settings.surroundings import Surroundings
+from raftkafka.model.settings.files import properties
+from raftkafka.model.settings.files.recognition import is_known
+from raftkafka.model.settings.files.surroundings import Surroundings
+from raftkafka.model.settings.security.key_forms import PREFIX, is_about_security
 from raftkafka.model.text_files import text_of
 
 PROTOCOLS: Final = "listener.security.protocol.map"

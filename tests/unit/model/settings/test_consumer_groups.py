@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
-from raftkafka.model.settings.findings import Level
+from raftkafka.model.settings.files.findings import Level
+from raftkafka.model.settings.files.reading import Reading
 from raftkafka.model.settings.keys import KEYS
-from raftkafka.model.settings.reading import Reading
 from raftkafka.model.settings.values import ConsumerGroupSettings
 
 PACKAGE = "org.apache.kafka.coordinator.group.assignor"

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from raftkafka.model.settings.lint import Level, lint
+from raftkafka.model.settings.files.lint import Level, lint
 
 
 @pytest.mark.parametrize(

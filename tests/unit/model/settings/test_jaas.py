@@ -3,8 +3,8 @@
 import pytest
 
 from raftkafka.model.errors import ConfigurationError
-from raftkafka.model.settings import jaas
-from raftkafka.model.settings.java_options import jaas_path, system_properties
+from raftkafka.model.settings.files.java_options import jaas_path, system_properties
+from raftkafka.model.settings.security import jaas
 
 FILE = '// für alle\nKafkaServer {\n  Plain required\n  user_ann="grün"\n  user_bob="${bob}";\n};\nEmpty { };\n'
 

@@ -7,7 +7,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from raftkafka.model.errors import ConfigurationError
-from raftkafka.model.settings.properties import parse
+from raftkafka.model.settings.files.properties import parse
 
 
 def pairs(text: str) -> list[tuple[str, str, int]]:

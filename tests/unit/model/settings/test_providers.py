@@ -3,8 +3,8 @@
 import pytest
 
 from raftkafka.adapters.system.surroundings import OsSurroundings
+from raftkafka.model.settings.files.surroundings import GivenSurroundings, UnavailableError
 from raftkafka.model.settings.providers import Providers
-from raftkafka.model.settings.surroundings import GivenSurroundings, UnavailableError
 
 PACKAGE = "org.apache.kafka.common.config.provider"
 DECLARED = {

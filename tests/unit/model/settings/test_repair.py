@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from raftkafka.model.settings.lint import Level, lint
+from raftkafka.model.settings.files.lint import Level, lint
 from raftkafka.model.settings.load import load
 from raftkafka.model.settings.repair import Draft, Known, Repair, repair
 from raftkafka.model.settings.values import Settings

@@ -5,16 +5,17 @@ import pytest
 from raftkafka.adapters.system.settings_files import lint_files
 from raftkafka.broker.configs.view import ConfigView
 from raftkafka.metadata.image import Image
-from raftkafka.model.settings import logins, tls
+from raftkafka.model.settings import tls
 from raftkafka.model.settings.dynamic import not_dynamic
-from raftkafka.model.settings.findings import Level
+from raftkafka.model.settings.files.findings import Level
+from raftkafka.model.settings.files.lint import lint
+from raftkafka.model.settings.files.reading import Reading
+from raftkafka.model.settings.files.surroundings import GivenSurroundings
 from raftkafka.model.settings.keys import BY_NAME
-from raftkafka.model.settings.lint import lint
 from raftkafka.model.settings.load import UnusableSettingsError, load
-from raftkafka.model.settings.reading import Reading
 from raftkafka.model.settings.repair import Known, repair
+from raftkafka.model.settings.security import logins
 from raftkafka.model.settings.security_keys import SECURITY_KEYS, Fate, Scope
-from raftkafka.model.settings.surroundings import GivenSurroundings
 
 KAFKA = "org.apache.kafka.common.security"
 OWN = "listener.name.client."

@@ -2,9 +2,9 @@
 
 import pytest
 
-from raftkafka.model.settings.lint import Level, lint
+from raftkafka.model.settings.files.lint import Level, lint
+from raftkafka.model.settings.files.surroundings import GivenSurroundings
 from raftkafka.model.settings.load import UnusableSettingsError, load
-from raftkafka.model.settings.surroundings import GivenSurroundings
 
 PLAIN = "org.apache.kafka.common.security.plain.PlainLoginModule required"
 SCRAM = "org.apache.kafka.common.security.scram.ScramLoginModule required"

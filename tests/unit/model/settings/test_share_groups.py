@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import pytest
 
-from raftkafka.model.settings.findings import Level
+from raftkafka.model.settings.files.findings import Level
+from raftkafka.model.settings.files.reading import Reading
 from raftkafka.model.settings.kafka_keys import UNUSED
-from raftkafka.model.settings.reading import Reading
-from raftkafka.model.settings.share_groups import ROWS
+from raftkafka.model.settings.keys.share_groups import ROWS
 from raftkafka.model.settings.values import ShareGroupSettings
 
 

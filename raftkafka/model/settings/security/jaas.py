@@ -12,8 +12,8 @@ from typing import Final
 
 from raftkafka.model.errors import ConfigurationError
 from raftkafka.model.frozen import frozen
-from raftkafka.model.settings.jaas_tokens import END, WORD, Token, tokens_of
-from raftkafka.model.settings.java_options import expanded
+from raftkafka.model.settings.files.java_options import expanded
+from raftkafka.model.settings.security.jaas_tokens import END, WORD, Token, tokens_of
 from raftkafka.model.text_files import text_of
 
 _FLAGS: Final = ("required", "requisite", "sufficient", "optional")

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from raftkafka.metadata.draft import Draft
+from raftkafka.metadata.applying.draft import Draft
 from raftkafka.metadata.znodes.kafka_znodes import broker_configs_path
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.features import UPKEEP

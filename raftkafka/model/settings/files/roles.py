@@ -12,9 +12,9 @@ from typing import Final, TypeVar
 
 from raftkafka.model.api.broker_lifecycle import CONTROLLER_ONLY
 from raftkafka.model.settings import parsers
-from raftkafka.model.settings.lookup import Keys
-from raftkafka.model.settings.protocols import ListenerSecurity
 from raftkafka.model.settings.sasl import SaslSettings
+from raftkafka.model.settings.security.lookup import Keys
+from raftkafka.model.settings.security.protocols import ListenerSecurity
 from raftkafka.model.settings.tls import SecurityProtocol
 from raftkafka.model.settings.validate import controller_listener, is_every_interface, is_loopback
 from raftkafka.model.settings.values import Listener, Settings

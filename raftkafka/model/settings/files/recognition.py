@@ -7,10 +7,10 @@ from collections.abc import Iterable
 from typing import Final
 
 from raftkafka.model.settings import kafka_keys
-from raftkafka.model.settings.key_forms import PREFIX, form_of
 from raftkafka.model.settings.keys import BY_NAME
 from raftkafka.model.settings.providers import is_provider_key
 from raftkafka.model.settings.sasl import MECHANISMS
+from raftkafka.model.settings.security.key_forms import PREFIX, form_of
 from raftkafka.model.settings.security_keys import SECURITY_KEYS
 
 SHAPING: Final = frozenset(

@@ -9,9 +9,10 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Final
 
-from raftkafka.metadata import assignments, election
+from raftkafka.metadata import election
+from raftkafka.metadata.applying import assignments
+from raftkafka.metadata.applying.draft import Draft
 from raftkafka.metadata.commands import AlterBrokerConfigs, AlterGroupConfigs, AlterTopicConfigs, SetDefaults
-from raftkafka.metadata.draft import Draft
 from raftkafka.metadata.election import MIN_INSYNC_CONFIG, UNCLEAN_CONFIG, Rules
 from raftkafka.metadata.group_configs import GROUPS_MAX, why_too_large
 from raftkafka.metadata.image import ALL_BROKERS, Defaults, Topic

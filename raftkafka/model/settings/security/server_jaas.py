@@ -14,12 +14,14 @@ from typing import Any, Final
 
 from raftkafka.model.errors import ConfigurationError
 from raftkafka.model.frozen import frozen
-from raftkafka.model.settings import jaas, java_options, tls
-from raftkafka.model.settings.findings import Finding, Level
-from raftkafka.model.settings.jaas import LoginModule
-from raftkafka.model.settings.logins import PACKAGE
-from raftkafka.model.settings.lookup import Keys, Lookup
+from raftkafka.model.settings import tls
+from raftkafka.model.settings.files import java_options
+from raftkafka.model.settings.files.findings import Finding, Level
 from raftkafka.model.settings.sasl import OAUTHBEARER, PLAIN
+from raftkafka.model.settings.security import jaas
+from raftkafka.model.settings.security.jaas import LoginModule
+from raftkafka.model.settings.security.logins import PACKAGE
+from raftkafka.model.settings.security.lookup import Keys, Lookup
 
 KEY: Final = "sasl.jaas.config"
 SECTION: Final = "KafkaServer"

@@ -13,15 +13,15 @@ from typing import Any, Final
 
 from raftkafka.model.errors import ConfigurationError
 from raftkafka.model.settings import kafka_keys, parsers
-from raftkafka.model.settings.findings import Finding, Level
+from raftkafka.model.settings.files.findings import Finding, Level
+from raftkafka.model.settings.files.properties import Property, natural_lines, scan
+from raftkafka.model.settings.files.recognition import is_read, nearest, note_on
+from raftkafka.model.settings.files.roles import with_roles
+from raftkafka.model.settings.files.surroundings import NOTHING, Surroundings, UnavailableError
 from raftkafka.model.settings.keys import KEYS
 from raftkafka.model.settings.keys.key import Key
-from raftkafka.model.settings.properties import Property, natural_lines, scan
 from raftkafka.model.settings.providers import Providers, has_placeholder
-from raftkafka.model.settings.recognition import is_read, nearest, note_on
-from raftkafka.model.settings.roles import with_roles
 from raftkafka.model.settings.security_keys import is_secret
-from raftkafka.model.settings.surroundings import NOTHING, Surroundings, UnavailableError
 from raftkafka.model.settings.validate import advise, faults
 from raftkafka.model.settings.values import Settings
 from raftkafka.model.text_files import TextFile, as_latin_1, decode, has_foreign_bytes

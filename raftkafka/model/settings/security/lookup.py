@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, Protocol
 
-from raftkafka.model.settings.findings import Finding
-from raftkafka.model.settings.key_forms import forms_read
+from raftkafka.model.settings.files.findings import Finding
+from raftkafka.model.settings.files.properties import Property
+from raftkafka.model.settings.files.surroundings import Surroundings
 from raftkafka.model.settings.parsers import Parser
-from raftkafka.model.settings.properties import Property
+from raftkafka.model.settings.security.key_forms import forms_read
 from raftkafka.model.settings.security_keys import SECURITY_KEYS, Need, Scope, SecurityKey
-from raftkafka.model.settings.surroundings import Surroundings
 from raftkafka.model.settings.tls import SecurityProtocol
 
 

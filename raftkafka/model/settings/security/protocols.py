@@ -10,13 +10,13 @@ from __future__ import annotations
 from typing import Final
 
 from raftkafka.model.settings import parsers
-from raftkafka.model.settings.lookup import Keys, Lookup
 from raftkafka.model.settings.sasl import OAUTHBEARER, PLAIN, OAuthSettings, SaslSettings
+from raftkafka.model.settings.security.lookup import Keys, Lookup
+from raftkafka.model.settings.security.server_jaas import Entry, ServerJaas
+from raftkafka.model.settings.security.unread import account_for_java_options, account_for_unread
+from raftkafka.model.settings.security.upgrade import report_changes
 from raftkafka.model.settings.security_keys import SECURITY_KEYS, Fate
-from raftkafka.model.settings.server_jaas import Entry, ServerJaas
 from raftkafka.model.settings.tls import ClientAuth, SecurityProtocol, TlsSettings, conflicts, tls_of
-from raftkafka.model.settings.unread import account_for_java_options, account_for_unread
-from raftkafka.model.settings.upgrade import report_changes
 
 _MAP: Final = "listener.security.protocol.map"
 _MECHANISMS: Final = "sasl.enabled.mechanisms"

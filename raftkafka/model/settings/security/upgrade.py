@@ -9,9 +9,9 @@ import math
 from collections.abc import Sequence
 from typing import Final
 
-from raftkafka.model.settings.key_forms import Form, form_of, forms_read
-from raftkafka.model.settings.lookup import Keys, Lookup
 from raftkafka.model.settings.sasl import PLAIN
+from raftkafka.model.settings.security.key_forms import Form, form_of, forms_read
+from raftkafka.model.settings.security.lookup import Keys, Lookup
 from raftkafka.model.settings.security_keys import SECURITY_KEYS, Fate
 
 _CLIENT_AUTH: Final = "ssl.client.auth"

@@ -11,11 +11,11 @@ from collections.abc import Iterable, Sequence, Set
 from typing import Final
 
 from raftkafka.model.frozen import frozen
-from raftkafka.model.settings.java_options import system_properties
-from raftkafka.model.settings.key_forms import PREFIX, Form, form_of, forms_read
+from raftkafka.model.settings.files.java_options import system_properties
 from raftkafka.model.settings.keys import BY_NAME
-from raftkafka.model.settings.lookup import Keys, Lookup
 from raftkafka.model.settings.sasl import MECHANISMS
+from raftkafka.model.settings.security.key_forms import PREFIX, Form, form_of, forms_read
+from raftkafka.model.settings.security.lookup import Keys, Lookup
 from raftkafka.model.settings.security_keys import Fate, Need, Scope
 
 _KAFKAS_MECHANISMS: Final = (*MECHANISMS, "GSSAPI")

@@ -9,8 +9,8 @@ from __future__ import annotations
 from dataclasses import replace
 
 from raftkafka.metadata import election, reassignment
+from raftkafka.metadata.applying.draft import Draft
 from raftkafka.metadata.commands import AddPartitions, ElectUncleanLeader, ReassignPartition
-from raftkafka.metadata.draft import Draft
 from raftkafka.metadata.election import Rules
 from raftkafka.metadata.history import event_of, is_worth_remembering, remembered
 from raftkafka.metadata.image import Event, PartitionState

@@ -10,8 +10,8 @@ from dataclasses import replace
 from types import MappingProxyType
 from typing import TypeVar
 
+from raftkafka.metadata.applying.draft import Draft
 from raftkafka.metadata.commands import NoteCopiedRights, RemoveLink, SetLink, SetMirror, SkipProducerIds
-from raftkafka.metadata.draft import Draft
 from raftkafka.metadata.image import Topic
 from raftkafka.metadata.links import NO_RANGE, NOTHING_COPIED, CopiedRights, Mirror
 from raftkafka.model.api.links import LinkState

@@ -12,12 +12,12 @@ from types import MappingProxyType
 from typing import Final
 
 from raftkafka.model.frozen import frozen
-from raftkafka.model.settings.findings import Finding, Level
+from raftkafka.model.settings.files.findings import Finding, Level
+from raftkafka.model.settings.files.properties import Property
+from raftkafka.model.settings.files.reading import NO_CHECKS, Checks, Reading
+from raftkafka.model.settings.files.surroundings import NOTHING, Surroundings
 from raftkafka.model.settings.parsers import split_list
-from raftkafka.model.settings.properties import Property
 from raftkafka.model.settings.providers import has_placeholder
-from raftkafka.model.settings.reading import NO_CHECKS, Checks, Reading
-from raftkafka.model.settings.surroundings import NOTHING, Surroundings
 from raftkafka.model.settings.values import Settings
 
 __all__ = ["Finding", "Level", "lint"]
