@@ -48,8 +48,6 @@ class RequestContext:
     """Closes the connection at once, and logs the reason."""
     fetch_account: FetchAccount | None = None
     """Set by the first Fetch. The connection closes it."""
-    takes_regions: bool = False
-    """Whether the connection sends records straight from their files. Otherwise a fetch reads them into memory."""
     pace: ConsumerPace | None = None
     """Set while a librdkafka consumer reads a backlog."""
     why_not_read: Callable[[RequestContext, str], ErrorCode] | None = None

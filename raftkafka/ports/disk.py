@@ -11,7 +11,6 @@ from collections.abc import Awaitable, Callable, Sequence
 from typing import Protocol
 
 from raftkafka.model.errors import StorageError
-from raftkafka.model.file_region import FileRegion
 
 Bytes = bytes | bytearray | memoryview
 
@@ -68,13 +67,11 @@ class File(Protocol):
     def close(self) -> None: ...
 
 
-Stretch = tuple[File, int, int, bytes, bool]
-"""A part of a file that begins with a batch: file, position, size, the rules of `storage.read.runs.rules_of`, and whether the
-caller needs bytes. If not, it accepts a region of the file.
-"""
+Stretch = tuple[File, int, int, bytes]
+"""A part of a file that begins with a batch: file, position, size, and the rules of `storage.read.runs.rules_of`."""
 
-RunRead = tuple[Run, bytes | FileRegion] | StorageError
-"""A run with its region, or with bytes that begin with it. Bytes beyond the run have no meaning."""
+RunRead = tuple[Run, bytes]
+"""A run, and the bytes in which it was verified."""
 
 
 class Lock(Protocol):
@@ -190,10 +187,10 @@ class Disk(Protocol):
         """`File.read`, off the loop."""
         ...
 
-    async def read_runs(self, stretches: Sequence[Stretch]) -> list[RunRead]:
+    def read_runs(self, stretches: Sequence[Stretch]) -> Awaitable[list[RunRead | StorageError]]:
         """Read and verify the run at the start of each stretch, off the loop. The files may be closed meanwhile."""
         ...
 
-    def read_cached_runs(self, stretches: Sequence[Stretch]) -> list[RunRead | None]:
-        """As `read_runs`, on the loop. None stands for a stretch that may not be in the page cache."""
+    def read_cached_run(self, file: File, position: int, size: int, rules: bytes) -> RunRead | None:
+        """Read and verify the run of one stretch, on the loop. None if it is not in the page cache."""
         ...

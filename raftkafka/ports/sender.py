@@ -8,13 +8,11 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import Protocol
 
-from raftkafka.model.file_region import FileRegion
-
-FramePart = bytes | bytearray | memoryview | FileRegion
+FramePart = bytes | bytearray | memoryview
 
 Progress = Callable[[int, Exception | None], None]
 """Called on the loop with the bytes that are still unsent, and with the failure if there is one. The last call has 0
-bytes or a failure: an `OSError` of the socket, or a `StorageError` of a region.
+bytes or a failure of the socket.
 """
 
 
@@ -32,20 +30,3 @@ class Sender(Protocol):
             OSError: no descriptor or thread is available, and nothing is sent.
         """
         ...
-
-
-class SendGroup(Protocol):
-    """Up to 64 small messages, each for another socket. A thread tries each socket once."""
-
-    @property
-    def add(self) -> Callable[[int, bytes], None]:
-        """Takes a socket's descriptor and its message. Raises `OSError` if no descriptor is available."""
-        ...
-
-    def start(self, done: Callable[[list[bytes]], None]) -> None:
-        """`done` gets the unsent rest of each message, on the loop. Until then, the sockets must not be written to."""
-        ...
-
-
-class GroupMember(Protocol):
-    def on_group_sent(self, rest: bytes) -> None: ...

@@ -12,12 +12,10 @@ import posixpath
 import zlib
 from collections.abc import Callable, Sequence
 from random import Random
-from typing import Any
 
-from raftkafka.compiled import COMPILED
 from raftkafka.model.errors import DiskFullError, StartupError, StorageError, SyncFailedError
 from raftkafka.ports.disk import Bytes, File, RunRead, Stretch
-from raftkafka.storage.read.runs import sound_run, sound_run_in_python
+from raftkafka.storage.read.runs import verified
 from tests.simulation.loop import Incarnation
 from tests.sync_then import SyncsThen
 
@@ -517,30 +515,24 @@ class ProcessDisk(SyncsThen):
         await asyncio.sleep(self.host.random.uniform(0.0002, 0.004))
         return bytes(file.inode.content[position : position + count])
 
-    async def read_runs(self, stretches: Sequence[Stretch]) -> list[RunRead]:
+    async def read_runs(self, stretches: Sequence[Stretch]) -> list[RunRead | StorageError]:
         """All stretches share the wait of the first. Like a real disk, it reads files that were closed meanwhile."""
-        reads: list[RunRead] = []
-        for file, position, size, rules, _ in stretches:
+        reads: list[RunRead | StorageError] = []
+        for file, position, size, rules in stretches:
             assert isinstance(file, SimFile)
             try:
                 if reads:
                     chunk = bytes(file.inode.content[position : position + size])
                 else:
                     chunk = await self.read_cold(file, position, size)
-                reads.append((_sound_run(chunk, rules), chunk))
+                reads.append(verified(chunk, rules))
             except StorageError as error:
                 reads.append(error)
         return reads
 
-    def read_cached_runs(self, stretches: Sequence[Stretch]) -> list[RunRead | None]:
-        reads: list[RunRead | None] = []
-        for file, position, size, rules, _ in stretches:
-            try:
-                chunk = file.read_cached(position, size)
-                reads.append(None if chunk is None else (_sound_run(chunk, rules), bytes(chunk)))
-            except StorageError as error:
-                reads.append(error)
-        return reads
+    def read_cached_run(self, file: File, position: int, size: int, rules: bytes) -> RunRead | None:
+        chunk = file.read_cached(position, size)
+        return None if chunk is None else verified(chunk, rules)
 
     def _fail_perhaps(self, path: str, inode: Inode | None = None) -> None:
         if self.host.sync_failures and self.host.is_failing(path):
@@ -559,10 +551,6 @@ class ProcessDisk(SyncsThen):
                 directory = posixpath.dirname(directory)
                 wanted[directory] = None
         return list(wanted)
-
-
-def _sound_run(chunk: Bytes, rules: Any) -> Any:
-    return (sound_run if COMPILED.get() else sound_run_in_python)(chunk, rules)
 
 
 def _parts(path: str) -> list[str]:

@@ -25,7 +25,7 @@ import aiofiles
 
 from raftkafka.adapters.disk.device_sync import sync_fully
 from raftkafka.adapters.disk.open_files import NO_DESCRIPTOR, REMEDY, OpenFiles, SpareDescriptor
-from raftkafka.adapters.disk.run_reading import RunReader
+from raftkafka.adapters.disk.run_reading import RunReading, read_cached_run
 from raftkafka.adapters.disk.sync_threads import SyncThreads, ThreadWork, sync_files
 from raftkafka.adapters.system.forks import forget_in_child
 from raftkafka.model.errors import DiskFullError, NoDescriptorError, StartupError, StorageError, SyncFailedError
@@ -104,7 +104,6 @@ class OsFile:
         "_synced",
         "descriptor",
         "size",
-        "truncated",
     )
 
     def __init__(self, disk: OsDisk, path: str, fd: int, status: os.stat_result, *, new: bool) -> None:
@@ -119,8 +118,6 @@ class OsFile:
         self._nowait_works = _KNOWS_NOWAIT
         self._in_use = 0
         self._closed = False
-        self.truncated = bytearray(1)
-        """Set, and replaced, before the file shrinks. Regions keep the flag that was current when they were made."""
 
     @property
     def path(self) -> str:
@@ -237,9 +234,6 @@ class OsFile:
         fd = self.descriptor if self.descriptor >= 0 else self._opened()
         with _failures("truncate", self._path):
             before = os.fstat(fd)
-            if size < before.st_size:
-                self.truncated[0] = 1
-                self.truncated = bytearray(1)
             os.ftruncate(fd, size)
             if before.st_size == size:
                 # Only reserved space was released. Keep the mtime: retention uses it for records without timestamps.
@@ -272,8 +266,6 @@ class OsFile:
         if self._closed and not self._in_use:
             raise StorageError(f"{self._path} is closed")
         fd = self.descriptor if self.descriptor >= 0 else self._opened()
-        if not self._in_use:
-            self._disk.open_files.hold_began()
         self._in_use += 1
         return fd
 
@@ -330,7 +322,7 @@ class OsDisk:
         self._threads = threads
         self._pool = self._new_pool()
         self._syncs = SyncThreads(threads)
-        self._readers = RunReader(threads)
+        self._readers = SyncThreads(threads, compiled=False)
         self._unsynced_directories: set[str] = set()
         forget_in_child(self)
 
@@ -543,17 +535,10 @@ class OsDisk:
         finally:
             file.let_go()
 
-    async def read_runs(self, stretches: Sequence[Stretch]) -> list[RunRead]:
-        return await self._readers.read(self._within_room(stretches))
+    def read_runs(self, stretches: Sequence[Stretch]) -> Awaitable[list[RunRead | StorageError]]:
+        return RunReading(stretches, self._readers).result
 
-    def read_cached_runs(self, stretches: Sequence[Stretch]) -> list[RunRead | None]:
-        return self._readers.read_cached(self._within_room(stretches))
-
-    def _within_room(self, stretches: Sequence[Stretch]) -> Sequence[Stretch]:
-        room = self.open_files.room_for_regions
-        if room >= len(stretches):
-            return stretches
-        return [(*each[:4], each[4] or at >= room) for at, each in enumerate(stretches)]
+    read_cached_run = staticmethod(read_cached_run)
 
     def close(self) -> None:
         """Stop the threads after they finish their work."""
@@ -564,7 +549,7 @@ class OsDisk:
 
     def close_descriptor(self, fd: int, size_bytes: int) -> None:
         if size_bytes >= CLOSE_OFF_LOOP_BYTES:
-            with contextlib.suppress(RuntimeError):  # a region may outlive the pool
+            with contextlib.suppress(RuntimeError):  # a read may outlive the pool
                 self._pool.submit(os.close, fd)
                 return
         os.close(fd)

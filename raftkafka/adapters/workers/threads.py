@@ -1,4 +1,4 @@
-"""The threads that run the compiled jobs of an event loop: they verify and send bytes without the GIL (ADR 41).
+"""The threads that run the compiled jobs of an event loop: they read and send bytes without the GIL (ADR 41).
 
 Layer 4. The loop owns its pool through the reader that it has registered, so the threads stop when the loop closes. A
 caller therefore asks `workers` each time and does not keep the pool. A forked child starts a pool of its own.
@@ -20,7 +20,7 @@ if IS_COMPILED:
     from raftkafka.compiled.io._workers import Threads
 
 THREADS_MIN: Final = 2
-"""Even on one core, a job that waits for the device must not stop all others."""
+"""Even on one core, one long read must not stop all others."""
 THREADS_MAX: Final = 8
 
 
@@ -49,21 +49,20 @@ class Workers:
             ended[0]()
 
 
-_pools: WeakValueDictionary[tuple[int, bool], Workers] = WeakValueDictionary()
-"""By the id of the loop, which the pool keeps alive, and by `is_quick`."""
+_pools: WeakValueDictionary[int, Workers] = WeakValueDictionary()
+"""By the id of the loop, which the pool keeps alive."""
 os.register_at_fork(after_in_child=_pools.clear)
 
 
-def workers(*, is_quick: bool = False) -> Workers:
-    """The pool of the running loop. It needs IS_COMPILED. Quick jobs never read a file, and have a thread of their own,
-    so that they do not wait for a device.
+def workers() -> Workers:
+    """The pool of the running loop. It needs IS_COMPILED.
 
     Raises:
         OSError: the process has no descriptors left for a new pool.
     """
     loop = asyncio.get_running_loop()
-    pool = _pools.get((id(loop), is_quick))
+    pool = _pools.get(id(loop))
     if pool is None:
-        threads = 1 if is_quick else min(max(usable_cores(), THREADS_MIN), THREADS_MAX)
-        pool = _pools[id(loop), is_quick] = Workers(loop, threads)
+        threads = min(max(usable_cores(), THREADS_MIN), THREADS_MAX)
+        pool = _pools[id(loop)] = Workers(loop, threads)
     return pool

@@ -10,7 +10,7 @@ from typing import Final
 
 from raftkafka.broker.fetch.checks import FetchChecks, aborted_in, respond
 from raftkafka.broker.fetch.memory import Reservation
-from raftkafka.broker.fetch.records import GROUP_READS, Deferred, trimmed
+from raftkafka.broker.fetch.records import GROUP_READS, Deferred
 from raftkafka.broker.fetch.session import FetchRow, FetchSession
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.replication.throttle import ReplicaThrottle
@@ -20,10 +20,7 @@ from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode, StorageError
 from raftkafka.model.ids import NO_OFFSET, Offset
 from raftkafka.model.slices import sliced_sparsely
-from raftkafka.storage.read.planned_read import ReadResult, read_off_loop, read_on_loop
-
-ON_LOOP_BYTES: Final = 2 << 20
-"""Verifying this much takes the event loop about as long as the switches to a thread and back."""
+from raftkafka.storage.read.planned_read import ReadResult, read_off_loop
 
 _NONE: Final = ErrorCode.NONE
 
@@ -76,12 +73,7 @@ class FetchAnswer:
         self.max_wait_s = request.max_wait_ms / 1000
 
     def needs_threads(self) -> bool:
-        """Do the deferred reads now if they are short and cached. If any is left, `answer_deferred` gives the response."""
-        deferred = self._deferred
-        if deferred and self._held_bytes <= ON_LOOP_BYTES and len(deferred) <= GROUP_READS:
-            read_on_loop([each.planned for each in deferred if each.planned is not None])
-            self._deferred = [each for each in deferred if not self._accept(each)]
-            self.reservation.shrink(self._held_bytes)
+        """Whether `answer_deferred` must give the response, instead of `answer`."""
         return bool(self._deferred)
 
     def discard(self) -> None:
@@ -97,10 +89,8 @@ class FetchAnswer:
 
     def _entry(self, partition: Partition, wanted: FetchPartition, read: ReadResult) -> FetchPartitionResponse:
         records = read.records
-        size = held_bytes = len(records)
-        if type(records) is memoryview:
-            records, held_bytes = trimmed(records)
-        self._held_bytes += held_bytes
+        size = len(records)
+        self._held_bytes += size
         self.offsets += read.next_offset - read.first_offset
         self.size_bytes += size
         if self._committed:
@@ -171,9 +161,7 @@ class FetchAnswer:
             if self.reservation.is_released:
                 break
             group = self._deferred[start : start + GROUP_READS]
-            await read_off_loop(
-                [each.planned for each in group if each.planned is not None and each.planned.read is None]
-            )
+            await read_off_loop([each.planned for each in group if each.planned is not None])
             for deferred in group:
                 if not self._accept(deferred):
                     await self._complete(deferred)

@@ -1,7 +1,6 @@
 """The node's budget for records that fetches have read and not yet sent (`fetch.memory.max.bytes`, ADR 40).
 
-Layer 3. Followers and consumers have separate shares. Records that stay in their files count too, so that few are
-verified long before they are sent. Invariants:
+Layer 3. Followers and consumers have separate shares. Invariants:
 
 - A share grants memory only while it is not used up, so it is exceeded by one grant at most. Beyond that, each
   connection may always hold ALLOWANCE_BYTES.

@@ -20,6 +20,9 @@ GROUP_READS: Final = 32
 
 COPY_MAX_BYTES: Final = 1 << 20
 
+ON_LOOP_BYTES: Final = 2 << 20
+"""Reading this much takes the event loop about as long as the switches to a thread and back."""
+
 
 @frozen
 class Deferred:

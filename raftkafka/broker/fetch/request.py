@@ -15,7 +15,7 @@ from typing import Final
 
 from raftkafka.broker.fetch.answer import FetchAnswer
 from raftkafka.broker.fetch.checks import diverging, respond
-from raftkafka.broker.fetch.records import Deferred, keep_freed_buffers
+from raftkafka.broker.fetch.records import ON_LOOP_BYTES, Deferred, keep_freed_buffers
 from raftkafka.broker.fetch.session import FetchRow
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.model.api.fetch import FetchPartitionResponse
@@ -35,9 +35,6 @@ that is full examines no more than these. The others stay due.
 
 MISSES_MAX: Final = 16
 """A response counts as full after this many batches were too large for the rest of it. Each has cost a read."""
-
-AT_ONCE_BYTES: Final = 256 << 10
-"""An attempt reads this much into memory at once. So small a response is sent faster from there than from its files."""
 
 SMALL_BYTES: Final = 16 << 10
 """An attempt always does reads up to this size itself: deferring one takes longer than the read."""
@@ -155,7 +152,7 @@ class FetchRequest(FetchAnswer):
         size = limit if planned is None or limit < planned.available_bytes else planned.available_bytes
         read = None
         if planned is not None:
-            is_small = size <= SMALL_BYTES or self._held_bytes + size <= AT_ONCE_BYTES
+            is_small = size <= SMALL_BYTES or self._suits_loop(size)
             if is_small or is_first:
                 # The first batch of a response may have any size. A read without room reports that size.
                 read = planned.read_cached(size if is_small else 0)
@@ -165,7 +162,7 @@ class FetchRequest(FetchAnswer):
                     self.lacks_memory = True
                     return None
                 room = max_bytes
-                read = planned.read_cached(size) if size <= AT_ONCE_BYTES else None
+                read = planned.read_cached(size) if size <= SMALL_BYTES or self._suits_loop(size) else None
             elif not is_small:
                 read = None
         if room < max_bytes and (planned is None or room < planned.available_bytes):
@@ -198,9 +195,6 @@ class FetchRequest(FetchAnswer):
         """Count `size` bytes as read. `answer_deferred` adds the entry."""
         if planned is not None:
             planned.max_bytes = size
-            planned.keeps = size <= SMALL_BYTES or not self._takes_regions()
-            if planned.keeps:
-                keep_freed_buffers()
         self._deferred.append(
             Deferred(
                 row=row,
@@ -225,12 +219,10 @@ class FetchRequest(FetchAnswer):
             self._is_cut_short = True
             self.leaves_backlog = self.leaves_backlog or planned is not None
 
-    def _takes_regions(self) -> bool:
-        # A socket reads a region later, when a new leader may have replaced records that were not committed.
-        if self._replica or not self.context.takes_regions:
-            return False
-        # The native codec removes aborted records, so it needs the bytes.
-        return not self._committed or self.context.kafka_version >= 0
+    def _suits_loop(self, size: int) -> bool:
+        """A fetch that may still wait for `min_bytes` defers the read, or it would repeat it at every wake-up."""
+        keep_freed_buffers()
+        return self._held_bytes + size <= ON_LOOP_BYTES and self._found_bytes + size >= self._request.min_bytes
 
     def _is_held_up(self, partition: Partition) -> bool:
         """The throttle is exceeded for this follower; it asks again when its wait is over."""

@@ -8,8 +8,8 @@ from __future__ import annotations
 
 from typing import Final
 
-from raftkafka.broker.fetch.answer import ON_LOOP_BYTES
 from raftkafka.broker.fetch.memory import Reservation
+from raftkafka.broker.fetch.records import ON_LOOP_BYTES
 from raftkafka.broker.shares.batches import Batches
 from raftkafka.broker.shares.share_partition import SharePartition, Surroundings
 from raftkafka.model.api.share_fetch import RECORD_LIMIT, ShareFetch

@@ -5,7 +5,7 @@
 
 #include "_workers.h"
 
-typedef JobState (*JobRun)(Job *job, uint8_t *scratch);
+typedef JobState (*JobRun)(Job *job);
 
 static inline void free_job(PyObject *capsule)
 {

@@ -1,59 +1,183 @@
-/* Converts arguments for _runs.h. `runs.py` has the reference and describes the results. */
+/*
+ * Reads runs of batches (_runs.h) into bytes objects, at once or as a job. run_reading.py uses it.
+ *
+ * A read is a tuple of a descriptor, a position, a size and rules. Its result is the run with its bytes, or None if the
+ * run is incomplete. Python then repeats the read, and reports the error if there is one.
+ */
 
 #define PY_SSIZE_T_CLEAN
 #include <Python.h>
 
-#include "_readings.h"
+#include "_job_capsule.h"
+#include "_runs.h"
 
-static PyObject *sound_run(PyObject *Py_UNUSED(module), PyObject *const *arguments, Py_ssize_t count)
-{
-    Py_buffer buffer;
+typedef struct {
     Run run;
-    int has_begun;
+    int descriptor;
+    long long position;
+    PyObject *records; /* bytes that nothing else refers to, so a thread may fill them */
+} Read;
 
-    if (count != 2) {
-        PyErr_SetString(PyExc_TypeError, "sound_run takes a buffer and rules");
-        return NULL;
-    }
-    if (PyObject_GetBuffer(arguments[0], &buffer, PyBUF_SIMPLE) < 0)
-        return NULL;
-    has_begun = begin_run(&run, arguments[1], buffer.len);
-    if (has_begun)
-        run_in_memory(&run, buffer.buf);
-    PyBuffer_Release(&buffer);
-    return has_begun ? result_of(&run) : NULL;
+typedef struct {
+    Job job;
+    PyObject *wanted; /* tuples are immutable, so they keep the rules alive */
+    Py_ssize_t count, at;
+    Read reads[];
+} Reading;
+
+static int begin_run(Run *run, PyObject *rules, long long limit)
+{
+    if (PyBytes_Check(rules) &&
+        run_begin(run, (const uint8_t *)PyBytes_AS_STRING(rules), (size_t)PyBytes_GET_SIZE(rules), limit))
+        return 1;
+    PyErr_SetString(PyExc_ValueError, "malformed rules or size");
+    return 0;
 }
 
-static PyObject *read_runs(PyObject *Py_UNUSED(module), PyObject *reads)
+static PyObject *tuple_of(const Run *run)
 {
-    Readings readings = {0};
-    PyObject *outcomes = NULL;
-    uint8_t *scratch = PyMem_Malloc(RUN_SCRATCH_BYTES);
+    return Py_BuildValue("(LLLL)", (long long)run->size, (long long)run->first_offset, (long long)run->next_offset,
+                         (long long)run->following);
+}
 
-    if (scratch == NULL) {
-        PyErr_NoMemory();
-    } else if (prepare_readings(&readings, reads)) {
-        Py_BEGIN_ALLOW_THREADS
-        for (Py_ssize_t at = 0; at < readings.count; at++)
-            read_from_file(&readings.all[at], scratch);
-        Py_END_ALLOW_THREADS
-        outcomes = outcomes_of(&readings);
+/* Returns false with an exception. */
+static int begin_read(Read *read, PyObject *wanted)
+{
+    PyObject *rules;
+    Py_ssize_t size;
+
+    if (!PyArg_ParseTuple(wanted, "iLnO", &read->descriptor, &read->position, &size, &rules) ||
+        !begin_run(&read->run, rules, size))
+        return 0;
+    if (read->position < 0 || read->position > INT64_MAX - size) {
+        PyErr_SetString(PyExc_ValueError, "position out of range");
+        return 0;
     }
-    release_readings(&readings);
-    PyMem_Free(scratch);
-    return outcomes;
+    return (read->records = PyBytes_FromStringAndSize(NULL, size)) != NULL;
+}
+
+/* It needs no GIL. */
+static void continue_read(Read *read, int may_wait)
+{
+    run_read(&read->run, read->descriptor, read->position, (uint8_t *)PyBytes_AS_STRING(read->records), may_wait);
+}
+
+/* Only verified bytes reach Python: the rest of the buffer is freed. */
+static PyObject *result_of(Read *read)
+{
+    if (!run_is_complete(&read->run))
+        Py_RETURN_NONE;
+    if (PyBytes_GET_SIZE(read->records) != read->run.size &&
+        _PyBytes_Resize(&read->records, (Py_ssize_t)read->run.size) < 0)
+        return NULL;
+    return Py_BuildValue("(NO)", tuple_of(&read->run), read->records);
+}
+
+static PyObject *sound_run(PyObject *Py_UNUSED(module), PyObject *arguments)
+{
+    Py_buffer buffer;
+    PyObject *rules;
+    Run run;
+
+    if (!PyArg_ParseTuple(arguments, "y*O", &buffer, &rules))
+        return NULL;
+    int has_begun = begin_run(&run, rules, buffer.len);
+    if (has_begun)
+        run_extend(&run, buffer.buf, buffer.len);
+    PyBuffer_Release(&buffer);
+    return has_begun ? tuple_of(&run) : NULL;
+}
+
+static PyObject *read_cached(PyObject *Py_UNUSED(module), PyObject *wanted)
+{
+    Read read;
+
+    if (!begin_read(&read, wanted))
+        return NULL;
+    continue_read(&read, 0);
+    PyObject *result = result_of(&read);
+    Py_XDECREF(read.records);
+    return result;
+}
+
+static JobState run_job(Job *job)
+{
+    Reading *reading = (Reading *)job;
+
+    for (int64_t size = 0; reading->at < reading->count; size += reading->reads[reading->at++].run.size) {
+        if (size >= JOB_STEP_BYTES)
+            return JOB_AGAIN;
+        continue_read(&reading->reads[reading->at], 0);
+    }
+    return JOB_DONE;
+}
+
+static void release(Job *job)
+{
+    Reading *reading = (Reading *)job;
+
+    while (reading->count)
+        Py_XDECREF(reading->reads[--reading->count].records);
+    Py_CLEAR(reading->wanted);
+}
+
+static PyObject *prepare(PyObject *Py_UNUSED(module), PyObject *wanted)
+{
+    PyObject *capsule;
+    Py_ssize_t count = PyTuple_Size(wanted);
+    Reading *reading =
+        count < 0 ? NULL : new_job(sizeof *reading + (size_t)count * sizeof(Read), run_job, release, &capsule);
+
+    if (reading == NULL)
+        return NULL;
+    reading->wanted = Py_NewRef(wanted);
+    while (reading->count < count &&
+           begin_read(&reading->reads[reading->count], PyTuple_GET_ITEM(wanted, reading->count)))
+        reading->count++;
+    if (reading->count < count)
+        Py_CLEAR(capsule);
+    return capsule;
+}
+
+static PyObject *results(PyObject *Py_UNUSED(module), PyObject *arguments)
+{
+    PyObject *capsule;
+    Reading *reading;
+    int may_wait;
+
+    if (!PyArg_ParseTuple(arguments, "Op", &capsule, &may_wait) || (reading = job_of(capsule, run_job)) == NULL)
+        return NULL;
+    if (reading->job.capsule != NULL)
+        return PyErr_Format(PyExc_TypeError, "the job has not ended");
+    if (may_wait) {
+        Py_BEGIN_ALLOW_THREADS
+        for (Py_ssize_t at = 0; at < reading->count; at++)
+            continue_read(&reading->reads[at], 1);
+        Py_END_ALLOW_THREADS
+    }
+    PyObject *list = PyList_New(reading->count);
+    for (Py_ssize_t at = 0; list != NULL && at < reading->count; at++) {
+        PyObject *result = result_of(&reading->reads[at]);
+        if (result == NULL || PyList_SetItem(list, at, result) < 0)
+            Py_CLEAR(list);
+    }
+    if (list == NULL)
+        release(&reading->job); /* a read may have lost its buffer */
+    return list;
 }
 
 static PyMethodDef functions[] = {
-    {"sound_run", (PyCFunction)(void (*)(void))sound_run, METH_FASTCALL, "sound_run(buffer, rules) -> Run"},
-    {"read_runs", read_runs, METH_O, "read_runs(((descriptor, position, size, rules, keeps), ...))"},
+    {"sound_run", sound_run, METH_VARARGS, "sound_run(buffer, rules): the run at the start of the buffer."},
+    {"read_cached", read_cached, METH_VARARGS, "read_cached(*read): its result, from the page cache."},
+    {"prepare", prepare, METH_O, "prepare(reads): a job that reads from the page cache. Keep the files open."},
+    {"results", results, METH_VARARGS, "results(job, may_wait): with may_wait, first read the rest from the device."},
     {NULL, NULL, 0, NULL},
 };
 
 static struct PyModuleDef definition = {
     .m_base = PyModuleDef_HEAD_INIT,
     .m_name = "raftkafka.compiled.io._runs",
-    .m_doc = "The loop of runs.py, compiled.",
+    .m_doc = "Reads and verifies runs of batches; see run_reading.py.",
     .m_size = -1,
     .m_methods = functions,
 };

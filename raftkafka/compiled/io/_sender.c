@@ -1,229 +1,147 @@
 /*
- * Turns frames into jobs for the workers (_sending.h and _send_group.h). sender.py uses it.
+ * The job that sends buffers to a socket that does not block. workers/sender.py uses it.
  *
- * Layer 4, optional, Linux only. Invariant: a job owns all that its thread uses. It has its own descriptor of the
- * socket, and it refers to its buffers and regions.
+ * Optional, Linux only. Invariant: a job owns all that its thread uses. It refers to its buffers and its cipher, and
+ * has its own descriptor of the socket: a transport closes the original as soon as a read fails, and the next
+ * connection may then get its number.
  */
 
 #define PY_SSIZE_T_CLEAN
 #include <Python.h>
 
+#include <fcntl.h>
+#include <sys/resource.h>
+#include <sys/socket.h>
+#include <time.h>
+
+#include "_cipher.h"
 #include "_job_capsule.h"
-#include "_job_socket.h"
-#include "_send_group.h"
-#include "_sending.h"
+
+#define BUFFERS_MAX 256 /* in one system call */
+#define REPORT_S 0.25   /* a job that has sent a part ends after this time, to report its progress */
 
 typedef struct {
-    Sending sending;
-    PyObject *owners; /* a tuple of the buffers and regions */
-    PyObject *cipher;
-    Py_buffer *views; /* one for a buffer, two for a region */
-    size_t views_count;
+    Job job;
+    PyObject *cipher_owner;
+    Cipher *cipher; /* or NULL */
     pid_t process;
-} Owned;
+    double report_at;
+    Py_ssize_t unsent, count, at;
+    Py_ssize_t at_byte; /* within the part `at` */
+    Py_buffer parts[];
+} Sending;
+
+static double now_s(void)
+{
+    struct timespec now;
+    clock_gettime(CLOCK_MONOTONIC, &now);
+    return (double)now.tv_sec + (double)now.tv_nsec / 1e9;
+}
+
+/* Returns what the system call returns, and adds to `wanted` what it has asked for. */
+static ssize_t send_step(Sending *sending, Py_ssize_t *wanted)
+{
+    struct iovec vectors[BUFFERS_MAX];
+    size_t count = 0;
+    Py_ssize_t skip = sending->at_byte, wanted_max = Py_MIN(sending->unsent, JOB_STEP_BYTES);
+
+    for (const Py_buffer *part = &sending->parts[sending->at]; count < BUFFERS_MAX && *wanted < wanted_max; part++) {
+        Py_ssize_t size = Py_MIN(part->len - skip, wanted_max - *wanted);
+        if (size)
+            vectors[count++] = (struct iovec){(char *)part->buf + skip, (size_t)size};
+        *wanted += size;
+        skip = 0;
+    }
+    int has_more = *wanted < sending->unsent;
+    if (sending->cipher != NULL)
+        return sending->cipher->send(sending->cipher, sending->job.descriptor, vectors, count, has_more);
+    struct msghdr message = {.msg_iov = vectors, .msg_iovlen = count};
+    return sendmsg(sending->job.descriptor, &message, MSG_NOSIGNAL | (has_more ? MSG_MORE : 0));
+}
+
+/* The job can be submitted again while `unsent` is above 0 and `job.error` is 0. */
+static JobState run_job(Job *job)
+{
+    Sending *sending = (Sending *)job;
+    Py_ssize_t wanted = 0, sent = send_step(sending, &wanted);
+
+    if (sent < 0) {
+        job->error = errno == EAGAIN || errno == EINTR ? 0 : errno;
+        return job->error ? JOB_DONE : JOB_WHEN_WRITABLE;
+    }
+    sending->unsent -= sent;
+    for (sending->at_byte += sent; sending->unsent && sending->at_byte >= sending->parts[sending->at].len;)
+        sending->at_byte -= sending->parts[sending->at++].len;
+    if (sending->unsent && now_s() < sending->report_at)
+        return sent < wanted ? JOB_WHEN_WRITABLE : JOB_AGAIN;
+    sending->report_at = now_s() + REPORT_S;
+    return JOB_DONE;
+}
 
 static void release(Job *job)
 {
-    Owned *owned = (Owned *)job;
+    Sending *sending = (Sending *)job;
+
     if (job->descriptor >= 0)
         close(job->descriptor);
-    while (owned->views_count)
-        PyBuffer_Release(&owned->views[--owned->views_count]);
-    Py_XDECREF(owned->owners);
-    Py_XDECREF(owned->cipher);
-    PyMem_Free(owned->views);
-    PyMem_Free(owned->sending.parts);
-}
-
-static Py_buffer *view_of(Owned *owned, PyObject *object)
-{
-    Py_buffer *view = &owned->views[owned->views_count];
-    if (PyObject_GetBuffer(object, view, PyBUF_SIMPLE) < 0)
-        return NULL;
-    owned->views_count++;
-    return view;
-}
-
-enum { DESCRIPTOR, POSITION, SIZE, VERIFIED_AT, TRUNCATED, RULES, FIELDS };
-static const char *const field_texts[FIELDS] = {"descriptor", "position", "size", "verified_at", "truncated", "rules"};
-static PyObject *field_names[FIELDS];
-
-static int read_region(Owned *owned, PyObject *region, Part *part)
-{
-    PyObject *fields = PyTuple_New(FIELDS), *truncated, *rules;
-    for (int at = 0; fields != NULL && at < FIELDS; at++) {
-        PyObject *field = PyObject_GetAttr(region, field_names[at]);
-        if (field == NULL || PyTuple_SetItem(fields, at, field) < 0)
-            Py_CLEAR(fields);
-    }
-    long long position, size;
-    Py_buffer *flag = NULL, *rules_view = NULL;
-    int is_read =
-        fields != NULL &&
-        PyArg_ParseTuple(fields, "iLLdOO", &part->file, &position, &size, &part->verified_at, &truncated, &rules) &&
-        (flag = view_of(owned, truncated)) != NULL && (rules_view = view_of(owned, rules)) != NULL;
-    Py_XDECREF(fields);
-    if (!is_read)
-        return -1;
-    if (part->file < 0 || position < 0 || size < 0 || size > INT32_MAX || position > INT64_MAX - size ||
-        flag->len != 1) {
-        PyErr_SetString(PyExc_ValueError, "the region is invalid");
-        return -1;
-    }
-    part->position = position;
-    part->size = size;
-    part->truncated = flag->buf;
-    part->rules = rules_view->buf;
-    part->rules_size = (size_t)rules_view->len;
-    return 0;
-}
-
-static int read_parts(Owned *owned)
-{
-    Sending *sending = &owned->sending;
-    Py_ssize_t count = PyTuple_Size(owned->owners), regions = 0;
-    sending->parts = PyMem_New(Part, count);
-    owned->views = PyMem_New(Py_buffer, 2 * count);
-    if (sending->parts == NULL || owned->views == NULL) {
-        PyErr_NoMemory();
-        return -1;
-    }
-    for (Py_ssize_t at = 0; at < count; at++) {
-        PyObject *owner = PyTuple_GetItem(owned->owners, at);
-        Part *part = &sending->parts[sending->count];
-        if (PyObject_CheckBuffer(owner)) {
-            Py_buffer *view = view_of(owned, owner);
-            if (view == NULL)
-                return -1;
-            *part = (Part){.size = view->len, .bytes = view->buf, .file = -1};
-        } else {
-            if (read_region(owned, owner, part) < 0)
-                return -1;
-            regions++;
-        }
-        sending->unsent += part->size;
-        sending->count += part->size > 0;
-    }
-    sending->corks = regions > 1;
-    return 0;
+    while (sending->count)
+        PyBuffer_Release(&sending->parts[--sending->count]);
+    Py_XDECREF(sending->cipher_owner);
 }
 
 static PyObject *prepare(PyObject *Py_UNUSED(module), PyObject *arguments)
 {
-    PyObject *socket, *parts, *capsule;
-    double trusted_s;
-    if (!PyArg_ParseTuple(arguments, "OOd", &socket, &parts, &trusted_s))
+    PyObject *cipher, *parts, *capsule;
+    int socket;
+    struct rlimit limit;
+
+    if (!PyArg_ParseTuple(arguments, "iOO!", &socket, &cipher, &PyTuple_Type, &parts))
         return NULL;
-    Owned *owned = new_job(sizeof *owned, send_run, release, &capsule);
-    if (owned == NULL)
+    Py_ssize_t count = PyTuple_GET_SIZE(parts);
+    Sending *sending = new_job(sizeof *sending + (size_t)count * sizeof(Py_buffer), run_job, release, &capsule);
+    if (sending == NULL)
         return NULL;
-    owned->process = getpid();
-    owned->sending.trusted_s = trusted_s;
-    owned->sending.report_at = send_now() + SEND_REPORT_S;
-    owned->sending.job.descriptor = job_socket(socket, own_sockets_end(), &owned->sending.cipher, &owned->cipher);
-    if (owned->sending.job.descriptor >= 0 && (owned->owners = PySequence_Tuple(parts)) != NULL &&
-        read_parts(owned) == 0)
-        return capsule;
+    sending->process = getpid();
+    sending->report_at = now_s() + REPORT_S;
+    sending->cipher_owner = Py_NewRef(cipher);
+    if (cipher != Py_None && (sending->cipher = PyCapsule_GetPointer(cipher, CIPHER_CAPSULE)) == NULL)
+        goto failed;
+    for (Py_buffer *part = sending->parts; sending->count < count; sending->count++, part++) {
+        if (PyObject_GetBuffer(PyTuple_GET_ITEM(parts, sending->count), part, PyBUF_SIMPLE) < 0)
+            goto failed;
+        sending->unsent += part->len;
+    }
+    /* Jobs are optional, so they leave the last quarter of the descriptors alone. All below a new one are in use. */
+    if ((sending->job.descriptor = fcntl(socket, F_DUPFD_CLOEXEC, 3)) >= 0) {
+        if (getrlimit(RLIMIT_NOFILE, &limit) != 0 || (rlim_t)sending->job.descriptor < limit.rlim_cur / 4 * 3)
+            return capsule;
+        errno = EMFILE;
+    }
+    PyErr_SetFromErrno(PyExc_OSError);
+failed:
     Py_DECREF(capsule);
     return NULL;
 }
 
 static PyObject *outcome(PyObject *Py_UNUSED(module), PyObject *capsule)
 {
-    Owned *owned = job_of(capsule, send_run);
-    if (owned == NULL)
-        return NULL;
-    return Py_BuildValue("Lin", (long long)owned->sending.unsent, owned->sending.job.error,
-                         (Py_ssize_t)owned->sending.at);
+    Sending *sending = job_of(capsule, run_job);
+    return sending == NULL ? NULL : Py_BuildValue("ni", sending->unsent, sending->job.error);
 }
 
 static PyObject *interrupt(PyObject *Py_UNUSED(module), PyObject *capsule)
 {
-    Owned *owned = job_of(capsule, send_run);
-    if (owned == NULL)
+    Sending *sending = job_of(capsule, run_job);
+    if (sending == NULL)
         return NULL;
-    if (owned->process == getpid()) /* a forked child shares the socket with its parent */
-        shutdown(owned->sending.job.descriptor, SHUT_RDWR);
+    if (sending->process == getpid()) /* a forked child shares the socket with its parent */
+        shutdown(sending->job.descriptor, SHUT_RDWR);
     Py_RETURN_NONE;
-}
-
-/* ---- Groups ---- */
-
-typedef struct {
-    Group group;
-    PyObject *owners[GROUP_MAX]; /* bytes */
-    PyObject *ciphers[GROUP_MAX];
-    rlim_t sockets_end;
-} OwnedGroup;
-
-static void release_group(Job *job)
-{
-    OwnedGroup *owned = (OwnedGroup *)job;
-    for (int at = 0; at < owned->group.count; at++) {
-        group_close(&owned->group.messages[at]);
-        Py_DECREF(owned->owners[at]);
-        Py_XDECREF(owned->ciphers[at]);
-    }
-}
-
-static PyObject *new_group(PyObject *Py_UNUSED(module), PyObject *Py_UNUSED(none))
-{
-    PyObject *capsule;
-    OwnedGroup *owned = new_job(sizeof *owned, group_run, release_group, &capsule);
-    if (owned == NULL)
-        return NULL;
-    owned->sockets_end = own_sockets_end();
-    return capsule;
-}
-
-static OwnedGroup *group_of(PyObject *capsule)
-{
-    Job *job = job_of(capsule, group_run);
-    if (job != NULL && job->capsule != NULL) {
-        PyErr_SetString(PyExc_TypeError, "the group is running");
-        return NULL;
-    }
-    return (OwnedGroup *)job;
-}
-
-static PyObject *add(PyObject *Py_UNUSED(module), PyObject *arguments)
-{
-    PyObject *capsule, *socket, *content;
-    Cipher *cipher;
-    OwnedGroup *owned;
-    if (!PyArg_ParseTuple(arguments, "OOS", &capsule, &socket, &content) || (owned = group_of(capsule)) == NULL)
-        return NULL;
-    if (owned->group.count == GROUP_MAX)
-        return PyErr_Format(PyExc_ValueError, "the group is full");
-    int own = job_socket(socket, owned->sockets_end, &cipher, &owned->ciphers[owned->group.count]);
-    if (own < 0)
-        return NULL;
-    owned->owners[owned->group.count] = Py_NewRef(content);
-    owned->group.messages[owned->group.count++] =
-        (Message){own, PyBytes_AsString(content), PyBytes_Size(content), cipher};
-    Py_RETURN_NONE;
-}
-
-static PyObject *rests(PyObject *Py_UNUSED(module), PyObject *capsule)
-{
-    OwnedGroup *owned = group_of(capsule);
-    PyObject *list = owned == NULL ? NULL : PyList_New(owned->group.count);
-    for (int at = 0; list != NULL && at < owned->group.count; at++) {
-        Message *message = &owned->group.messages[at];
-        PyObject *rest = PyBytes_FromStringAndSize(message->unsent, message->size);
-        if (rest == NULL || PyList_SetItem(list, at, rest) < 0)
-            Py_CLEAR(list);
-    }
-    return list;
 }
 
 static PyMethodDef methods[] = {
-    {"new_group", new_group, METH_NOARGS, "A job that sends one message to each of several sockets."},
-    {"add", add, METH_VARARGS, "add(group, socket, content)"},
-    {"rests", rests, METH_O, "Return the unsent bytes of each message of a group that is not running."},
-    {"prepare", prepare, METH_VARARGS, "prepare(socket, parts, trusted_s): a job that sends the buffers and regions."},
-    {"outcome", outcome, METH_O,
-     "Return (unsent bytes, error, index among the parts that are not empty) of a job that has ended."},
+    {"prepare", prepare, METH_VARARGS, "prepare(socket, cipher, parts): a job that sends the buffers."},
+    {"outcome", outcome, METH_O, "Return the unsent bytes and the errno of a job that has ended."},
     {"interrupt", interrupt, METH_O, "Shut the socket down, which makes the job fail."},
     {NULL, NULL, 0, NULL},
 };
@@ -231,20 +149,12 @@ static PyMethodDef methods[] = {
 static struct PyModuleDef definition = {
     PyModuleDef_HEAD_INIT,
     .m_name = "raftkafka.compiled.io._sender",
-    .m_doc = "Jobs that send buffers and regions of files; see sender.py.",
+    .m_doc = "Jobs that send buffers; see workers/sender.py.",
     .m_size = -1,
     .m_methods = methods,
 };
 
 PyMODINIT_FUNC PyInit__sender(void)
 {
-    crc32c_prepare();
-    for (int at = 0; at < FIELDS; at++)
-        if ((field_names[at] = PyUnicode_InternFromString(field_texts[at])) == NULL)
-            return NULL;
-    PyObject *module = PyModule_Create(&definition);
-    if (module != NULL && (PyModule_AddIntConstant(module, "TRUNCATED", SEND_TRUNCATED) < 0 ||
-                           PyModule_AddIntConstant(module, "DAMAGED", SEND_DAMAGED) < 0))
-        Py_CLEAR(module);
-    return module;
+    return PyModule_Create(&definition);
 }

@@ -60,7 +60,7 @@ static void sync_all(Sync *sync)
     }
 }
 
-static JobState sync_run(Job *job, uint8_t *Py_UNUSED(scratch))
+static JobState sync_run(Job *job)
 {
     sync_all((Sync *)job);
     return JOB_DONE;

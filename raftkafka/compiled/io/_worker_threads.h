@@ -13,7 +13,6 @@
 #include <errno.h>
 #include <pthread.h>
 #include <signal.h>
-#include <stdlib.h>
 #include <sys/epoll.h>
 #include <sys/eventfd.h>
 #include <unistd.h>
@@ -27,18 +26,12 @@ typedef struct {
 } Queue;
 
 typedef struct {
-    struct Pool *pool;
-    pthread_t id;
-    uint8_t *scratch;
-} Thread;
-
-typedef struct Pool {
     pthread_mutex_t mutex; /* for `ready`, `done` and `ending` */
     Queue ready, done;
     int ending;
     int poller, ready_event, done_event;
     int threads_count;
-    Thread threads[POOL_THREADS_MAX];
+    pthread_t threads[POOL_THREADS_MAX];
 } Pool;
 
 static void signal_event(int event)
@@ -106,15 +99,14 @@ static Job *pool_next(Pool *pool, int timeout_ms, int *ending)
 
 static void *pool_work(void *argument)
 {
-    Thread *thread = argument;
-    Pool *pool = thread->pool;
+    Pool *pool = argument;
     Job *job = NULL;
     for (int ending = 0; !ending;) {
         if (job == NULL) {
             job = pool_next(pool, -1, &ending);
             continue;
         }
-        JobState state = job->run(job, thread->scratch);
+        JobState state = job->run(job);
         if (state == JOB_AGAIN) {
             Job *other = pool_next(pool, 0, &ending);
             if (other != NULL) {
@@ -123,7 +115,7 @@ static void *pool_work(void *argument)
             }
             continue;
         }
-        struct epoll_event awaited = {(state == JOB_WHEN_READABLE ? EPOLLIN : EPOLLOUT) | EPOLLONESHOT, {.ptr = job}};
+        struct epoll_event awaited = {EPOLLOUT | EPOLLONESHOT, {.ptr = job}};
         if (state != JOB_DONE && epoll_ctl(pool->poller, EPOLL_CTL_ADD, job->descriptor, &awaited) != 0) {
             job->error = errno;
             state = JOB_DONE;
@@ -153,18 +145,12 @@ static int pool_open(Pool *pool)
 /* Returns 0 or an errno. */
 static int pool_add_thread(Pool *pool)
 {
-    Thread *thread = &pool->threads[pool->threads_count];
-    thread->pool = pool;
-    if ((thread->scratch = aligned_alloc(4096, JOB_SCRATCH_BYTES)) == NULL)
-        return ENOMEM;
     sigset_t all, before;
-    sigfillset(&all); /* signals are for Python's main thread; this also blocks the SIGPIPE of sendfile */
+    sigfillset(&all); /* signals are for Python's main thread */
     pthread_sigmask(SIG_SETMASK, &all, &before);
-    int error = pthread_create(&thread->id, NULL, pool_work, thread);
+    int error = pthread_create(&pool->threads[pool->threads_count], NULL, pool_work, pool);
     pthread_sigmask(SIG_SETMASK, &before, NULL);
-    if (error)
-        free(thread->scratch);
-    else
+    if (!error)
         pool->threads_count++;
     return error;
 }
@@ -177,10 +163,8 @@ static void pool_stop(Pool *pool)
     pthread_mutex_unlock(&pool->mutex);
     if (pool->threads_count)
         signal_event(pool->ready_event);
-    for (; pool->threads_count; pool->threads_count--) {
-        pthread_join(pool->threads[pool->threads_count - 1].id, NULL);
-        free(pool->threads[pool->threads_count - 1].scratch);
-    }
+    while (pool->threads_count)
+        pthread_join(pool->threads[--pool->threads_count], NULL);
 }
 
 static void pool_close(Pool *pool)

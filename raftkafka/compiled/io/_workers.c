@@ -1,5 +1,5 @@
 /*
- * Threads that run compiled jobs (_workers.h) without the GIL. workers.py uses them.
+ * Threads that run compiled jobs (_workers.h) without the GIL. workers/threads.py uses them.
  *
  * Layer 4, optional, Linux only. This file keeps the Python objects of the jobs alive, and _worker_threads.h has the
  * threads. A forked child has none of the threads and shares the descriptors with its parent, so it only closes them.
@@ -120,7 +120,7 @@ static PyType_Spec threads_spec = {.name = "raftkafka.compiled.io._workers.Threa
 static struct PyModuleDef definition = {
     PyModuleDef_HEAD_INIT,
     .m_name = "raftkafka.compiled.io._workers",
-    .m_doc = "Threads that run compiled jobs; see workers.py.",
+    .m_doc = "Threads that run compiled jobs; see workers/threads.py.",
     .m_size = -1,
 };
 

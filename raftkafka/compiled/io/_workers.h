@@ -11,19 +11,17 @@
 #include <stdint.h>
 
 #define JOB_CAPSULE "raftkafka.job"
-#define JOB_SCRATCH_BYTES (256 << 10)
+#define JOB_STEP_BYTES (2 << 20) /* after moving this much, a job lets others have the thread */
 
 typedef enum {
     JOB_DONE,
     JOB_AGAIN,         /* run again after the jobs that are ready */
     JOB_WHEN_WRITABLE, /* run again when `descriptor` is writable or has failed */
-    JOB_WHEN_READABLE,
 } JobState;
 
 typedef struct Job {
-    /* It must not touch Python. In a shared pool, it should return within milliseconds. `scratch` belongs to the
-     * thread. */
-    JobState (*run)(struct Job *job, uint8_t *scratch);
+    /* It must not touch Python. In a shared pool, it should return within milliseconds. */
+    JobState (*run)(struct Job *job);
     void (*release)(struct Job *job); /* frees what the structure owns, with the GIL */
     int descriptor;
     int error; /* an errno; the pool sets it and ends the job if it cannot watch `descriptor` */

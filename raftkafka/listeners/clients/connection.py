@@ -51,7 +51,6 @@ class ServerConnection(asyncio.BufferedProtocol):
             wake=self.wake,
             sender=surroundings.sender,
         )
-        self._context.takes_regions = surroundings.sender is not None
         self._exchange = Exchange(
             self, surroundings, self._context, ring=self._ring, responses=self._responses, outlet=self._outlet
         )

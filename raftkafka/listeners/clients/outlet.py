@@ -1,28 +1,22 @@
 """Sends the responses of one connection, and closes its transport. Layer 4.
 
-The transport writes small responses at once. Large ones and regions
-of files go to the sender (ADR 41). Invariants: only one of the two has unsent bytes at any time, so the bytes leave in
-order. While one is busy, responses stay in the queue, where they count against the budget.
+The transport writes small responses at once. Large ones go to the sender (ADR 41). Invariants: only one of the two has
+unsent bytes at any time, so the bytes leave in order. While one is busy, responses stay in the queue, where they count
+against the budget.
 """
 
 from __future__ import annotations
 
 import asyncio
-import logging
 from collections.abc import Callable
 from typing import Any, Final
 
 from raftkafka.listeners.clients.responses import ResponseQueue, Slot, copy_tail
 from raftkafka.listeners.held_bytes import LIGHT_BYTES
-from raftkafka.model.errors import StorageError
 from raftkafka.model.fetch_memory import Reserved
-from raftkafka.model.file_region import FileRegion
 from raftkafka.model.slices import pause
 from raftkafka.ports.sender import Sender, Sending
-from raftkafka.storage.read.runs import sound_run
 from raftkafka.wire.session import Incoming
-
-_LOG: Final = logging.getLogger("raftkafka.network")
 
 WRITE_MAX_BYTES: Final = 1 << 20
 TRANSPORT_MAX_BYTES: Final = 64 << 10
@@ -36,7 +30,6 @@ class Outlet:
     """`wake` asks the connection to call `send` again. The public attributes are read-only."""
 
     __slots__ = (
-        "_has_regions",
         "_is_tls",
         "_progress",
         "_responses",
@@ -67,7 +60,6 @@ class Outlet:
         self._socket = -1  # the transport's descriptor, valid while the transport is not closing
         self._transport: asyncio.Transport | None = None
         self._progress: asyncio.TimerHandle | None = None
-        self._has_regions = False  # the queue may hold some
         self._transport_max_bytes = max(1, min(TRANSPORT_MAX_BYTES, unsent_max_bytes))
         self.backlog_bytes = 0
         """What the transport or the sender counts against the limit on unsent bytes: 0 unless responses must wait."""
@@ -97,10 +89,8 @@ class Outlet:
         return self._transport.get_write_buffer_size() or self.backlog_bytes
 
     def add_fetched(self, incoming: Incoming, frame: list[Any], reserved: Reserved | None, slot: Slot | None) -> None:
-        """Put the response to a fetch into its slot, or else at the end of the queue. No other frame has regions."""
-        if FileRegion in map(type, frame):
-            self._has_regions = True
-        elif reserved is not None and self._sender is None and not self._is_tls and reserved.size_bytes > LIGHT_BYTES:
+        """Put the response to a fetch into its slot, or else at the end of the queue."""
+        if reserved is not None and self._sender is None and not self._is_tls and reserved.size_bytes > LIGHT_BYTES:
             # The memory of a fetch is released when the transport holds no more than the tail of its frame.
             copy_tail(frame, self._transport_max_bytes)
         if slot is None:
@@ -114,7 +104,6 @@ class Outlet:
         if (
             self.backlog_bytes
             or self.is_closed
-            or self._has_regions
             or responses.reserved
             or responses.sendable_bytes > TRANSPORT_MAX_BYTES
             or transport is None
@@ -132,12 +121,10 @@ class Outlet:
             if transport is None or self.is_closed or transport.is_closing():
                 responses.take_all()
                 return
-            if (self._has_regions or responses.sendable_bytes >= SENDER_MIN_BYTES) and self._hand_over(transport):
+            if responses.sendable_bytes >= SENDER_MIN_BYTES and self._hand_over(transport):
                 return
             out: list[Any] = responses.take(WRITE_MAX_BYTES)
-            if self._has_regions:
-                self._write_regions(transport, out)
-            elif len(out) == 1:
+            if len(out) == 1:
                 transport.write(out[0])
             else:
                 transport.writelines(out)
@@ -160,7 +147,6 @@ class Outlet:
             return False  # out of descriptors or threads; the transport needs neither
         self.backlog_bytes = responses.sendable_bytes
         responses.take_all()
-        self._has_regions &= responses.bytes > 0
         return True
 
     def _on_sent(self, unsent_bytes: int, failure: Exception | None) -> None:
@@ -169,27 +155,13 @@ class Outlet:
             return
         self._sending, self.backlog_bytes = None, 0
         if failure is not None:
-            self._fail(failure)
+            self.abort()
             return
         self._responses.confirm_sent()
         if not self.is_closed:
             self._wake()
         elif self._transport is not None:
             self._transport.close()
-
-    def _write_regions(self, transport: asyncio.Transport, out: list[Any]) -> None:
-        """Read the regions on the loop. This is rare: the sender has refused them."""
-        self._has_regions = self._responses.bytes > 0
-        try:
-            transport.writelines([_verified(part) if type(part) is FileRegion else part for part in out])
-        except StorageError as error:
-            self._fail(error)
-
-    def _fail(self, failure: Exception) -> None:
-        """A part of the frame may have left, so it cannot become an error response. The client fetches again."""
-        if isinstance(failure, StorageError):
-            _LOG.warning("closing a connection: %s", failure)
-        self.abort()
 
     def pause_writing(self) -> None:
         self.backlog_bytes = self._transport_max_bytes
@@ -225,10 +197,3 @@ class Outlet:
             self._sending.interrupt()
         if self._transport is not None:
             self._transport.abort()
-
-
-def _verified(region: FileRegion) -> bytes:
-    content = bytes(region)
-    if sound_run(content, region.rules)[0] != len(content):
-        raise StorageError(f"{region.path} was damaged before its records were sent")
-    return content

@@ -11,7 +11,6 @@ from typing import Any
 
 from raftkafka.broker.requests.pending import Pending
 from raftkafka.model.fetch_memory import Reserved
-from raftkafka.model.file_region import FileRegion
 from raftkafka.ports.sender import FramePart
 from raftkafka.wire.native.codec import Buffer
 from raftkafka.wire.session import Incoming
@@ -91,22 +90,17 @@ class ResponseQueue:
         return taken
 
     def take(self, max_bytes: int) -> list[FramePart]:
-        """Remove and return the next sendable bytes, at most `max_bytes` of them. A region is never split, so a first
-        one may be larger.
-        """
+        """Remove and return the next sendable bytes, at most `max_bytes` of them."""
         if self.sendable_bytes <= max_bytes:
             return self.take_all()
         parts, count, size = self.sendable, 0, 0
         while size + len(parts[count]) <= max_bytes:
             size += len(parts[count])
             count += 1
-        part = parts[count]
-        if not isinstance(part, FileRegion) and size < max_bytes:
-            view = memoryview(part)
+        if size < max_bytes:
+            view = memoryview(parts[count])
             parts[count : count + 1] = view[: max_bytes - size], view[max_bytes - size :]
             count, size = count + 1, max_bytes
-        elif not size:
-            count, size = count + 1, len(part)
         self.sendable = parts[count:]
         self.sendable_bytes -= size
         self.bytes -= size

@@ -10,7 +10,6 @@ from collections.abc import Generator
 from contextlib import suppress
 from typing import Final, NamedTuple
 
-from raftkafka.compiled import COMPILED
 from raftkafka.model.errors import CorruptionError
 from raftkafka.ports.disk import Disk, File
 from raftkafka.record.header import HEADER_BYTES
@@ -18,7 +17,7 @@ from raftkafka.replica.epochs import EpochHistory
 from raftkafka.storage.batches import shape_at, walk
 from raftkafka.storage.read.lookup import load_indexes
 from raftkafka.storage.read.planned_read import Hints, Place, PlannedRead, ReadResult, read_off_loop
-from raftkafka.storage.read.runs import rules_of, sound_run, sound_run_in_python
+from raftkafka.storage.read.runs import rules_of
 from raftkafka.storage.segment.segment import Segment
 from raftkafka.storage.segment.segments import Segments
 
@@ -48,7 +47,7 @@ class LogReader:
         self._disk = disk
         self._segments = segments
         self._epochs = epochs
-        self._hints = Hints(disk, sound_run if COMPILED.get() else sound_run_in_python)
+        self._hints = Hints(disk)
 
     @property
     def changes(self) -> int:

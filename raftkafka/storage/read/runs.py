@@ -11,8 +11,8 @@ from typing import Final
 
 from crc32c import crc32c
 
-from raftkafka.compiled import load
-from raftkafka.ports.disk import Bytes, Run
+from raftkafka.compiled import COMPILED, load
+from raftkafka.ports.disk import Bytes, Run, RunRead
 from raftkafka.record.header import CRC_START, HEADER_BYTES, LENGTH_OVERHEAD, MAGIC
 from raftkafka.replica.epochs import EpochHistory
 
@@ -71,8 +71,10 @@ def sound_run_in_python(buffer: Bytes, rules: bytes, /) -> Run:
 
 IS_COMPILED: Final = load("io._runs")
 if IS_COMPILED:
-    from raftkafka.compiled.io._runs import read_runs, sound_run
-else:
-    sound_run = sound_run_in_python
+    from raftkafka.compiled.io._runs import sound_run
 
-__all__ = ["DAMAGED", "IS_COMPILED", "read_runs", "rules_of", "sound_run", "sound_run_in_python"]
+
+def verified(chunk: Bytes, rules: bytes) -> RunRead:
+    """The run at the start of `chunk`, and its bytes."""
+    run = (sound_run if IS_COMPILED and COMPILED.get() else sound_run_in_python)(chunk, rules)
+    return run, bytes(chunk[: run[0]])

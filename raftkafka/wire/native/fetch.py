@@ -17,7 +17,6 @@ from raftkafka.model.api.fetch import (
 )
 from raftkafka.model.fields import INT32_MAX, INT64_MAX, Int8
 from raftkafka.model.ids import BrokerEpoch, LeaderEpoch, NodeId, Offset, PartitionIndex, TopicId
-from raftkafka.model.record_pieces import buffers_of
 from raftkafka.model.shape import (
     COUNT,
     ERROR,
@@ -167,13 +166,12 @@ def encode_fetch_response(response: FetchResponse) -> tuple[object, list[Buffer]
         for p, its in sliced(zip(response.partitions, records, strict=True))
     ]
     body = [partitions, int(response.error_code), response.throttle_time_ms, response.session_id]
-    return body, [each for its in records if len(its) for each in buffers_of(its)]
+    return body, [each for each in records if len(each)]
 
 
 def _committed(one: FetchPartitionResponse) -> bytes:
-    buffers = buffers_of(one.records)
     aborted = [(each.producer_id, each.first_offset) for each in one.aborted_transactions]
-    return without_aborted(buffers[0] if len(buffers) == 1 else b"".join(buffers), aborted)
+    return without_aborted(one.records, aborted)
 
 
 def decode_fetch_response(body: object, records: memoryview) -> FetchResponse:

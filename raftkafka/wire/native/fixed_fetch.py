@@ -13,7 +13,6 @@ from typing import Any, Final
 from raftkafka.model.api.fetch import Fetch, FetchPartition, FetchPartitionResponse, FetchResponse
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.ids import NO_EPOCH, NO_NODE
-from raftkafka.model.record_pieces import buffers_of
 from raftkafka.wire.native.codec import Buffer
 from raftkafka.wire.native.fixed_width import INT32, INT64, ROWS_MAX, UINT32, UUID, FixedWidth, exactly
 
@@ -135,7 +134,7 @@ def pack_fetch_response(correlation_id: int, response: FetchResponse) -> list[Bu
     try:
         for each in partitions:
             if count := len(each.records):
-                frame += buffers_of(each.records)
+                frame.append(each.records)
                 size += count
             rows.append(
                 pack_row(

@@ -8,17 +8,13 @@ import random
 import socket
 import ssl
 import struct
-import time
 
 import pytest
 
-from raftkafka.adapters.disk.os_disk import OsDisk
 from raftkafka.adapters.tls import stream as tls_stream
 from raftkafka.adapters.tls import transport as tls_transport
 from raftkafka.adapters.tls.listener import ListenerTls
 from raftkafka.adapters.workers.sender import SENDER
-from raftkafka.model.errors import StorageError
-from raftkafka.model.file_region import FileRegion
 from raftkafka.model.settings.tls import TlsSettings
 from tests.certificates import certify
 
@@ -312,29 +308,6 @@ async def test_a_job_sends_while_the_loop_receives(version, seed):
         await asyncio.to_thread(echo)
         assert await sent is None
         await server.until(lambda: server.received == content)
-
-
-@with_workers
-@pytest.mark.parametrize("is_truncated", [False, True])
-@pytest.mark.long
-async def test_a_job_encrypts_regions_unless_their_file_shrinks(tmp_path, is_truncated):
-    (tmp_path / "log").write_bytes(CONTENT)
-    with contextlib.closing(OsDisk()) as disk, contextlib.closing(disk.open(str(tmp_path / "log"))) as file:
-        async with connected() as (server, client):
-            shrink(server)
-            fresh = time.monotonic() + PATIENCE_S
-            sent = sending(server, [b"a", FileRegion(file, 7, 100, fresh), b"b", FileRegion(file, 0, 6 << 20, fresh)])
-            expected = b"a" + CONTENT[7:107] + b"b" + CONTENT
-            arrived = await asyncio.to_thread(read, client, 200_000)
-            if is_truncated:
-                file.truncate(0)
-                file.append([bytes(len(CONTENT))])
-            reading = asyncio.ensure_future(asyncio.to_thread(read, client))
-            assert isinstance(await sent, StorageError if is_truncated else type(None))
-            server.transport.close()
-            arrived += await reading
-            assert expected.startswith(arrived)
-            assert (arrived == expected) != is_truncated
 
 
 @with_workers

@@ -72,7 +72,7 @@ from raftkafka.ports.disk import Bytes, File, RunRead, Stretch
 from raftkafka.ports.peer import PeerUnavailableError
 from raftkafka.ports.probe import NullProbe
 from raftkafka.record.build import encode_values
-from raftkafka.storage.read.runs import sound_run
+from raftkafka.storage.read.runs import verified
 from raftkafka.wire.native import envelope
 from tests.sync_then import SyncsThen
 
@@ -132,10 +132,10 @@ class HeldDisk(SyncsThen, OsDisk):
         await asyncio.sleep(0)
         return file.read(position, count)
 
-    async def read_runs(self, stretches: Sequence[Stretch]) -> list[RunRead]:
-        chunks = [(file.read(position, size), rules) for file, position, size, rules, _ in stretches]
+    async def read_runs(self, stretches: Sequence[Stretch]) -> list[RunRead | StorageError]:
+        chunks = [(file.read(position, size), rules) for file, position, size, rules in stretches]
         await asyncio.sleep(0)
-        return [(sound_run(chunk, rules), chunk) for chunk, rules in chunks]
+        return [verified(chunk, rules) for chunk, rules in chunks]
 
 
 class FakeConsensus:

@@ -9,7 +9,6 @@ import pytest
 from raftkafka.broker.fetch.memory import FetchMemory
 from raftkafka.listeners.clients.responses import copy_tail
 from raftkafka.model.api.fetch import Fetch, FetchPartitionResponse, FetchResponse
-from raftkafka.model.record_pieces import RecordPieces
 from raftkafka.wire.session import PREFACE, ClientSession
 
 PIECES = [bytes([number]) * (1 << 20) for number in range(24)]
@@ -22,7 +21,7 @@ async def test_memory_is_held_until_the_response_has_left(serve, until, reads):
     def dispatch(context, request):
         reservation = memory.reservation(context)
         reservation.take(len(PIECES) << 20)
-        row = FetchPartitionResponse(topic_id=bytes(16), partition=0, records=RecordPieces(PIECES))
+        row = FetchPartitionResponse(topic_id=bytes(16), partition=0, records=b"".join(PIECES))
         return FetchResponse(partitions=(row,), reserved=reservation.answered())
 
     server = await serve(dispatch)

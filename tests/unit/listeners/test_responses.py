@@ -4,7 +4,6 @@ import pytest
 
 from raftkafka.broker.requests.pending import Pending
 from raftkafka.listeners.clients.responses import ResponseQueue
-from raftkafka.model.file_region import FileRegion
 
 
 def request(parts=1):
@@ -48,11 +47,3 @@ async def test_dropping_the_queue_cancels_its_pending_responses():
     queue.drop()
     assert pending.cancelled()
     assert (sent(queue), len(queue.slots), queue.parts, queue.bytes) == (b"", 0, 0, 0)
-
-
-def test_a_region_is_never_split():
-    region = FileRegion(SimpleNamespace(hold=int, let_go=int, truncated=bytearray(1)), 0, 10, 0.0, b"")
-    queue = ResponseQueue()
-    queue.add(request(), [b"ab", region, b"c"])
-    assert [queue.take(5) for _ in range(3)] == [[b"ab"], [region], [b"c"]]
-    assert queue.bytes == 0

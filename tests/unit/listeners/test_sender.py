@@ -8,8 +8,6 @@ import gc
 import os
 import random
 import socket
-import struct
-import time
 from random import randbytes
 
 import pytest
@@ -19,9 +17,6 @@ from raftkafka.adapters.workers.sender import SENDER
 from raftkafka.adapters.workers.threads import THREADS_MAX, workers
 from raftkafka.broker.fetch.memory import FetchMemory, Reservation
 from raftkafka.model.api.fetch import Fetch, FetchPartitionResponse, FetchResponse
-from raftkafka.model.errors import StorageError
-from raftkafka.model.file_region import TRUSTED_S, FileRegion
-from raftkafka.model.record_pieces import RecordPieces
 from raftkafka.record.build import encode_values
 from raftkafka.wire.session import PREFACE, ClientSession
 from tests.example_counts import examples
@@ -57,19 +52,18 @@ class Scene:
         self.clients = []
         self.connections = []
 
-    def region(self, first=0, stop=None, age_s=0.0):
-        position, size = sum(map(len, BATCHES[:first])), sum(map(len, BATCHES[first:stop]))
-        return FileRegion(self.file, position, size, time.monotonic() - age_s, struct.pack("=4q", first, 99, 0, EPOCH))
+    def region(self, first=0, stop=None):
+        return b"".join(BATCHES[first:stop])
 
     def regions(self):
         return [self.region() for _ in range(BEYOND_BUFFERS)]
 
     def dispatch(self, context, request):
-        records = RecordPieces(self.answers.pop(0))
+        parts = self.answers.pop(0)
         reservation = self.memory.reservation(context)
-        reservation.take(len(records))
-        row = FetchPartitionResponse(topic_id=bytes(16), partition=0, records=records)
-        return FetchResponse(partitions=(row,), reserved=reservation.answered())
+        reservation.take(sum(map(len, parts)))
+        rows = [FetchPartitionResponse(topic_id=bytes(16), partition=0, records=each) for each in parts]
+        return FetchResponse(partitions=tuple(rows), reserved=reservation.answered())
 
     @property
     def used_bytes(self):
@@ -123,7 +117,7 @@ async def test_mixed_responses_arrive_whole_and_in_order(serve, scene, until, se
     def part():
         if chance.random() < 0.3:
             first = chance.randrange(len(BATCHES))
-            return scene.region(first, chance.randint(first + 1, len(BATCHES)), chance.choice([0, TRUSTED_S]))
+            return scene.region(first, chance.randint(first + 1, len(BATCHES)))
         start = chance.randrange(len(CONTENT))
         return memoryview(CONTENT * 4)[start : start + chance.choice([0, 1, 100, 60_000, 200_000, 2_500_000])]
 
@@ -222,63 +216,12 @@ async def test_closing_waits_for_the_sender(serve, scene):
     assert len(await reader.read()) == size - size // 2
 
 
-@both_ways
-async def test_a_waiting_region_outlives_the_deletion_of_its_file(serve, scene, sender):
-    reader, _ = await scene.ask(await serve(scene.dispatch, sender=sender), scene.regions())
-    size = await size_of(reader)
-    scene.file.close()
-    scene.path.unlink()
-    assert (await reader.readexactly(size)).endswith(CONTENT * BEYOND_BUFFERS)
-
-
-@both_ways
-@pytest.mark.parametrize("change", ["truncated", "damaged"])
-async def test_a_response_stays_incomplete_if_a_waiting_region_changes(serve, scene, caplog, sender, change):
-    last = scene.region(age_s=TRUSTED_S if change == "damaged" else 0)
-    reader, _ = await scene.ask(await serve(scene.dispatch, sender=sender), [*[CONTENT] * BEYOND_BUFFERS, last])
-    size = await size_of(reader)
-    if change == "truncated":
-        scene.file.truncate(len(CONTENT) - len(BATCHES[-1]))
-        scene.file.append([BATCHES[-1]])  # even a valid batch may belong to another leader
-    else:
-        with scene.path.open("r+b") as file:
-            file.seek(len(CONTENT) - 5)
-            file.write(bytes([CONTENT[-5] ^ 1]))
-    assert len(await reader.read()) <= size - len(CONTENT)
-    assert f"{scene.path} was {change} before its records were sent" in caplog.text
-
-
-async def test_a_file_that_another_process_has_shortened_ends_the_connection(serve, scene):
-    region = scene.region()
-    os.truncate(scene.path, 1000)
-    reader, _ = await scene.ask(await serve(scene.dispatch), [region])
-    with pytest.raises(asyncio.IncompleteReadError):
-        await frame_of(reader)
-
-
 @pytest.mark.long
 async def test_the_sender_refuses_what_is_neither_a_buffer_nor_a_region():
     one, other = socket.socketpair()
     with one, other:
         gc.collect()
         before = descriptors()
-        with pytest.raises(AttributeError):
+        with pytest.raises(TypeError):
             SENDER(one.fileno(), [b"a", "b"], print)
         assert descriptors() == before
-
-
-async def test_an_error_of_the_file_is_reported_with_its_path(tmp_path):
-    disk, ended = OsDisk(), asyncio.get_running_loop().create_future()
-    scene = Scene(disk, tmp_path / "unreadable.log")
-    region = scene.region(0, 1)
-    with open(scene.path, "ab") as only_writes:
-        os.dup2(only_writes.fileno(), region.descriptor)
-    ours, theirs = socket.socketpair()
-    with ours, theirs:
-        ours.setblocking(False)
-        SENDER(ours.fileno(), [region], lambda _, failure: ended.set_result(failure))
-        failure = await ended
-    scene.file.close()
-    disk.close()
-    assert isinstance(failure, StorageError)
-    assert str(scene.path) in str(failure)

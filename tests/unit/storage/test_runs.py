@@ -7,19 +7,21 @@ import os
 import random
 import struct
 import tempfile
+from contextlib import closing
 
 import pytest
 from crc32c import crc32c
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from raftkafka.adapters.disk.os_disk import OsDisk
 from raftkafka.replica.epochs import EpochHistory
-from raftkafka.storage.read.runs import DAMAGED, rules_of, sound_run_in_python
+from raftkafka.storage.read.runs import rules_of, sound_run_in_python
 from tests.example_counts import examples
 
 _runs = pytest.importorskip("raftkafka.compiled.io._runs")
 
-PIECE_BYTES = 128 << 10
+PIECE_BYTES = 256 << 10
 NOISE = random.Random(1).randbytes(3 * PIECE_BYTES)
 EPOCHS = EpochHistory([(2, 0), (3, 12), (7, 15), (8, 30)])
 SIZES = st.integers(0, 700) | st.integers(PIECE_BYTES - 200, PIECE_BYTES) | st.integers(0, len(NOISE))
@@ -57,9 +59,9 @@ def test_the_twins_agree(log):
     assert _runs.sound_run(memoryview(content)[:size], rules) == run
     with tempfile.TemporaryFile(buffering=0) as file:
         file.write(b"abc" + content)
-        left, kept = _runs.read_runs(tuple((file.fileno(), 3, size, rules, keeps) for keeps in (False, True)))
-    assert left == (run, None)
-    assert (kept[0], kept[1][: run[0]]) == (run, content[: run[0]])
+        read, expected = (file.fileno(), 3, size, rules), (run, content[: run[0]])
+        assert _runs.results(_runs.prepare((read,)), True) == [expected]
+        assert _runs.read_cached(*read) in (expected, None)  # some file systems do not tell what is cached
 
 
 @pytest.mark.parametrize("sound_run", [sound_run_in_python, _runs.sound_run])
@@ -79,19 +81,21 @@ def test_checksums_of_all_lengths():
         assert _runs.sound_run(batch(0, 1, size), rules)[0] == 61 + size
 
 
-def test_a_file_that_ends_early_is_damaged_and_a_failed_read_is_reported(tmp_path):
+async def test_each_stretch_reports_its_own_failure(tmp_path):
     first, second, rules = batch(0, 1, 5), batch(1, 1, 50), rules_of(0, 2, 0, EPOCHS)
     (tmp_path / "log").write_bytes(first + second[:-1])
-    readable, unreadable = os.open(tmp_path / "log", os.O_RDONLY), os.open(tmp_path / "log", os.O_WRONLY)
-    try:
-        failed, short = _runs.read_runs(
-            tuple((fd, 0, len(first + second), rules, False) for fd in (unreadable, readable))
-        )
-    finally:
-        os.close(readable)
-        os.close(unreadable)
-    assert failed.errno == errno.EBADF
-    assert short == ((len(first), 0, 1, DAMAGED), None)
+    with closing(OsDisk()) as disk, (tmp_path / "log").open("ab") as only_writes:
+        files = [disk.open(only_writes.name) for _ in range(3)]
+        os.dup2(only_writes.fileno(), files[0].descriptor)
+        files[1].close()
+        reading = disk.read_runs([(file, 0, len(first + second), rules) for file in files])
+        for file in files:
+            file.close()
+        failed, closed, short = await reading
+    assert str(failed) == f"cannot read {only_writes.name}: {os.strerror(errno.EBADF)}"
+    assert str(closed) == f"{only_writes.name} is closed"
+    assert short == ((len(first), 0, 1, len(second)), first)
+    assert [file.descriptor for file in files] == [-1] * 3
 
 
 @pytest.mark.parametrize("rules", [b"", bytes(40), struct.pack("=4q", -1, 0, 0, 0), bytearray(32)])

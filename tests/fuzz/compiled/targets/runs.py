@@ -53,8 +53,7 @@ def check(content):
     with exact(batches) as view:
         assert _runs.sound_run(view, rules) == run
     os.pwrite(_descriptor(), batches, 3)
-    reads = [(_descriptor(), 3, len(batches), rules, keeps) for keeps in (False, True)]
-    left, kept, failed = _runs.read_runs((*reads, (-1, 0, 100, rules, True)))
-    assert left == (run, None)
-    assert (kept[0], kept[1][: run[0]]) == (run, batches[: run[0]])
-    assert isinstance(failed, OSError)
+    read, expected = (_descriptor(), 3, len(batches), rules), (run, batches[: run[0]])
+    assert _runs.read_cached(*read) in (expected, None)
+    job = _runs.prepare((read, (-1, 0, 100, rules)))
+    assert _runs.results(job, True) == _runs.results(job, False) == [expected, None]

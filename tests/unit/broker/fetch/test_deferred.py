@@ -9,11 +9,10 @@ from pathlib import Path
 import pytest
 
 from raftkafka.adapters.disk.os_disk import OsDisk
-from raftkafka.broker.fetch import answer, request
+from raftkafka.broker.fetch import request
 from raftkafka.model.api.fetch import READ_COMMITTED, Fetch, FetchPartition
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ErrorCode
-from raftkafka.model.file_region import FileRegion
 from raftkafka.model.ids import LeaderEpoch, NodeId
 from raftkafka.record.markers import Marker
 from raftkafka.storage.read import runs
@@ -39,8 +38,7 @@ class Threads:
 @pytest.fixture
 async def threads(world, monkeypatch):
     monkeypatch.setattr(request, "SMALL_BYTES", 100)
-    monkeypatch.setattr(request, "AT_ONCE_BYTES", 500)
-    monkeypatch.setattr(answer, "ON_LOOP_BYTES", 500)
+    monkeypatch.setattr(request, "ON_LOOP_BYTES", 500)
     threads = Threads(world.disk)
     monkeypatch.setattr(world.disk, "read_runs", threads.read_runs)
     world.start_brokers(1, 2)
@@ -61,7 +59,7 @@ def stored(partition, offset=0, end=6):
 
 
 def plain():
-    return RequestContext(listener="PLAINTEXT", client_address="test", takes_regions=True)
+    return RequestContext(listener="PLAINTEXT", client_address="test")
 
 
 def ask_all(world, partitions, **fields):
@@ -76,7 +74,7 @@ async def test_only_committed_records_stay_in_their_file(world, threads, monkeyp
     [copied] = (await world.ask(shared, 4, follower=2, context=plain())).partitions
     assert (type(copied.records), copied.records) == (bytes, stored(shared, 4))
     [left] = (await world.ask(shared, 1, context=plain())).partitions
-    assert (type(left.records), bytes(left.records)) == (FileRegion if compiled else bytes, stored(shared, 1, 4))
+    assert (type(left.records), bytes(left.records)) == (bytes, stored(shared, 1, 4))
     [encrypted] = (await world.ask(shared, 1)).partitions
     assert (type(encrypted.records), encrypted.records) == (bytes, stored(shared, 1, 4))
 
@@ -142,10 +140,7 @@ async def test_records_are_served_if_only_the_segments_have_changed(world, threa
 async def on_loop(world, threads, monkeypatch):
     """A partition whose records fit within the limit for the loop twice, but not three times."""
     orders = await filled(world, "orders", 1)
-    monkeypatch.setattr(answer, "ON_LOOP_BYTES", 2 * len(stored(orders)))
-    [probe] = world.disk.read_cached_runs([(orders.log._segments.active.file, 0, 100, bytes(32), False)])
-    if probe is None:
-        pytest.skip("the loop needs compiled code, and a system that tells which pages are cached")
+    monkeypatch.setattr(request, "ON_LOOP_BYTES", 2 * len(stored(orders)))
     return orders
 
 
@@ -153,7 +148,7 @@ async def test_a_short_response_needs_no_thread(world, threads, on_loop):
     topics = [on_loop, await filled(world, "b", 1), await filled(world, "c", 1)]
     response = ask_all(world, topics[:2])
     assert [(type(each.records), bytes(each.records)) for each in response.partitions] == [
-        (FileRegion, stored(each)) for each in topics[:2]
+        (bytes, stored(each)) for each in topics[:2]
     ]
     assert (threads.calls, response.reserved.size_bytes) == (0, 2 * len(stored(on_loop)))
     await ask_all(world, topics)
@@ -162,10 +157,11 @@ async def test_a_short_response_needs_no_thread(world, threads, on_loop):
 
 async def test_only_a_read_that_needs_the_device_leaves_the_loop(world, threads, on_loop, monkeypatch):
     topics = [on_loop, await filled(world, "b", 1)]
-    read_cached_runs = world.disk.read_cached_runs
-    monkeypatch.setattr(world.disk, "read_cached_runs", lambda stretches: [None, *read_cached_runs(stretches[1:])])
+    expected = [*map(stored, topics)]
+    read, cold = world.disk.read_cached_run, on_loop.log._segments.active.file
+    monkeypatch.setattr(world.disk, "read_cached_run", lambda file, *rest: None if file is cold else read(file, *rest))
     response = await ask_all(world, topics)
-    assert ([bytes(each.records) for each in response.partitions], threads.calls) == ([*map(stored, topics)], 1)
+    assert ([bytes(each.records) for each in response.partitions], threads.calls) == (expected, 1)
 
 
 async def test_the_loop_serves_no_damaged_batch(world, on_loop):
@@ -174,6 +170,6 @@ async def test_the_loop_serves_no_damaged_batch(world, on_loop):
         file.seek(len(sound) + 1_000)
         file.write(b"x")
     [before] = world.ask(on_loop, 0, context=plain()).partitions
-    [damaged] = (await world.ask(on_loop, 3, context=plain())).partitions
+    [damaged] = world.ask(on_loop, 3, context=plain()).partitions
     assert (bytes(before.records), damaged.records, damaged.error_code) == (sound, b"", ErrorCode.KAFKA_STORAGE_ERROR)
     assert on_loop.offline is not None

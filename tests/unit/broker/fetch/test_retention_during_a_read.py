@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 
-from raftkafka.broker.fetch import answer, request
+from raftkafka.broker.fetch import request
 from raftkafka.model.api.fetch import READ_COMMITTED
 from raftkafka.model.errors import ErrorCode
 from raftkafka.record.markers import Marker
@@ -22,8 +22,7 @@ async def test_aborted_records_are_not_served_after_their_segment_is_deleted(wor
         world.send(partition, acks=1, records=world.batch(bytes(size)))
     await world.until(lambda: partition.high_watermark == 4)
     monkeypatch.setattr(request, "SMALL_BYTES", 0)
-    monkeypatch.setattr(request, "AT_ONCE_BYTES", 0)
-    monkeypatch.setattr(answer, "ON_LOOP_BYTES", 0)
+    monkeypatch.setattr(request, "ON_LOOP_BYTES", 0)
 
     [whole] = (await world.ask(partition, 0, isolation_level=READ_COMMITTED)).partitions
     assert len(whole.aborted_transactions) == 1
