@@ -26,7 +26,7 @@ def names_of(*modules: str) -> dict[str, Any]:
     found: dict[str, Any] = {}
     for name in modules:
         top = import_module(name)
-        inner = [each.name for each in walk_packages(getattr(top, "__path__", ()), f"{name}.")]
+        inner = [each.name for each in walk_packages(getattr(top, "__path__", ()), f"{name}.") if "._" not in each.name]
         for module in (top, *map(import_module, inner)):
             found |= {key: thing for key, thing in vars(module).items() if isinstance(thing, type)}
     return found

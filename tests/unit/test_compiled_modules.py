@@ -16,6 +16,7 @@ import setuptools
 
 import raftkafka
 from raftkafka import compiled
+from raftkafka.compiled import status
 
 PACKAGE = Path(raftkafka.__file__).parent
 CAN_COMPILE = shutil.which("cc") is not None and Path(sysconfig.get_path("include"), "Python.h").exists()
@@ -90,3 +91,34 @@ def test_other_interpreters_build_none_and_load_none(monkeypatch, why):
         assert built(patch) == set()
         assert not any(map(compiled.load, names))
         assert "install CPython" in compiled.obstacle(names[0])
+
+
+@pytest.mark.long
+@pytest.mark.skipif(not compiled.suits_interpreter(), reason="this interpreter loads no module")
+def test_a_damaged_module_is_reported_and_one_in_a_former_place_is_ignored(tmp_path):
+    copy = shutil.copytree(PACKAGE, tmp_path / "raftkafka", ignore=shutil.ignore_patterns("static"))
+    for name in ("compiled/records/_sift", "record/_codec", "wire/kafka/_produce", "model/_frozen", "adapters/_tls"):
+        (copy / (name + sysconfig.get_config_var("EXT_SUFFIX"))).write_text("no library")
+    program = "import raftkafka.node.assembly; from raftkafka.compiled.status import status; print(status())"
+    said = subprocess.check_output([sys.executable, "-c", program], cwd=tmp_path, text=True)
+    assert "records._sift" in said
+    assert said.count("reinstall raftkafka on this machine") == 1
+
+
+@pytest.mark.parametrize(
+    ("platform", "absent", "uses_tls", "warns"),
+    [
+        ("linux", "io._tls", True, True),
+        ("linux", "io._tls", False, False),
+        ("linux", "io._syncs", False, True),
+        ("darwin", "io._syncs", True, False),
+        ("darwin", "records._codec", False, True),
+    ],
+)
+def test_every_gap_is_named_but_only_one_that_matters_is_a_warning(monkeypatch, platform, absent, uses_tls, warns):
+    monkeypatch.setattr(status, "modules", lambda given=platform: compiled.modules(given))
+    monkeypatch.setattr(status, "obstacle", {absent: "a reason"}.get)
+    found = status.status.__wrapped__()
+    assert absent in str(found)
+    assert ("need Linux" in str(found)) is (platform == "darwin")
+    assert found.deserves_warning(uses_tls=uses_tls) is warns
