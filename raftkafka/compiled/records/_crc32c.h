@@ -22,11 +22,6 @@
 #endif
 #endif
 
-#define CRC32C_INLINE __attribute__((always_inline)) static inline
-#define CRC32C_AHEAD_BYTES (12 << 10) /* the three streams together have this length at most */
-/* A prefetch never faults, so it may reach past the end of the bytes. */
-#define CRC32C_PREFETCH(at) __builtin_prefetch((const void *)((uintptr_t)(at) + CRC32C_AHEAD_BYTES), 0, 2)
-
 #define CRC32C_POLYNOMIAL 0x82f63b78u /* bit-reversed, like every polynomial in this file */
 
 /* crc32c_tables[n][byte] is the state after the byte and n zero bytes. */
@@ -60,8 +55,8 @@ static inline uint64_t crc32c_word(const uint8_t *at)
 static uint32_t crc32c_shifts[2 * CRC32C_STREAM_WORDS_MAX + 1];
 
 /* The instruction takes three cycles and can start in every cycle, so three independent streams keep it busy. */
-__attribute__((target("sse4.2,pclmul"))) CRC32C_INLINE uint32_t crc32c_in_streams(uint32_t state, const uint8_t *at,
-                                                                                  size_t size, int prefetches)
+__attribute__((target("sse4.2,pclmul"))) static inline uint32_t crc32c_by_instructions(uint32_t state,
+                                                                                       const uint8_t *at, size_t size)
 {
     uint64_t first = state;
 
@@ -72,19 +67,6 @@ __attribute__((target("sse4.2,pclmul"))) CRC32C_INLINE uint32_t crc32c_in_stream
         uint64_t second = 0, third = 0;
         __m128i moved;
 
-        while (prefetches && stop - at >= 64) {
-            CRC32C_PREFETCH(at);
-            CRC32C_PREFETCH(at + stride);
-            CRC32C_PREFETCH(at + 2 * stride);
-#pragma GCC unroll 8
-            for (int word = 0; word < 8; word++, at += 8) {
-                first = _mm_crc32_u64(first, crc32c_word(at));
-                second = _mm_crc32_u64(second, crc32c_word(at + stride));
-                third = _mm_crc32_u64(third, crc32c_word(at + 2 * stride));
-            }
-        }
-        for (int stream = 0; prefetches && stream < 3; stream++)
-            CRC32C_PREFETCH(at + stream * stride);
         for (; at < stop; at += 8) {
             first = _mm_crc32_u64(first, crc32c_word(at));
             second = _mm_crc32_u64(second, crc32c_word(at + stride));
@@ -98,8 +80,6 @@ __attribute__((target("sse4.2,pclmul"))) CRC32C_INLINE uint32_t crc32c_in_stream
         size -= 3 * stride;
     }
     for (; size >= 32; at += 32, size -= 32) {
-        if (prefetches)
-            CRC32C_PREFETCH(at);
         first = _mm_crc32_u64(_mm_crc32_u64(first, crc32c_word(at)), crc32c_word(at + 8));
         first = _mm_crc32_u64(_mm_crc32_u64(first, crc32c_word(at + 16)), crc32c_word(at + 24));
     }
@@ -116,19 +96,6 @@ __attribute__((target("sse4.2,pclmul"))) CRC32C_INLINE uint32_t crc32c_in_stream
     for (; size; at++, size--)
         state = _mm_crc32_u8(state, *at);
     return state;
-}
-
-__attribute__((target("sse4.2,pclmul"))) static inline uint32_t crc32c_by_instructions(uint32_t state,
-                                                                                       const uint8_t *at, size_t size)
-{
-    return crc32c_in_streams(state, at, size, 0);
-}
-
-__attribute__((target("sse4.2,pclmul"))) static inline uint32_t crc32c_with_prefetches(uint32_t state,
-                                                                                       const uint8_t *at, size_t size)
-{
-    CRC32C_PREFETCH(at);
-    return crc32c_in_streams(state, at, size, 1);
 }
 
 #elif defined(CRC32C_ARM)
@@ -186,16 +153,6 @@ static inline uint32_t crc32c_extend(uint32_t crc, const void *bytes, size_t siz
         return ~crc32c_by_instructions(~crc, (const uint8_t *)bytes, size);
 #endif
     return ~crc32c_by_tables(~crc, (const uint8_t *)bytes, size);
-}
-
-/* The same for a pass over main memory. The processor's own prefetching stops at the end of each page. */
-static inline uint32_t crc32c_extend_streaming(uint32_t crc, const void *bytes, size_t size)
-{
-#ifdef CRC32C_X86
-    if (crc32c_has_instructions)
-        return ~crc32c_with_prefetches(~crc, (const uint8_t *)bytes, size);
-#endif
-    return crc32c_extend(crc, bytes, size);
 }
 
 #endif
