@@ -12,6 +12,7 @@ from benchmarks.stalls.scene import PASSWORD, PATIENCE_MS, USER, Scene
 from raftkafka.client.connection.login import Login
 from raftkafka.model.api.acls import CreateAcls, DeleteAcls, DescribeAcls
 from raftkafka.model.api.cluster import ApiVersions, DescribeCluster, DescribeQuorum
+from raftkafka.model.api.compiled_code import DescribeCompiledCode
 from raftkafka.model.api.delegation_tokens import DescribeDelegationToken
 from raftkafka.model.api.features import FeatureUpdate, UpdateFeatures
 from raftkafka.model.api.quotas import (
@@ -80,6 +81,7 @@ ROWS = [
     *ask(ApiVersions, lambda s: ApiVersions(), **EVERY_CLIENT),
     *ask(DescribeCluster, lambda s: DescribeCluster(), **EVERY_CLIENT),
     *ask(DescribeQuorum, lambda s: DescribeQuorum(), **EVERY_CLIENT),
+    *ask(DescribeCompiledCode, lambda s: DescribeCompiledCode(), **EVERY_CLIENT),
     *ask(UpdateFeatures, _same_level, **EVERY_CLIENT),
     *in_protocols(SaslHandshake, _handshakes),
     *in_protocols(SaslAuthenticate, _logins),
