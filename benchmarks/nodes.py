@@ -26,6 +26,7 @@ class NodeProcess:
     """One `rk broker`; its log goes to `node.log` beside its files."""
 
     program: Sequence[str] = RK
+    tls_port = 0
 
     def __init__(self, number: int, properties: Path, port: int, http_port: int) -> None:
         self.number = number
@@ -74,11 +75,20 @@ class NodeProcess:
 
 @contextmanager
 def cluster(
-    count: int, *, parent: Path | None = None, protocol: str = "PLAINTEXT", **settings: object
+    count: int,
+    *,
+    parent: Path | None = None,
+    protocol: str = "PLAINTEXT",
+    program: Sequence[str] = (),
+    with_tls_port: bool = False,
+    **settings: object,
 ) -> Iterator[list[NodeProcess]]:
-    """`count` nodes that form a cluster, started; wait for `ready` of each. Underscores in `settings` stand for dots."""
+    """`count` nodes that form a cluster, started; wait for `ready` of each. Underscores in `settings` stand for dots.
+
+    `program` is the `rk` of another installation. `with_tls_port` adds a second listener, which needs a keystore.
+    """
     with tempfile.TemporaryDirectory(prefix="raftkafka-bench-", dir=parent) as directory:
-        ports = free_ports(3 * count)
+        ports = free_ports(4 * count)
         voters = ",".join(f"{number}@127.0.0.1:{ports[3 * number - 1]}" for number in range(1, count + 1))
         secret = Path(directory) / "secret"
         secret.write_text(secrets.token_hex(32))
@@ -86,11 +96,13 @@ def cluster(
         nodes = []
         for number in range(1, count + 1):
             broker_port, http_port = ports[3 * number - 3 : 3 * number - 1]
+            tls_port = ports[-number] if with_tls_port else 0
             home = Path(directory) / f"node-{number}"
             home.mkdir(mode=0o700)
             lines = {
                 "broker.id": number,
-                "listeners": f"{protocol}://127.0.0.1:{broker_port}",
+                "listeners": f"{protocol}://127.0.0.1:{broker_port}"
+                + (f",SSL://127.0.0.1:{tls_port}" if tls_port else ""),
                 "http.listener": f"HTTP://127.0.0.1:{http_port}",
                 "log.dirs": home / "logs",
             }
@@ -99,7 +111,9 @@ def cluster(
             lines |= {key.replace("_", "."): value for key, value in settings.items()}
             properties = home / "server.properties"
             properties.write_text("".join(f"{key}={value}\n" for key, value in lines.items()))
-            nodes.append(NodeProcess(number, properties, broker_port, http_port))
+            node = NodeProcess(number, properties, broker_port, http_port)
+            node.program, node.tls_port = program or node.program, tls_port
+            nodes.append(node)
         try:
             for node in nodes:
                 node.start()

@@ -65,11 +65,14 @@ class KafkaCluster(NamedTuple):
 
 
 @contextmanager
-def raftkafka(variant: Variant, directory: Path, settings: Mapping[str, str]) -> Iterator[Brokers]:
+def raftkafka(
+    variant: Variant, directory: Path, settings: Mapping[str, str], program: Sequence[str] = ()
+) -> Iterator[Brokers]:
     """The variant that syncs has the default flush policy. The others leave syncing to the kernel, as Kafka does."""
-    authority, stores = _stores(directory) if variant.tls else (None, {})
+    authority, stores = tls_stores(directory) if variant.tls else (None, {})
     chosen = {**stores, **({} if variant.syncs else {"log.flush.policy": "os"}), **settings}
-    with cluster(variant.replicas, parent=directory, protocol="SSL" if variant.tls else "PLAINTEXT", **chosen) as nodes:
+    protocol = "SSL" if variant.tls else "PLAINTEXT"
+    with cluster(variant.replicas, parent=directory, protocol=protocol, program=program, **chosen) as nodes:
         asyncio.run(all_ready(nodes))
         yield Brokers([node.port for node in nodes], [node.pid for node in nodes], authority, _topic_configs(variant))
 
@@ -81,7 +84,7 @@ def apache_kafka(count: int, directory: Path, settings: Mapping[str, str]) -> It
         raise SystemExit(f"a comparison with Apache Kafka {MISSING}")
     ports = free_ports(3 * count)
     plain, tls, controllers = ports[::3], ports[1::3], ports[2::3]
-    authority, stores = _stores(directory)
+    authority, stores = tls_stores(directory)
     shared = {
         **stores,
         **_DELETES_AT_ONCE,
@@ -112,7 +115,8 @@ def _topic_configs(variant: Variant) -> dict[str, str]:
     return {"min.insync.replicas": "2"} if variant.replicas > 1 else {}
 
 
-def _stores(directory: Path) -> tuple[Path, dict[str, str]]:
+def tls_stores(directory: Path) -> tuple[Path, dict[str, str]]:
+    """The certificate that clients trust, and the settings of a node with TLS."""
     certificate = issue_into(directory / "certs", f"node-{time.monotonic_ns()}", hosts=["127.0.0.1"])
     authority = certificate.with_name("ca.pem")
     return authority, {"ssl.keystore.location": str(certificate), "ssl.truststore.location": str(authority)}

@@ -1,0 +1,1 @@
+"""Compares the rates of this checkout with those of another installation of raftkafka, in alternating turns."""
