@@ -147,7 +147,6 @@ class StatisticsReader:
 
 def _partition(partition: Partition) -> PartitionStatistics:
     state = partition.state
-    counters = partition.counters
     return PartitionStatistics(
         topic=partition.topic,
         partition=partition.topic_partition.partition,
@@ -161,9 +160,9 @@ def _partition(partition: Partition) -> PartitionStatistics:
         isr_size=len(state.isr) if state is not None else 0,
         least_isr=partition.leader.least_isr if partition.leader is not None else 0,
         has_leader=state is None or state.leader != NO_NODE,
-        bytes_in=counters.bytes_in,
-        records_in=counters.records_in,
-        bytes_out=counters.bytes_out,
+        bytes_in=partition.appender.bytes_in,
+        records_in=partition.appender.records_in,
+        bytes_out=partition.counters.bytes_out,
         is_offline=partition.offline is not None,
     )
 

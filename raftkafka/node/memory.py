@@ -12,7 +12,6 @@ from typing import Final
 
 from raftkafka.listeners.held_bytes import HELD_MAX_BYTES
 from raftkafka.model.settings.values import Settings
-from raftkafka.storage.append.tail import MEMORY_BYTES
 
 _log = logging.getLogger("raftkafka.node")
 
@@ -21,7 +20,6 @@ HELD_DIVISOR: Final = 3
 FETCH_DIVISOR: Final = 8
 CLEANER_DIVISOR: Final = 16
 UNSENT_DIVISOR: Final = 32
-TAILS_DIVISOR: Final = 32
 
 
 def within_memory(settings: Settings, limit_bytes: int | None) -> Settings:
@@ -63,11 +61,6 @@ def held_max_bytes(settings: Settings, limit_bytes: int | None) -> int:
     """
     needed = settings.fetch_memory_max_bytes + settings.network.request_max_bytes
     return min(HELD_MAX_BYTES, max(needed, _share(limit_bytes, HELD_DIVISOR, most=HELD_MAX_BYTES)))
-
-
-def tails_max_bytes(limit_bytes: int | None) -> int:
-    """What the uncommitted appends may take that followers are served from."""
-    return _share(limit_bytes, TAILS_DIVISOR, most=MEMORY_BYTES)
 
 
 def _share(limit_bytes: int | None, divisor: int, *, most: int) -> int:

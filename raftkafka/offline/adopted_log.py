@@ -121,7 +121,7 @@ class AdoptedLog:
         self._log.append_as_follower(bytes(self._chunk), now_ms=_NO_TIME)
         self._log.reconfigure(self._config)
         self._chunk.clear()
-        if self._log.wants_sync:
+        if self._log.appender.wants_sync:
             await self._sync()
 
     async def _sync(self) -> None:

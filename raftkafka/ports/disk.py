@@ -32,11 +32,6 @@ class File(Protocol):
         """The size of the content, without preallocated space."""
         ...
 
-    @property
-    def descriptor(self) -> int:
-        """Compiled code may append to this descriptor, and then adds the count to `size`. -1 if there is none now."""
-        ...
-
     def append(self, buffers: Sequence[Bytes]) -> None:
         """Write all buffers at the end, in one call where possible.
 
@@ -44,10 +39,6 @@ class File(Protocol):
             DiskFullError: nothing counts as appended; a partial write has been cut off again.
             StorageError: the device failed.
         """
-        ...
-
-    def append_rest(self, whole: Bytes, written: int) -> None:
-        """As `append`, when the first `written` bytes have already gone to `descriptor` and `size` does not count them."""
         ...
 
     def read(self, position: int, count: int) -> bytes:

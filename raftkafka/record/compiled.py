@@ -22,7 +22,6 @@ if IS_COMPILED:
     from raftkafka.compiled.records._codec import (
         lay_out_records,
         lay_out_values,
-        ordinary_header,
         read_records,
         read_values,
     )
@@ -34,18 +33,6 @@ else:
 
     def lay_out_records(records: Sequence[RecordFields], /) -> tuple[bytearray, int, int] | None:
         """Encode the records after space for the header. Also return the first and the largest timestamp."""
-        return None
-
-    def ordinary_header(  # noqa: PLR0917 - matches the compiled signature
-        batch: memoryview,
-        message_max_bytes: int,
-        now_ms: int,
-        before_max_ms: int,
-        after_max_ms: int,
-        needs_keys: bool,
-        /,
-    ) -> tuple[int, ...] | None:
-        """The header's fields, if this is one uncompressed batch that a log may store as it is. Ignores the checksum."""
         return None
 
     def read_values(
@@ -74,7 +61,6 @@ __all__ = [
     "IS_COMPILED",
     "lay_out_records",
     "lay_out_values",
-    "ordinary_header",
     "read_records",
     "read_values",
 ]

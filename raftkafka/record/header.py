@@ -20,6 +20,7 @@ from typing import Final, NamedTuple
 from crc32c import crc32c
 
 from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode
+from raftkafka.record.size_limit import check_size
 
 Buffer = bytes | bytearray | memoryview
 
@@ -245,8 +246,7 @@ def validate_produced(buffer: memoryview, *, message_max_bytes: int) -> list[Bat
         size = length + LENGTH_OVERHEAD
         if magic != MAGIC:
             raise ApiError(ErrorCode.CORRUPT_MESSAGE, f"record batch of version {magic}; only version 2 is accepted")
-        if size > message_max_bytes:
-            raise ApiError(ErrorCode.MESSAGE_TOO_LARGE, f"a batch of {size} bytes exceeds {message_max_bytes}")
+        check_size(size, message_max_bytes)
         if not HEADER_BYTES <= size <= room:
             raise ApiError(ErrorCode.CORRUPT_MESSAGE, f"a batch of {size} bytes in {room} bytes")
         content = buffer[CRC_START:] if size == end else buffer[position + CRC_START : position + size]

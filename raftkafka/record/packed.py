@@ -11,7 +11,7 @@ from typing import Final
 from raftkafka.compiled import load
 from raftkafka.model.errors import CorruptionError
 from raftkafka.record.codecs import UnfoldsTooFarError, stream_into
-from raftkafka.record.header import GZIP, HEADER_BYTES, LZ4, SNAPPY, ZSTD
+from raftkafka.record.header import GZIP, HEADER_BYTES, ZSTD
 from raftkafka.record.produced import Rules
 
 IS_COMPILED: Final = load("records._packed")
@@ -26,16 +26,15 @@ else:
         return DECLINED
 
 
-__all__ = ["DECLINED", "FULL", "IS_COMPILED", "OWN_CODECS", "ordinary_size", "unfold_into", "unfolded_size"]
+__all__ = ["DECLINED", "FULL", "IS_COMPILED", "ordinary_size", "unfold_by_library", "unfold_into", "unfolded_size"]
 
 FULL: Final = -1
 """The records do not fit into the room."""
 DECLINED: Final = -2
-OWN_CODECS: Final = (SNAPPY, LZ4)
-"""The compiled module decompresses these itself: the library takes several times as long for a small batch."""
 
 _LARGEST_TIME_AT: Final = 35
 _BY_LIBRARY: Final = {GZIP: "gzip", ZSTD: "zstd"}
+"""The compiled module decompresses the others itself: the library takes several times as long for a small batch."""
 
 
 def unfold_into(codec: int, packed: memoryview, room: memoryview) -> int:
@@ -43,10 +42,13 @@ def unfold_into(codec: int, packed: memoryview, room: memoryview) -> int:
 
     After FULL or DECLINED, the caller asks `compression.decompress`, which otherwise gives the same bytes.
     """
-    if codec != ZSTD:
-        return unfold(codec, packed, room)
+    return unfold_by_library(codec, packed, room) if codec == ZSTD else unfold(codec, packed, room)
+
+
+def unfold_by_library(codec: int, packed: memoryview, room: memoryview) -> int:
+    """As `unfold_into`, for gzip and zstd."""
     try:
-        return stream_into("zstd", packed, room)
+        return stream_into(_BY_LIBRARY[codec], packed, room) if codec in _BY_LIBRARY else DECLINED
     except UnfoldsTooFarError:
         return FULL
     except CorruptionError:
@@ -64,12 +66,8 @@ def unfolded_size(batch: memoryview, codec: int, rules: Rules, now_ms: int, room
     if codec in _BY_LIBRARY:
         if batch[_LARGEST_TIME_AT] & 0x80:
             return DECLINED  # some clients always leave it out, and their batches should not be decompressed twice
-        try:
-            unfolded = stream_into(_BY_LIBRARY[codec], batch[HEADER_BYTES:], room)
-        except UnfoldsTooFarError:
-            return FULL
-        except CorruptionError:
-            return DECLINED
+        if (unfolded := unfold_by_library(codec, batch[HEADER_BYTES:], room)) < 0:
+            return unfolded
     return ordinary_size(
         batch,
         room,

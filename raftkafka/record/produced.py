@@ -14,7 +14,6 @@ from crc32c import crc32c
 from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode
 from raftkafka.model.ids import NO_TIMESTAMP
 from raftkafka.record.codecs import is_one_lz4_frame
-from raftkafka.record.compiled import ordinary_header
 from raftkafka.record.compression import UNFOLDED_BYTES_MAX, Workspace, compress
 from raftkafka.record.header import (
     COMPRESSION_MASK,
@@ -30,6 +29,7 @@ from raftkafka.record.header import (
     validate_produced,
 )
 from raftkafka.record.scanning import KEYLESS, MISNUMBERED, TIME_MAX, TIME_MIN, UNTIMELY, Scan, renumber, scan
+from raftkafka.record.size_limit import check_size
 
 UNFOLDED_KEPT_BYTES_MAX: Final = 256 << 20
 """The limit for a batch that is only checked. Compaction and recompression take more memory, so their limit is lower."""
@@ -39,8 +39,6 @@ UNFOLDED_BYTES_CAP: Final = 1 << 30
 
 _KEPT_ATTRIBUTES: Final = COMPRESSION_MASK | TRANSACTIONAL
 _CRC: Final = Struct(">I")
-_CRC_FIELD: Final = BatchHeader._fields.index("crc")
-_new_tuple: Final = tuple.__new__
 
 
 class Rules(Protocol):
@@ -76,16 +74,6 @@ def check_produced(
             decompressed, and RECORD_LIST_TOO_LARGE if all batches together decompress to too many bytes.
         WorkspaceFullError: see `Workspace`.
     """
-    fields = ordinary_header(
-        records,
-        rules.message_max_bytes,
-        now_ms,
-        rules.timestamp_before_max_ms,
-        rules.timestamp_after_max_ms,
-        rules.compacts,
-    )
-    if fields is not None and not rules.repacks_by and crc32c(records[CRC_START:]) == fields[_CRC_FIELD]:
-        return records, [_new_tuple(BatchHeader, fields)]
     headers = validate_produced(records, message_max_bytes=rules.message_max_bytes)
     if len(headers) == 1:
         records, headers[0], _ = _checked(records, headers[0], rules, now_ms, workspace, 0)
@@ -137,11 +125,8 @@ def _checked(  # noqa: PLR0917 - positional, because it is called for every batc
         )
     if flaw or target != codec:
         batch = memoryview(bytearray(HEADER_BYTES) + compress(target, renumber(section) if flaw else section))
-        if len(batch) > rules.message_max_bytes:
-            how = "with corrected offset deltas" if target == codec else "compressed with the topic's codec"
-            raise ApiError(
-                ErrorCode.MESSAGE_TOO_LARGE, f"a batch of {len(batch)} bytes, {how}, exceeds {rules.message_max_bytes}"
-            )
+        how = "with corrected offset deltas" if target == codec else "compressed with the topic's codec"
+        check_size(len(batch), rules.message_max_bytes, f", {how},")
     return batch, _sealed(batch, header, attributes & TRANSACTIONAL | target, time_ms), unfolded
 
 

@@ -26,6 +26,9 @@ from raftkafka.model.ids import (
     Offset,
     PartitionEpoch,
 )
+from raftkafka.model.settings.values import INT64_MAX
+from raftkafka.replica import append_rules
+from raftkafka.replica.append_state import AppendState
 
 _NEVER = float("-inf")
 
@@ -55,21 +58,21 @@ class Follower:
 
 
 class LeaderState:
-    """The leader's state for one partition and one leader epoch. Attributes are read-only."""
+    """The leader's state for one partition and one leader epoch. Attributes are read-only.
+
+    It sets `can_commit`, `replicated_offset` and `high_watermark` of the partition's append state.
+    """
 
     __slots__ = (
-        "_counted",
         "_followers",
         "_in_sync",
         "_lag_time_max_s",
         "_min_insync_replicas",
-        "can_commit",
+        "_state",
         "elr",
         "epoch_start_offset",
-        "high_watermark",
         "isr",
         "leader_epoch",
-        "log_end_offset",
         "node_id",
         "partition_epoch",
         "proposed_isr",
@@ -78,6 +81,7 @@ class LeaderState:
 
     def __init__(
         self,
+        state: AppendState,
         *,
         node_id: NodeId,
         leader_epoch: LeaderEpoch,
@@ -85,9 +89,6 @@ class LeaderState:
         replicas: tuple[NodeId, ...],
         isr: tuple[NodeId, ...],
         epoch_start_offset: Offset,
-        log_end_offset: Offset,
-        counted_offset: Offset,
-        high_watermark: Offset,
         min_insync_replicas: int,
         now: float,
         lag_time_max_s: float,
@@ -101,9 +102,7 @@ class LeaderState:
         self.elr = elr
         self.proposed_isr: tuple[NodeId, ...] | None = None
         self.epoch_start_offset = epoch_start_offset
-        self.log_end_offset = log_end_offset
-        self.high_watermark = high_watermark
-        self._counted = counted_offset
+        self._state = state
         self._min_insync_replicas = min_insync_replicas
         self._lag_time_max_s = lag_time_max_s
         # ISR members get one lag interval to find the new leader. The progress of other replicas is unknown.
@@ -113,10 +112,6 @@ class LeaderState:
             if replica != node_id
         }
         self._in_sync: tuple[Follower, ...] = ()
-        self.can_commit = False
-        """False while this node or the controller considers the committed ISR too small. acks=all is then refused and
-        the high watermark is frozen. It is an attribute because every append reads it twice.
-        """
         self._choose_in_sync()
 
     @property
@@ -125,15 +120,20 @@ class LeaderState:
         return min(self._min_insync_replicas, len(self.replicas))
 
     @property
-    def counted_offset(self) -> Offset:
-        """The leader's own counted offset."""
-        return self._counted
+    def high_watermark(self) -> Offset:
+        return self._state.high_watermark
+
+    @property
+    def can_commit(self) -> bool:
+        return self._state.can_commit
 
     def is_settled(self) -> bool:
         """Whether all records are committed, and every replica that could be elected has exactly these records."""
-        end = self.log_end_offset
+        end = self._state.log_end_offset
         return (
-            self.can_commit and self.high_watermark == end and all(each.fetch_offset == end for each in self._in_sync)
+            self._state.can_commit
+            and self._state.high_watermark == end
+            and all(each.fetch_offset == end for each in self._in_sync)
         )
 
     def hw_serves_consumers(self) -> bool:
@@ -141,7 +141,7 @@ class LeaderState:
 
         Before that it may be lower than the one that the previous leader reported (KIP-207, I7).
         """
-        return self.high_watermark >= self.epoch_start_offset
+        return self._state.high_watermark >= self.epoch_start_offset
 
     def follower(self, node_id: NodeId) -> Follower | None:
         """The state of a replica other than the leader."""
@@ -159,13 +159,6 @@ class LeaderState:
 
     # Progress
 
-    def on_local(self, log_end_offset: Offset, counted_offset: Offset) -> bool:
-        """The leader's own log has grown or was synced. True when the high watermark moved."""
-        self.log_end_offset = log_end_offset
-        if counted_offset > self._counted:  # noqa: PLR1730 - max() takes five times as long
-            self._counted = counted_offset
-        return self.high_watermark < self._counted and self._advance()
-
     def on_fetch(
         self, node_id: NodeId, *, fetch_offset: Offset, counted_offset: Offset, broker_epoch: BrokerEpoch, now: float
     ) -> bool:
@@ -175,7 +168,7 @@ class LeaderState:
         So are offsets past the log end, which a matching log cannot have.
         """
         follower = self._followers.get(node_id)
-        end = self.log_end_offset
+        end = self._state.log_end_offset
         if follower is None or fetch_offset > end:
             return False
         if broker_epoch != follower.broker_epoch:
@@ -196,7 +189,7 @@ class LeaderState:
         follower.fetch_offset = fetch_offset
         before = follower.counted_offset
         counted = follower.counted_offset = min(fetch_offset, counted_offset)
-        return before <= self.high_watermark < counted and self._advance()
+        return counted != before and self._advance()
 
     def on_same_fetch(self, node_id: NodeId, *, broker_epoch: BrokerEpoch, now: float) -> None:
         """Record a fetch that a follower repeats implicitly through its fetch session (KIP-227)."""
@@ -275,9 +268,12 @@ class LeaderState:
             return True
         if node_id in self.isr:
             # A follower that has the whole log is in sync, regardless of the time since the last append or fetch.
-            return follower.fetch_offset >= self.log_end_offset or now - follower.caught_up_at <= self._lag_time_max_s
+            return (
+                follower.fetch_offset >= self._state.log_end_offset
+                or now - follower.caught_up_at <= self._lag_time_max_s
+            )
         return (
-            follower.counted_offset >= self.high_watermark
+            follower.counted_offset >= self._state.high_watermark
             and follower.counted_offset >= self.epoch_start_offset
             and now - follower.caught_up_at <= self._lag_time_max_s
             and is_eligible(node_id)
@@ -290,18 +286,16 @@ class LeaderState:
     def _choose_in_sync(self) -> None:
         members = {*self.isr, *(self.proposed_isr or ())}
         self._in_sync = tuple([follower for node_id, follower in self._followers.items() if node_id in members])
-        self.can_commit = len(self.isr) >= self.least_isr and not self.elr
+        self._state.can_commit = len(self.isr) >= self.least_isr and not self.elr
+        self._note_replicated()
+
+    def _note_replicated(self) -> None:
+        lowest = INT64_MAX
+        for follower in self._in_sync:
+            if follower.counted_offset < lowest:  # noqa: PLR1730 - min() takes five times as long
+                lowest = follower.counted_offset
+        self._state.replicated_offset = lowest
 
     def _advance(self) -> bool:
-        if not self.can_commit:
-            return False
-        lowest = self._counted
-        for follower in self._in_sync:
-            if follower.counted_offset < lowest:
-                lowest = follower.counted_offset
-                if lowest <= self.high_watermark:
-                    return False
-        if lowest <= self.high_watermark:
-            return False
-        self.high_watermark = lowest
-        return True
+        self._note_replicated()
+        return append_rules.advance_watermark(self._state)

@@ -1,7 +1,7 @@
 """What a partition knows about one idempotent producer, as a value and packed into bytes.
 
 Layer 1, pure. A table keeps its entries packed: each batch then makes one small object, which the collector does not
-track and which `compiled/append/_appending.h` can read and write. The packed form never leaves the process.
+track and which `compiled/append/_sequences.h` can read and write. The packed form never leaves the process.
 """
 
 from __future__ import annotations

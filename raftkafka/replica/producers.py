@@ -21,6 +21,7 @@ from typing import Final, NamedTuple, Protocol
 
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.replica.aborted import Aborted
+from raftkafka.replica.append_state import Sequences
 from raftkafka.replica.producer_entry import (
     HEAD,
     WRITTEN,
@@ -82,10 +83,10 @@ def sequence_after(sequence: int, records: int) -> int:
     return (sequence + records) & SEQUENCE_MAX
 
 
-class ProducerTable:
+class ProducerTable(Sequences):
     """The producers of one log, by id. All batches below the offset `end` have been applied.
 
-    `storage.append.kernels` applies ordinary batches directly to `end`, `packed`, `undo` and `until_checkpoint`.
+    `compiled/append/_sequences.h` is the twin of `check` and `note` for ordinary batches.
     """
 
     __slots__ = (
@@ -96,18 +97,16 @@ class ProducerTable:
         "_may_open",
         "_open",
         "_undo_from",
-        "end",
-        "packed",
         "undo",
-        "until_checkpoint",
     )
 
     def __init__(self, end: int, packed: Iterable[tuple[int, bytes]] = ()) -> None:
         """`packed` has the entries in the order of their last batches, as of `end`."""
         self.end = end
-        self.packed: dict[int, bytes] = dict(packed)
+        self.packed = dict(packed)
         self.undo: deque[tuple[int, int, bytes | None]] = deque(maxlen=UNDO_MAX + 1)
         """The latest changes: the base offset of the batch, the producer id and its entry before."""
+        self.note_undo = self.undo.append
         self._undo_from = end
         self._checkpoints: tuple[tuple[int, dict[int, bytes]], ...] = ()
         """Earlier values of `end` and `packed`, oldest first."""
@@ -405,7 +404,7 @@ class ProducerTable:
     def restore(self, other: ProducerTable) -> None:
         """Replace the state of this table with that of `other`, which was rebuilt for a truncated log."""
         self.end, self.packed = other.end, other.packed
-        self.undo, self._undo_from = other.undo, other._undo_from
+        self.undo, self.note_undo, self._undo_from = other.undo, other.note_undo, other._undo_from
         self._open = other._open
         self._decided = deque([each for each in self._decided if each[1] < other.end])
         if other._checkpoints:

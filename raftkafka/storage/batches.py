@@ -12,6 +12,7 @@ from typing import Final, NamedTuple
 from crc32c import crc32c
 
 from raftkafka.model.frozen import frozen_tuple
+from raftkafka.model.settings.values import INT64_MAX
 from raftkafka.record.header import CRC_START, HEADER_BYTES, LENGTH_OVERHEAD, MAGIC
 
 Buffer = bytes | bytearray | memoryview
@@ -65,6 +66,8 @@ def shape_at(buffer: Buffer, position: int) -> StoredBatch | None:
     if magic != MAGIC or not HEADER_BYTES <= size <= BATCH_BYTES_MAX or base_offset < 0 or last_delta < 0 or epoch < -1:
         return None
     last_offset = base_offset + last_delta
+    if last_offset >= INT64_MAX:
+        return None  # no offset could follow it
     return StoredBatch(
         position,
         size,

@@ -32,7 +32,7 @@ from raftkafka.testing.new_topics import NewTopics
 from raftkafka.testing.properties import OWN_CLIENT_ID
 from raftkafka.testing.share_records import Fates
 from raftkafka.testing.story import Story
-from raftkafka.wire.kafka.produce_frames import read_frame
+from raftkafka.wire.kafka.session import KafkaSession
 
 _REVEALS_TOPICS: Final = (Metadata, FindCoordinator, CreateTopics, CreatePartitions)
 
@@ -67,9 +67,9 @@ class NodeInterceptor:
         return self._injection.must_see_writes(context)
 
     def appended(self, context: RequestContext, frame: bytes) -> Callable[[FailedRows], None]:
-        decoded = read_frame(memoryview(frame), self._store, len(frame), len(frame))
-        assert decoded is not None
-        _, _, context.client_id, request, _, _ = decoded
+        [incoming], _, _ = KafkaSession(request_max_bytes=len(frame), names=self._store).receive(memoryview(frame))
+        request = incoming.request
+        assert request is not None
         if _is_own(context):
             return lambda _: None
         self.narrator.asked(context, request)

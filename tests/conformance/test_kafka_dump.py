@@ -86,7 +86,9 @@ async def write(path: Path, *, compacted: bool) -> tuple[list[tuple], list[tuple
             producer_epoch=0 if idempotent else -1,
             base_sequence=number // 5 * 3 if idempotent else -1,
         )
-        log.append_as_leader(memoryview(batch), leader_epoch=LeaderEpoch(number // 30), now_ms=TimestampMs(START_MS))
+        log.appender.append_produced(
+            memoryview(batch), leader_epoch=LeaderEpoch(number // 30), now_ms=TimestampMs(START_MS)
+        )
 
     async def flush() -> None:
         files, end = log.files_to_sync()
@@ -95,7 +97,7 @@ async def write(path: Path, *, compacted: bool) -> tuple[list[tuple], list[tuple
 
     await flush()
     if compacted:
-        cleaned = await log.clean(
+        cleaned = await log.cleanup.clean(
             high_watermark=log.log_end_offset, now_ms=TimestampMs(START_MS), workers=Workers(), key_map_bytes=1 << 20
         )
         assert cleaned is not None
@@ -103,7 +105,7 @@ async def write(path: Path, *, compacted: bool) -> tuple[list[tuple], list[tuple
     batches, records = [], []
     offset = Offset(0)
     while offset < log.log_end_offset:
-        result = await log.read_cold(offset, max_bytes=1 << 20, end=log.log_end_offset)
+        result = await log.reads.read_cold(offset, max_bytes=1 << 20, end=log.log_end_offset)
         for at, header in iter_headers(result.records):
             batches.append((header.base_offset, header.last_offset, header.records_count, header.producer_id, header))
             records += decode_records(result.records, at)

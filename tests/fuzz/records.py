@@ -13,9 +13,9 @@ from collections import Counter
 from crc32c import crc32c
 
 from raftkafka.record import scanning
-from raftkafka.record.compiled import ordinary_header
 from raftkafka.record.header import HEADER_BYTES
 from raftkafka.record.iterate import decode_records
+from raftkafka.record.packed import ordinary_size
 from raftkafka.record.produced import check_produced
 from raftkafka.record.scanning import MALFORMED, TIME_MAX, TIME_MIN
 from raftkafka.storage.config import LogConfig
@@ -48,12 +48,9 @@ def _compare_shortcut(content, compacts):
     flipped[crc32c(content) % HEADER_BYTES] ^= 1 << len(content) % 8
     flipped[17:21] = crc32c(flipped[21:]).to_bytes(4)
     for each in (content, bytes(flipped), content[: crc32c(content) % len(content)]):
-        fields = ordinary_header(
-            _exact(each), config.message_max_bytes, 3, config.timestamp_before_max_ms, 500, compacts
-        )
-        if fields is not None:
-            # Two batches never take the shortcut.
-            assert check_produced(memoryview(bytearray(each * 2)), config, 3) == (each * 2, [fields] * 2), each.hex()
+        limits = config.message_max_bytes, 3, config.timestamp_before_max_ms, 500, compacts
+        if ordinary_size(_exact(each), bytearray(), -1, *limits) >= 0:
+            assert check_produced(memoryview(bytearray(each)), config, 3)[0] == each, each.hex()
 
 
 def _renumbered(renumber, section):

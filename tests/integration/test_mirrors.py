@@ -381,7 +381,7 @@ async def test_replicas_follow_a_log_that_starts_at_a_very_high_offset():
         there = await stack.enter_async_context(Cluster(topics={"t": 1}))
         sites = Sites(stack, there, await stack.enter_async_context(Cluster(nodes=3)))
         await sites.start()
-        sites.log(cluster=there).truncate_fully_and_start_at(start)
+        sites.log(cluster=there).truncation.truncate_fully_and_start_at(start)
         await there.stop(1)
         await there.restart(1)
         await sites.write(there, "a")

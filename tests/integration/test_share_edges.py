@@ -76,6 +76,6 @@ async def test_a_waiting_member_gets_the_room_that_retention_has_made(queue):
     assert await a.fetch() == [(0, 99, 1)]
     assert await a.fetch((0, 99, RELEASE)) == []
     (share,) = queue.parts.shares.table
-    share.partition.log.advance_log_start(100)  # as retention does, which tells no fetch
+    share.partition.log.cleanup.advance_log_start(100)  # as retention does, which tells no fetch
     await queue.parts.shares.tidy()
     assert await a.fetch(partitions=()) == [(100, 100, 1)]  # naming the partition would wake it

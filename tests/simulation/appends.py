@@ -59,6 +59,15 @@ def both_ways(simulate: Callable[[], _Outcome]) -> _Outcome:
     )
 
 
+def compiled_writer() -> str | None:
+    """During a write, the product's function that has called C, if C makes the write."""
+    frame: Any = sys._getframe()
+    while frame is not None and not frame.f_globals["__name__"].startswith("raftkafka."):
+        frame = frame.f_back
+    name = "" if frame is None else frame.f_code.co_qualname
+    return name if name.startswith(("CompiledAppender.", "ProduceShortcut.")) else None
+
+
 @dataclass
 class _Recording:
     """What a run has added to its hash, and how often each Python function has let compiled code write."""
@@ -74,7 +83,7 @@ class _Recording:
 
 @contextmanager
 def _recording() -> Iterator[_Recording]:
-    recording, append_rest = _Recording(), SimFile.append_rest
+    recording, append = _Recording(), SimFile.append
 
     def recorded(add: Callable[..., None]) -> Callable[..., None]:
         def adding(world: World, *event: object) -> None:
@@ -84,12 +93,12 @@ def _recording() -> Iterator[_Recording]:
         return adding
 
     def counted(*arguments: Any) -> None:
-        """A simulated file has no descriptor, so compiled code hands each write to this method. Python code never does."""
-        recording.writes[f"compiled writes from {sys._getframe(1).f_code.co_qualname}"] += 1
-        append_rest(*arguments)
+        if writer := compiled_writer():
+            recording.writes[f"compiled writes from {writer}"] += 1
+        append(*arguments)
 
     with (
         patch.multiple(World, trace=recorded(World.trace), count=recorded(World.count)),
-        patch.object(SimFile, "append_rest", counted),
+        patch.object(SimFile, "append", counted),
     ):
         yield recording

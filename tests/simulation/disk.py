@@ -272,14 +272,6 @@ class SimFile:
         if self.closed or not self.process.alive:
             raise StorageError(f"{self._path} is closed")
 
-    @property
-    def descriptor(self) -> int:
-        return -1
-
-    def append_rest(self, whole: Bytes, written: int) -> None:
-        assert not written
-        self.append((whole,))
-
     def append(self, buffers: Sequence[Bytes]) -> None:
         self.check("append")
         written = b"".join(buffers)

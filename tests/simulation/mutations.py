@@ -32,7 +32,7 @@ from raftkafka.group.classic.membership import ClassicMembership
 from raftkafka.metadata import apply, election
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.ids import NO_NODE
-from raftkafka.replica import follower
+from raftkafka.replica import append_rules, follower
 from raftkafka.replica.leader import LeaderState
 from raftkafka.replica.producers import ProducerTable
 from raftkafka.storage import batches
@@ -80,11 +80,18 @@ def acknowledge_before_the_sync() -> Bug:
             return on_replica_fetch
 
         def written(original: Any) -> Any:
-            return lambda self, log_end_offset, counted_offset: original(self, log_end_offset, log_end_offset)
+            def advance(state: Any) -> Any:
+                counts_flushed, state.counts_flushed = state.counts_flushed, False
+                try:
+                    return original(state)
+                finally:
+                    state.counts_flushed = counts_flushed
+
+            return advance
 
         with (
-            _replaced(Partition, "_counted", lambda _: lambda self: self.log.log_end_offset),
-            _replaced(LeaderState, "on_local", written),
+            _replaced(Partition, "announce", lambda original: lambda self: original(self) or self._local_progress()),
+            _replaced(append_rules, "advance_watermark", written),
             _replaced(Partition, "on_replica_fetch", fetched),
             _replaced(LeaderFetcher, "_synced", lambda _: _do_not_wait),
         ):
@@ -96,13 +103,10 @@ def acknowledge_before_the_sync() -> Bug:
 def acknowledge_before_the_isr() -> Bug:
     """The leader commits a record without waiting for the ISR."""
 
-    def advance(self: LeaderState) -> bool:
-        if self._counted <= self.high_watermark:
-            return False
-        self.high_watermark = self._counted
-        return True
+    def note(self: LeaderState) -> None:
+        self._state.replicated_offset, self._state.can_commit = 1 << 62, True
 
-    return _replaced(LeaderState, "_advance", lambda _: advance)
+    return _replaced(LeaderState, "_note_replicated", lambda _: note)
 
 
 def truncate_to_the_watermark() -> Bug:
@@ -113,7 +117,7 @@ def truncate_to_the_watermark() -> Bug:
             moved = state.leader_epoch != self.leader_epoch
             original(self, state)
             if moved and self.high_watermark < self.log.log_end_offset:
-                self.log.truncate_to(self.high_watermark)
+                self.log.truncation.truncate_to(self.high_watermark)
                 self.truncated()
 
         return follow
@@ -127,13 +131,13 @@ def ignore_the_leader_epoch() -> Bug:
     @contextlib.contextmanager
     def both() -> Iterator[None]:
         def blind(original: Any) -> Any:
-            def check_leader(self: Partition, current_leader_epoch: Any) -> Any:
+            def check_leader(self: Any, current_leader_epoch: Any) -> Any:
                 return original(self, -1)
 
             return check_leader
 
         with (
-            _replaced(Partition, "check_leader", blind),
+            _replaced(append_rules, "check_leader", blind),
             _replaced(fetch_request, "diverging", lambda _: lambda partition, wanted: None),
         ):
             yield
@@ -144,21 +148,29 @@ def ignore_the_leader_epoch() -> Bug:
 def forget_the_proposed_isr() -> Bug:
     """The leader treats a proposed ISR as committed and does not wait for a member that is about to leave."""
 
-    def choose(self: LeaderState) -> None:
-        members = set(self.proposed_isr or self.isr)
-        self._in_sync = tuple([each for node_id, each in self._followers.items() if node_id in members])
+    def make(original: Any) -> Any:
+        def choose(self: LeaderState) -> None:
+            original(self)
+            members = set(self.proposed_isr or self.isr)
+            self._in_sync = tuple([each for node_id, each in self._followers.items() if node_id in members])
+            self._note_replicated()
 
-    return _replaced(LeaderState, "_choose_in_sync", lambda _: choose)
+        return choose
+
+    return _replaced(LeaderState, "_choose_in_sync", make)
 
 
 def count_nobody_missing() -> Bug:
     """Commit although the ISR is smaller than min.insync.replicas."""
 
-    def make(slot: Any) -> property:
-        """The compiled append reads the slot itself."""
-        return property(slot.__get__, lambda self, _: slot.__set__(self, True))
+    def make(original: Any) -> Any:
+        def choose(self: LeaderState) -> None:
+            original(self)
+            self._state.can_commit = True
 
-    return _replaced(LeaderState, "can_commit", make)
+        return choose
+
+    return _replaced(LeaderState, "_choose_in_sync", make)
 
 
 def elect_anybody() -> Bug:
@@ -221,7 +233,7 @@ def believe_that_everything_is_committed() -> Bug:
     """A follower uses its log end as the high watermark, so its consumers see records that may be truncated."""
 
     def believe(self: Partition, leader_watermark: Any) -> None:
-        self._high_watermark = self.log.log_end_offset
+        self.appender.high_watermark = self.log.log_end_offset
         self.waiting_fetches.watermark_moved()
 
     return _replaced(Partition, "set_follower_watermark", lambda _: believe)
@@ -235,7 +247,7 @@ def lead_for_ever() -> Bug:
         def stay(original: Any) -> Any:
             def lead(self: Partition, state: Any, **given: Any) -> None:
                 original(self, state, **given)
-                self.leader_epoch = 0
+                self.appender.leader_epoch = 0
 
             return lead
 

@@ -157,7 +157,8 @@ def _note_expiries(world: World, store: MetadataStore, entry: bytes) -> None:
 def _has(leader: LeaderState, node_id: NodeId) -> bool:
     """Whether the leader knows this replica to have everything below its high watermark."""
     if node_id == leader.node_id:
-        return leader.counted_offset >= leader.high_watermark
+        state = leader._state
+        return (state.flushed_offset if state.counts_flushed else state.log_end_offset) >= leader.high_watermark
     follower = leader.follower(node_id)
     return follower is not None and follower.counted_offset >= leader.high_watermark
 
@@ -241,9 +242,9 @@ async def _read(node: SimNode, partition: Partition) -> Replica:
     records: list[Record] = []
     offset = log.log_start_offset
     while offset < log.log_end_offset:
-        result = log.read(offset, max_bytes=1 << 20, end=log.log_end_offset)
+        result = log.reads.read(offset, max_bytes=1 << 20, end=log.log_end_offset)
         if result is None:
-            result = await log.read_cold(offset, max_bytes=1 << 20, end=log.log_end_offset)
+            result = await log.reads.read_cold(offset, max_bytes=1 << 20, end=log.log_end_offset)
         for position, header in iter_headers(result.records):
             records += [
                 Record(record.offset, header.partition_leader_epoch, record.value or b"", record.key)

@@ -7,13 +7,12 @@ from random import Random
 
 import pytest
 
-from raftkafka.broker.produce.rows import LARGE_BYTES
 from raftkafka.client import Producer
 from raftkafka.listeners.clients import produce_shortcut
 from raftkafka.model.settings.values import FlushPolicy, LogSettings
-from raftkafka.storage.append import kernels
+from raftkafka.storage.append import compiled_appender
 from tests.simulation import kafka_protocol
-from tests.simulation.appends import both_ways, in_python
+from tests.simulation.appends import both_ways, compiled_writer, in_python
 from tests.simulation.disk import SimFile
 from tests.simulation.world import World
 
@@ -35,7 +34,7 @@ def simulate(nodes=1, policy=FlushPolicy.OS):
         async with Producer(
             world.bootstrap, busy_poll_us=0, random=Random(1), clock=world.client_clock, connect=connect
         ) as producer:
-            for size in (1, 10, 100, LARGE_BYTES, 1_000, LARGE_BYTES, 1):
+            for size in (1, 10, 100, 128 << 10, 1_000, 128 << 10, 1):
                 await asyncio.gather(*[producer.send("orders", bytes(size), partition=each) for each in (0, 1)])
                 for node in world.nodes.values():
                     world.trace([(each.leader or each).high_watermark for each in node.partitions()])
@@ -56,26 +55,30 @@ def simulate(nodes=1, policy=FlushPolicy.OS):
 def test_every_compiled_way_is_taken_and_agrees_with_python(nodes, policy):
     outcome = both_ways(partial(simulate, nodes, policy))
     assert outcome.violations == []
-    callers = ["ProduceShortcut.take", "ProduceHandler.__call__", "LogAppends.append_as_leader"]
-    callers += ["LogAppends.append_as_follower"] * (nodes > 1)
+    callers = ["ProduceShortcut.take", "CompiledAppender.append_produced"]
+    callers += ["CompiledAppender.append_fetched"] * (nodes > 1)
     assert set(outcome.actions) == {f"compiled writes from {each}" for each in callers}
 
 
 def test_one_wrong_stored_byte_is_noticed(monkeypatch):
-    monkeypatch.setattr(SimFile, "append_rest", lambda self, whole, _: self.append((whole[:-1], b"\xff")))
+    append = SimFile.append
+    monkeypatch.setattr(
+        SimFile, "append", lambda self, parts: append(self, (parts[0][:-1], b"\xff") if compiled_writer() else parts)
+    )
     [violation] = both_ways(simulate).violations
     assert "the hashes differ" in violation
     assert "'write', 'node1', '/data/orders-" in violation
 
 
 def test_one_wrong_byte_of_a_response_is_noticed(monkeypatch):
-    settle = produce_shortcut.ProduceShortcut.settle
+    take = produce_shortcut.ProduceShortcut.take
 
-    def wrongly(self, content, *rest):
+    def wrongly(*arguments):
+        consumed, content = take(*arguments)
         # The last byte of the log start offset, which the client ignores.
-        settle(self, content and content[:-10] + b"\x01" + content[-9:], *rest)
+        return (consumed, content and content[:-10] + b"\x01" + content[-9:])
 
-    monkeypatch.setattr(produce_shortcut.ProduceShortcut, "settle", wrongly)
+    monkeypatch.setattr(produce_shortcut.ProduceShortcut, "take", wrongly)
     [violation] = both_ways(simulate).violations
     assert "the hashes differ" in violation
 
@@ -87,6 +90,6 @@ def test_two_runs_in_python_are_no_comparison():
 
 
 def test_two_compiled_runs_are_no_comparison(monkeypatch):
-    monkeypatch.setattr(kernels, "IN_PYTHON", kernels.FASTEST)
+    monkeypatch.setattr(compiled_appender, "Appender", compiled_appender.CompiledAppender)
     [violation] = both_ways(simulate).violations
     assert "the run in Python has" in violation

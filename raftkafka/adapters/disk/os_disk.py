@@ -167,15 +167,6 @@ class OsFile:
             raise self._failed_write(error) from error
         self.size += wanted
 
-    def append_rest(self, whole: Bytes, written: int) -> None:
-        if self.descriptor < 0:
-            self._opened()
-        try:
-            self._append_rest(whole, written)
-        except OSError as error:
-            raise self._failed_write(error) from error
-        self.size += len(whole)
-
     def _failed_write(self, error: OSError) -> StorageError:
         self._cut_partial_write(error)
         kind = DiskFullError if error.errno in _FULL else StorageError

@@ -192,12 +192,12 @@ class View:
 
     def traffic(self) -> Traffic:
         self.demand(AclOperation.DESCRIBE, api="node traffic")
-        counters = [each.counters for each in self._services.replicas]
+        partitions = list(self._services.replicas)
         latencies, consensus = self._views.latencies, self._services.consensus
         return Traffic(
-            records_in=sum([each.records_in for each in counters]),
-            bytes_in=sum([each.bytes_in for each in counters]),
-            bytes_out=sum([each.bytes_out for each in counters]),
+            records_in=sum([each.appender.records_in for each in partitions]),
+            bytes_in=sum([each.appender.bytes_in for each in partitions]),
+            bytes_out=sum([each.counters.bytes_out for each in partitions]),
             bounds=latencies.bounds,
             requests=latencies.requests(),
             loop_delays=latencies.loop_delays(),

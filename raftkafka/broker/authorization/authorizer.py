@@ -87,10 +87,10 @@ class Authorizer:
             self._weight += 1
         return decision
 
-    def is_known_writer(self, context: RequestContext, topic: str) -> bool:
-        """Whether `allows` has granted the right to write to the topic under the current ACLs. It does not pause."""
-        known = self._decisions.get((spellings_of(context.principal), context.client_host, _WRITE, _TOPIC))
-        return known is not None and known[0].get(topic, False)
+    def is_known_writer(self, context: RequestContext, resource_type: int, name: str) -> bool:
+        """Whether `allows` has granted the right to write to the resource under the current ACLs. It does not pause."""
+        known = self._decisions.get((spellings_of(context.principal), context.client_host, _WRITE, resource_type))
+        return known is not None and known[0].get(name, False)
 
     def visible_topics(self, context: RequestContext, topics: tuple[TopicMetadata, ...]) -> tuple[TopicMetadata, ...]:
         """The topics that the caller may describe. Callers with equal rights share the result. May pause."""

@@ -5,7 +5,6 @@ from __future__ import annotations
 from dataclasses import replace
 from functools import partial
 from operator import attrgetter
-from sys import maxsize
 from typing import Final
 
 from raftkafka.broker.authorization.authorizer import Authorizer
@@ -23,8 +22,6 @@ from raftkafka.model.errors import ErrorCode
 from raftkafka.model.rights import CLUSTER_NAME, AclOperation, AclResourceType
 from raftkafka.model.slices import sliced, sliced_rows
 from raftkafka.record.framing import has_transactional_batch
-from raftkafka.record.header import TRANSACTIONAL
-from raftkafka.storage.append import kernels
 
 _READ: Final = AclOperation.READ
 _WRITE: Final = AclOperation.WRITE
@@ -42,7 +39,7 @@ def check_produce(access: Access, request: Produce, proceed: Proceed) -> Outcome
     """One transactional batch without the right to a transactional id refuses the whole request."""
     name, rows = request.transactional_id, request.partitions
     if name is None or not access.may(_WRITE, _TRANSACTIONAL_ID, name):
-        for row in sliced_rows(rows[kernels.chosen().plain_rows(rows, TRANSACTIONAL, maxsize) :]):
+        for row in sliced_rows(rows):
             if has_transactional_batch(row.records):
                 access.authorizer.refused(access.context, _WRITE, _TRANSACTIONAL_ID, name or "", api=access.api)
                 return _refused_transaction(access, request)

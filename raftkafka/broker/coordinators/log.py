@@ -116,9 +116,9 @@ class CoordinatorLog(Generic[R]):
         end = self.partition.high_watermark
         offset = log.log_start_offset
         while offset < end:
-            read = log.read(offset, max_bytes=LOAD_CHUNK_BYTES, end=end)
+            read = log.reads.read(offset, max_bytes=LOAD_CHUNK_BYTES, end=end)
             if read is None:
-                read = await log.read_cold(offset, max_bytes=LOAD_CHUNK_BYTES, end=end)
+                read = await log.reads.read_cold(offset, max_bytes=LOAD_CHUNK_BYTES, end=end)
             await in_slices(_feed, bytes(read.records), into)
             if read.next_offset <= offset:
                 return  # nothing but a gap that compaction left

@@ -203,11 +203,11 @@ class FetchAnswer:
             end = self._end_of(partition)
             read = None if deferred.planned is None else deferred.planned.outcome()
             if read is None:
-                read = await log.read_cold(offset, max_bytes=deferred.size, end=end, min_one=False)
+                read = await log.reads.read_cold(offset, max_bytes=deferred.size, end=end, min_one=False)
                 if not self._may_serve(deferred):
                     return
             if read.unfit_bytes and deferred.is_first and self.reservation.grow(self._held_bytes + read.unfit_bytes):
-                read = await log.read_cold(offset, max_bytes=read.unfit_bytes, end=end, min_one=False)
+                read = await log.reads.read_cold(offset, max_bytes=read.unfit_bytes, end=end, min_one=False)
                 if not self._may_serve(deferred):
                     return
             self._answers[row] = self._entry(partition, wanted, read)

@@ -148,7 +148,7 @@ class FetchRequest(FetchAnswer):
             reservation.take(self._left_bytes)
         room = reservation.size_bytes - self._held_bytes
         limit = max_bytes if max_bytes <= room else max(0, room)
-        planned = partition.log.plan_read(wanted.fetch_offset, end)
+        planned = partition.log.reads.plan_read(wanted.fetch_offset, end)
         size = limit if planned is None or limit < planned.available_bytes else planned.available_bytes
         read = None
         if planned is not None:

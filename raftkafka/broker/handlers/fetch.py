@@ -37,7 +37,7 @@ from raftkafka.model.settings.values import ReplicaSelector, Settings
 from raftkafka.model.slices import sliced
 from raftkafka.ports.probe import NullProbe, Probe
 from raftkafka.replica.fetch_session import FINAL_EPOCH, NO_SESSION
-from raftkafka.storage.append.tail import TailMemory
+from raftkafka.replica.uncommitted import Backlog
 
 BY_ID_FROM: Final = 13
 """The first version of Kafka's Fetch that has topic ids instead of names."""
@@ -51,7 +51,7 @@ class FetchHandler:
         *,
         checks: FetchChecks,
         sessions: FetchSessions,
-        tails: TailMemory,
+        backlog: Backlog,
         memory: FetchMemory | None = None,
         probe: Probe | None = None,
         paces: bool = True,
@@ -64,9 +64,9 @@ class FetchHandler:
         self._probe.watch_fetch_memory(self.memory.statistics)
         self._now = asyncio.get_running_loop().time
         # Followers do not queue behind consumers, nor consumers that keep up behind those that read a backlog.
-        self._followers = Gathering(in_reserved_slices, tails)
+        self._followers = Gathering(in_reserved_slices, backlog)
         self._woken, self._granted = Lane(in_slices), Lane(in_slices)
-        self._tails = tails
+        self._backlog = backlog
         self._nodes = NodesOnly()
         checks.store.subscribe(self._on_change)
 
@@ -103,7 +103,7 @@ class FetchHandler:
 
     def _note_progress(self, session: FetchSession, request: Fetch) -> bool:
         """Record how far a follower is. Return whether its response should wait for further appends."""
-        uncommitted = self._tails.appends
+        uncommitted = self._backlog.appends
         keeps_up = note_progress(self.checks.replicas, session, request)
         may_wait = keeps_up and request.session_epoch > 0 and request.max_wait_ms > 0 and not session.hurries
         return may_wait and self._followers.delays(request.replica_id, uncommitted)
@@ -197,7 +197,7 @@ def routes(services: Services) -> Routes:
     handler = FetchHandler(
         checks=checks,
         sessions=sessions,
-        tails=services.log_dirs.tail_memory,
+        backlog=services.log_dirs.backlog,
         memory=services.fetch_memory,
         probe=services.probe,
         paces=settings.network.fetch_pacing,

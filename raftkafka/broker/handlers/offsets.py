@@ -125,9 +125,9 @@ class OffsetsHandler:
             offset, epoch = end, partition.leader_epoch
         elif wanted.timestamp == MAX_TIMESTAMP or wanted.timestamp >= 0:
             if wanted.timestamp == MAX_TIMESTAMP:
-                found = log.max_timestamp_offset(end)
+                found = log.reads.max_timestamp_offset(end)
             else:
-                found = log.offset_for_timestamp(wanted.timestamp, end=end)
+                found = log.reads.offset_for_timestamp(wanted.timestamp, end=end)
             partition.check_leader(wanted.current_leader_epoch)  # the search may have paused
             if found is not None and found[1] < log.log_start_offset:
                 raise LogChangedError

@@ -12,18 +12,19 @@ from typing import Final
 from raftkafka.broker.membership.metadata_store import MetadataStore
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.partitions.replicas import ReplicaTable
+from raftkafka.broker.produce.checked_rows import CheckedPartition
 from raftkafka.broker.produce.checks import CheckingProduce
 from raftkafka.broker.produce.commits import PendingProduce, PendingProduces
-from raftkafka.broker.produce.rows import CheckedPartition, Unsettled
 from raftkafka.broker.requests.pending import Pending
 from raftkafka.broker.requests.services import Routes, Services
 from raftkafka.broker.transactions.producing import TransactionalProduce
 from raftkafka.model.api.produce import Produce, ProducePartition, ProducePartitionResponse, ProduceResponse
 from raftkafka.model.context import RequestContext
-from raftkafka.model.errors import ApiError, ErrorCode, StorageError
-from raftkafka.model.ids import TimestampMs, TopicIdPartition
+from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.ids import TopicIdPartition
 from raftkafka.model.slices import pause, sliced_rows
 from raftkafka.ports.clock import Clock
+from raftkafka.replica.append_rules import check_writer
 
 ALL: Final = -1
 
@@ -38,7 +39,6 @@ class ProduceHandler:
         has_lease: Callable[[], bool],
     ) -> None:
         self._find = replicas.find
-        self._append_plain = replicas.append_plain
         self._store = store
         self._clock = clock
         self._has_lease = has_lease
@@ -50,31 +50,19 @@ class ProduceHandler:
         if not ALL <= acks <= 1:
             return _invalid_acks(request)
         responses: list[ProducePartitionResponse] = []
-        unsettled: list[Unsettled] = []
         pending = None
-        done = 0
-        while done < len(rows):
-            if done:
+        for position, wanted in enumerate(rows):
+            if position:
                 pause()
-            # A step does not pause, so one look at the lease and at the clock serves all its rows.
-            has_lease, now_ms, failure = self._has_lease(), self._clock.now_ms(), None
-            try:
-                if has_lease:
-                    self._append_plain(rows, responses, unsettled, now_ms)
-            except StorageError as error:
-                failure = error
-            while unsettled:
-                partition, position, end = unsettled.pop(0)
-                partition.announce()
-                if acks == ALL:
-                    pending = self._await_commit(partition, position, end, responses, pending)
-            if failure is not None:
-                responses.append(self._failed_write(rows[len(responses)], failure))
-            elif len(responses) == done:
-                appended_to = self._append_row(rows[done], acks == ALL, has_lease, now_ms, responses)
-                if appended_to is not None and acks == ALL:
-                    pending = self._await_commit(appended_to, done, appended_to.log.log_end_offset, responses, pending)
-            done = len(responses)
+            partition = self._append_row(wanted, acks == ALL, responses)
+            # Before the next mark: during a pause the batch may be committed, or truncated by a new leader.
+            if (
+                acks == ALL
+                and partition is not None
+                and (state := partition.appender).high_watermark < state.log_end_offset
+            ):
+                pending = pending or PendingProduce(responses, self._waiting)
+                pending.await_commit(partition, position, state.log_end_offset)
         if not acks:
             context.unanswered = next((each.error_code for each in responses if each.error_code), ErrorCode.NONE)
             return None
@@ -83,25 +71,22 @@ class ProduceHandler:
         return pending.start(max(0, request.timeout_ms) / 1000)
 
     def _append_row(
-        self,
-        wanted: ProducePartition,
-        needs_isr: bool,
-        has_lease: bool,
-        now_ms: TimestampMs,
-        responses: list[ProducePartitionResponse],
+        self, wanted: ProducePartition, needs_isr: bool, responses: list[ProducePartitionResponse]
     ) -> Partition | None:
-        """Append a row of any kind and add its response. Return its partition, unless the row is refused."""
+        """Append a row and add its response. Return its partition, unless the row is refused."""
         partition = self._find((wanted.topic_id, wanted.partition))
         try:
-            if partition is None or not has_lease or partition.is_read_only:
-                raise _not_writable(partition, has_lease=has_lease)
-            is_checked = False
-            if type(wanted) is CheckedPartition:
-                if isinstance(wanted.verdict, ApiError):
-                    partition.check_leader(wanted.leader_epoch)
-                    raise ApiError(wanted.verdict.code, wanted.verdict.message)
-                is_checked = True
-            appended = partition.append(wanted.records, wanted.leader_epoch, needs_isr, now_ms, is_checked)
+            if partition is None:
+                raise ApiError(ErrorCode.NOT_LEADER_OR_FOLLOWER)
+            if not self._has_lease():
+                raise ApiError(ErrorCode.NOT_LEADER_OR_FOLLOWER, "this broker has lost touch with the controller")
+            if type(wanted) is CheckedPartition and wanted.verdict is not None:
+                check_writer(partition.appender, wanted.leader_epoch, False, True)
+                raise ApiError(wanted.verdict.code, wanted.verdict.message)
+            now_ms, is_checked = self._clock.now_ms(), type(wanted) is CheckedPartition
+            appended = partition.append(
+                wanted.records, wanted.leader_epoch, needs_isr, now_ms, is_checked=is_checked, is_client=True
+            )
         except ApiError as error:
             responses.append(self._refusal(TopicIdPartition(wanted.topic_id, wanted.partition), error))
             return None
@@ -111,31 +96,10 @@ class ProduceHandler:
                 partition=wanted.partition,
                 base_offset=appended.first_offset,
                 log_append_time_ms=appended.log_append_time_ms,
-                log_start_offset=partition.log.log_start_offset,
+                log_start_offset=partition.appender.log_start_offset,
             )
         )
         return partition
-
-    def _await_commit(
-        self,
-        partition: Partition,
-        position: int,
-        end: int,
-        responses: list[ProducePartitionResponse],
-        pending: PendingProduce | None,
-    ) -> PendingProduce | None:
-        """Call it before the next mark: during a pause the batch may be committed, or truncated by a new leader."""
-        if (partition.leader or partition).high_watermark < end:
-            pending = pending or PendingProduce(responses, self._waiting)
-            pending.await_commit(partition, position, end)
-        return pending
-
-    def _failed_write(self, wanted: ProducePartition, error: StorageError) -> ProducePartitionResponse:
-        key = TopicIdPartition(wanted.topic_id, wanted.partition)
-        partition = self._find(key)
-        assert partition is not None
-        partition.log.note_failed_write(error)
-        return self._refusal(key, partition.write_failed(error))
 
     def _refusal(self, key: TopicIdPartition, error: ApiError) -> ProducePartitionResponse:
         """The error, with the leader as the image knows it when the client asked the wrong broker (KIP-951)."""
@@ -170,17 +134,6 @@ def _invalid_acks(request: Produce) -> ProduceResponse:
             for wanted in sliced_rows(request.partitions)
         )
     )
-
-
-def _not_writable(partition: Partition | None, *, has_lease: bool) -> ApiError:
-    if partition is None:
-        return ApiError(ErrorCode.NOT_LEADER_OR_FOLLOWER)
-    if not has_lease:
-        return ApiError(ErrorCode.NOT_LEADER_OR_FOLLOWER, "this broker has lost touch with the controller")
-    if partition.mirror is not None:
-        return partition.mirror_refusal()
-    # Only the coordinator may write here, because its state must match the log.
-    return ApiError(ErrorCode.INVALID_TOPIC_EXCEPTION, f"Cannot append to internal topic {partition.topic}")
 
 
 def routes(services: Services) -> Routes:

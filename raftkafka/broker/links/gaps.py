@@ -94,7 +94,7 @@ async def producers_with_tombstones(log: Log) -> set[int]:
 
     offset = max(min(firsts.values(), default=end), log.log_start_offset)
     while offset < end:
-        read = await log.read_cold(Offset(offset), max_bytes=PIECE_BYTES, end=end)
+        read = await log.reads.read_cold(Offset(offset), max_bytes=PIECE_BYTES, end=end)
         offset = await in_slices(look, bytes(read.records))
     return found
 

@@ -34,7 +34,7 @@ async def log_ends(partitions: Sequence[Partition]) -> dict[Partition, LogEnd]:
             with _reading(partition):
                 if log.log_start_offset == end:
                     found[partition] = LogEnd(end, b"")
-                elif (read := log.read(Offset(end - 1), max_bytes=1, end=end)) is not None:
+                elif (read := log.reads.read(Offset(end - 1), max_bytes=1, end=end)) is not None:
                     found[partition] = LogEnd(end, bytes(read.records[:HEADER_BYTES]))
                 else:
                     uncached.append(partition)
@@ -43,7 +43,7 @@ async def log_ends(partitions: Sequence[Partition]) -> dict[Partition, LogEnd]:
     for partition in uncached:
         end = partition.log.log_end_offset
         with _reading(partition):
-            cold = await partition.log.read_cold(Offset(end - 1), max_bytes=1, end=end)
+            cold = await partition.log.reads.read_cold(Offset(end - 1), max_bytes=1, end=end)
             found[partition] = LogEnd(end, bytes(cold.records[:HEADER_BYTES]))
     return found
 

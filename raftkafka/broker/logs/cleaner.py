@@ -87,7 +87,7 @@ class LogCleaner:
             if await in_slices(self._cleanable, partition) is not None and await self._clean(partition):
                 unsaved[posixpath.dirname(partition.log.directory)] = partition
                 any_cleaned = True
-            if partition.log.is_retention_put_off:  # a busy log is compacted at nearly every check
+            if partition.log.cleanup.is_retention_put_off:  # a busy log is compacted at nearly every check
                 await self._logs.catch_up_retention(partition)
             if partition is partitions[-1] or self._clock.now_ms() - saved_ms >= CHECKPOINT_INTERVAL_MS:
                 while unsaved:
@@ -100,7 +100,7 @@ class LogCleaner:
         if not log.config.compacts:
             return None
         try:
-            part = log.cleanable(high_watermark=partition.high_watermark, now_ms=self._clock.now_ms())
+            part = log.cleanup.cleanable(high_watermark=partition.high_watermark, now_ms=self._clock.now_ms())
         except (CorruptionError, StorageError) as error:
             partition.take_offline(error)
             return None
@@ -113,7 +113,7 @@ class LogCleaner:
 
     async def _clean(self, partition: Partition) -> bool:
         try:
-            cleaned = await partition.log.clean(
+            cleaned = await partition.log.cleanup.clean(
                 high_watermark=partition.high_watermark,
                 now_ms=self._clock.now_ms(),
                 workers=LoopWorkers(),

@@ -128,7 +128,7 @@ class OpenLogDir:
                 name, 0
             )
             if is_covered and self.holds(each):
-                log.recovery_point_saved()
+                log.truncation.recovery_point_saved()
 
     async def _write(self, file: str) -> _Offsets:
         """Replace a checkpoint if it is outdated, and return its content. The caller holds `writing`."""

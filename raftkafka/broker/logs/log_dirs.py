@@ -47,7 +47,7 @@ from raftkafka.model.slices import pause, sliced
 from raftkafka.ports.clock import Clock
 from raftkafka.ports.disk import Disk
 from raftkafka.ports.probe import LogDirectoryStatistics, Probe
-from raftkafka.storage.append.tail import MEMORY_BYTES, TailMemory
+from raftkafka.replica.uncommitted import Backlog
 from raftkafka.storage.config import LogConfig, log_config
 from raftkafka.storage.directory import checkpoint
 from raftkafka.storage.directory.log_directory import LogDirectory, write_identity
@@ -77,7 +77,6 @@ class LogDirs:
         isr_may_change: Callable[[Partition], None],
         went_offline: Callable[[], None],
         on_all_failed: Callable[[StorageError], None],
-        tails_max_bytes: int = MEMORY_BYTES,
     ) -> None:
         """Lock and identify every directory.
 
@@ -96,7 +95,7 @@ class LogDirs:
         self._on_all_failed = on_all_failed
         self._dirs: list[OpenLogDir] = []
         self._open_segments = OpenSegments(settings.log.open_segments_max)
-        self.tail_memory = TailMemory(tails_max_bytes)
+        self.backlog = Backlog()
         self._dir_of: dict[TopicIdPartition, OpenLogDir] = {}
         self.found = FoundLogs(node_id=settings.node_id, dirs=self._dirs, dir_of=self._dir_of, new_id=new_id)
         self.history = HistoryFiles(disk, self._dirs)
@@ -264,7 +263,7 @@ class LogDirs:
             went_offline=self._went_offline,
             device_failed=self.device_failed,
             space=opened.space,
-            tail_memory=self.tail_memory,
+            backlog=self.backlog,
         )
         opened.partitions[key] = partition
         opened.drop_offsets([name])
@@ -501,10 +500,10 @@ class LogDirs:
 
     def _delete_some_segments(self, opened: OpenLogDir, partition: Partition) -> int:
         try:
-            partition.log.prepare_retention(now_ms=self._clock.now_ms(), most=SEGMENTS_AT_ONCE)
+            partition.log.cleanup.prepare_retention(now_ms=self._clock.now_ms(), most=SEGMENTS_AT_ONCE)
             if not opened.holds(partition) or partition.offline is not None:
                 return 0
-            return partition.log.delete_old_segments(
+            return partition.log.cleanup.delete_old_segments(
                 now_ms=self._clock.now_ms(), high_watermark=partition.high_watermark, most=SEGMENTS_AT_ONCE
             )
         except (CorruptionError, StorageError) as error:
@@ -521,7 +520,7 @@ class LogDirs:
         def expire_in(opened: OpenLogDir) -> None:
             for partition in opened.online():
                 with background.contained(TaskKind.PRODUCER_EXPIRY, of=partition):
-                    partition.log.expire_producers(now_ms=self._clock.now_ms(), expiration_ms=expiration_ms)
+                    partition.log.cleanup.expire_producers(now_ms=self._clock.now_ms(), expiration_ms=expiration_ms)
 
         for opened in self._online():
             await in_slices(expire_in, opened)

@@ -1,10 +1,7 @@
 """One replica on this node: its log, its role, and its delayed requests.
 
-Layer 3. An append is checked in this order: the replica is online, it leads, it leads in the requested epoch (I2). The
-high watermark moves by `replica.leader` (leader) or by the leader's fetch responses (follower).
-
-Most writes of clients skip `Partition.append`: `_row.h` repeats its checks in C, and sets the high watermark itself if
-a batch needs neither a sync nor a follower. A new check needs its twin there. `_parts.h` reads attributes by name.
+Layer 3. Its role and its offsets are stored in the log's append state, which compiled code shares (ADR 43). The high
+watermark moves by `replica.append_rules` on a leader, and by the leader's fetch responses on a follower.
 """
 
 from __future__ import annotations
@@ -34,13 +31,14 @@ from raftkafka.model.ids import (
     TimestampMs,
     TopicIdPartition,
 )
-from raftkafka.model.settings.values import FlushPolicy
+from raftkafka.model.settings.values import INT64_MAX, FlushPolicy
 from raftkafka.model.topics import INTERNAL_TOPICS
 from raftkafka.ports.disk import File
 from raftkafka.record.layout import RecordFields
 from raftkafka.record.markers import Marker
+from raftkafka.replica import append_rules
 from raftkafka.replica.leader import LeaderState
-from raftkafka.storage.append.tail import LogTail, TailMemory
+from raftkafka.replica.uncommitted import Backlog, Uncommitted
 from raftkafka.storage.log import Appended, Log
 
 _log = logging.getLogger("raftkafka.partition")
@@ -56,19 +54,11 @@ class RequestsFlush(Protocol):
 class PartitionCounters:
     """Totals since start, read by the metrics at scrape time."""
 
-    bytes_in: int = 0
-    records_in: int = 0
     bytes_out: int = 0
 
 
 class Partition:
     """A replica of one partition. Treat public attributes as read-only; roles change through `lead` and `follow`."""
-
-    # `rows` reads these for each batch. Slots lie together, and need no search.
-    __slots__ = (
-        "__dict__", "_counts_flushed", "counters", "is_read_only", "leader", "leader_epoch", "log", "mirror",
-        "offline", "waiting_commits", "waiting_fetches",
-    )  # fmt: skip
 
     def __init__(
         self,
@@ -85,40 +75,38 @@ class Partition:
         went_offline: Callable[[], None],
         device_failed: Callable[[Partition, StorageError], None],
         space: DiskSpace,
-        tail_memory: TailMemory,
+        backlog: Backlog,
     ) -> None:
         self.log = log
+        self.appender = log.appender
         self.topic = topic
         self.name = (topic, int(log.topic_partition.partition))
         """Its key in the checkpoints."""
-        self.is_read_only = topic in INTERNAL_TOPICS
-        """True if clients may not write here."""
         self.mirror: Mirror | None = None
         """Set while only a link may write here."""
         self._promoted: Mirror | None = None
+        self.appender.read_only = self._read_only()
         self.topic_partition: TopicIdPartition = log.topic_partition
         self.counters = PartitionCounters()
-        self.waiting_fetches = FetchWaiters()
+        self.waiting_fetches = FetchWaiters(self.appender.followers, self.appender.consumers)
         self.waiting_commits = CommitQueue()
-        self.leader: LeaderState | None = None
         self.leader_id: NodeId = NO_NODE
-        self.leader_epoch: LeaderEpoch = NO_EPOCH
         self.state: PartitionState | None = None
         self.min_insync_replicas = 1
-        self.offline: StorageError | CorruptionError | None = None
         self.on_offline: Callable[[Partition], None] | None = None
         """Set by the replica table."""
         self._node_id = node_id
         self._flusher = flusher
-        self._counts_flushed = flush_policy is FlushPolicy.GROUP
-        self._high_watermark = _within(log, high_watermark)
+        self.appender.counts_flushed = flush_policy is FlushPolicy.GROUP
+        self.appender.high_watermark = _within(log, high_watermark)
         self._now = now
         self._lag_time_max_s = lag_time_max_s
         self._isr_may_change = isr_may_change
         self._went_offline = went_offline
         self._device_failed = device_failed
         self.space = space
-        self._tail_memory = tail_memory
+        self._backlog = backlog
+        self._uncommitted: Uncommitted | None = None
         self._refusal: DiskFullError | None = None
         self.saved_log_start = log.log_start_offset
         """A log start that survives a crash. `replication.log_starts` raises it while this replica follows."""
@@ -131,12 +119,24 @@ class Partition:
 
     @property
     def high_watermark(self) -> Offset:
-        return self.leader.high_watermark if self.leader is not None else self._high_watermark
+        return self.appender.high_watermark
+
+    @property
+    def leader(self) -> LeaderState | None:
+        return self.appender.leader
+
+    @property
+    def leader_epoch(self) -> LeaderEpoch:
+        return self.appender.leader_epoch
+
+    @property
+    def offline(self) -> StorageError | CorruptionError | None:
+        return self.appender.offline
 
     @property
     def last_stable_offset(self) -> Offset:
         """Consumers with `read_committed` read below it: every transaction there is decided."""
-        return Offset(max(self.log.producers.stable_below(self.high_watermark), self.log.log_start_offset))
+        return Offset(max(self.log.producers.stable_below(self.high_watermark), self.appender.log_start_offset))
 
     @property
     def is_damaged(self) -> bool:
@@ -144,7 +144,7 @@ class Partition:
         acknowledges before syncing.
         """
         damaged = isinstance(self.offline, CorruptionError)
-        return damaged or (self.offline is not None and not self._counts_flushed)
+        return damaged or (self.offline is not None and not self.appender.counts_flushed)
 
     @property
     def is_leader(self) -> bool:
@@ -174,41 +174,38 @@ class Partition:
             self.set_min_insync_replicas(min_insync_replicas)
             if self.leader.replicas != state.replicas:
                 self.leader.set_replicas(state.replicas)
-                self._renew_tail(len(state.replicas) > 1)
+                self._reset_backlog(len(state.replicas) > 1)
             if self.leader.on_isr_committed(state.isr, state.partition_epoch, state.elr):
                 self._watermark_moved()
             self._isr_may_change(self)
             return
-        high_watermark = self.high_watermark
         # No other broker can have led between consecutive epochs, so pending commits stay valid.
         self._leave_role(keep_commits=self.leader is not None and state.leader_epoch == self.leader_epoch + 1)
         self.state = state
         self.space.catching_up.discard(self.topic_partition)
         self.leader_id = self._node_id
-        self.leader_epoch = state.leader_epoch
-        self.log.begin_epoch(state.leader_epoch)
+        self.appender.leader_epoch = state.leader_epoch
+        self.appender.begin_epoch(state.leader_epoch)
         self._forget_foreign_producers()
-        self._renew_tail(len(state.replicas) > 1)
-        self.leader = LeaderState(
+        self._reset_backlog(len(state.replicas) > 1)
+        self.appender.leader = LeaderState(
+            self.appender,
             node_id=self._node_id,
             leader_epoch=state.leader_epoch,
             partition_epoch=state.partition_epoch,
             replicas=state.replicas,
             isr=state.isr,
             elr=state.elr,
-            epoch_start_offset=self.log.log_end_offset,
-            log_end_offset=self.log.log_end_offset,
-            counted_offset=self._counted(),
-            high_watermark=high_watermark,
+            epoch_start_offset=self.appender.log_end_offset,
             min_insync_replicas=min(min_insync_replicas, replication_factor(state)),
             now=self._now(),
             lag_time_max_s=self._lag_time_max_s,
         )
-        if self._counts_flushed and self.log.flushed_offset < self.log.log_end_offset:
+        if self.appender.counts_flushed and self.appender.flushed_offset < self.appender.log_end_offset:
             self._flusher.request(self)
         # An ISR of one commits its records without waiting for a fetch.
         self._local_progress()
-        _log.debug("%s: leading in epoch %d from offset %d", self, self.leader_epoch, self.log.log_end_offset)
+        _log.debug("%s: leading in epoch %d from offset %d", self, self.leader_epoch, self.appender.log_end_offset)
 
     def set_min_insync_replicas(self, count: int) -> None:
         """Update the minimum ISR size for acks=all."""
@@ -224,9 +221,9 @@ class Partition:
             return
         was_mirrored = self.mirror is not None
         self.mirror, self._promoted = (None, mirror) if mirror is None or mirror.is_promoted else (mirror, None)
-        self.is_read_only = self.mirror is not None or self.topic in INTERNAL_TOPICS
+        self.appender.read_only = self._read_only()
         if self.leader is not None and was_mirrored != (self.mirror is not None):
-            self._renew_tail(len(self.leader.replicas) > 1)
+            self._reset_backlog(len(self.leader.replicas) > 1)
             self._forget_foreign_producers()
 
     def _forget_foreign_producers(self) -> None:
@@ -240,15 +237,14 @@ class Partition:
     def follow(self, state: PartitionState) -> None:
         """Follow the leader that the image names, if any."""
         if self.leader is not None:
-            self._high_watermark = self.leader.high_watermark
             self._refusal = self.space.refusal
             _log.debug("%s: no longer leading, epoch %d", self, state.leader_epoch)
         if self.leader is not None or state.leader_epoch != self.leader_epoch:
             self._leave_role()
-        self.leader = None
+        self.appender.leader = None
         self.state = state
         self.leader_id = state.leader
-        self.leader_epoch = state.leader_epoch
+        self.appender.leader_epoch = state.leader_epoch
         if state.leader == NO_NODE or self._node_id in state.isr or self._node_id in state.adding:
             self.space.catching_up.discard(self.topic_partition)
         else:
@@ -259,15 +255,13 @@ class Partition:
         self.close(code)
         self.state = None
         self.leader_id = NO_NODE
-        self.leader_epoch = NO_EPOCH
+        self.appender.leader_epoch = NO_EPOCH
 
     def close(self, code: ErrorCode = ErrorCode.NOT_LEADER_OR_FOLLOWER) -> None:
         """Complete all delayed requests. The owner of the log directory closes the log."""
         self.space.catching_up.discard(self.topic_partition)
-        if self.leader is not None:
-            self._high_watermark = self.leader.high_watermark
-        self.leader = None
-        self._renew_tail(False)
+        self.appender.leader = None
+        self._reset_backlog(False)
         self.waiting_commits.fail(code)
         self.waiting_fetches.role_changed()
 
@@ -280,7 +274,7 @@ class Partition:
             self.disk_is_full(error)
             return
         if self.offline is None:
-            self.offline = error
+            self.appender.offline = error
             _log.log(level, "%s goes offline: %s", self, error)
             if self.on_offline is not None:
                 self.on_offline(self)
@@ -299,13 +293,15 @@ class Partition:
             self._refusal = self.space.refusal
             self._went_offline()
 
-    def _renew_tail(self, has_followers: bool) -> None:
-        if self.log.tail is not None:
-            self.log.tail.clear()
-        self.log.tail = LogTail(self._tail_memory) if has_followers and self.mirror is None else None
+    def _reset_backlog(self, has_followers: bool) -> None:
+        if self._uncommitted is not None:
+            self._uncommitted.commit(INT64_MAX)
+        self._uncommitted = (
+            Uncommitted(self._backlog, self.appender.bytes_in) if has_followers and self.mirror is None else None
+        )
 
     def _leave_role(self, *, keep_commits: bool = False) -> None:
-        self._renew_tail(False)
+        self._reset_backlog(False)
         if not keep_commits:
             self.waiting_commits.fail(ErrorCode.NOT_LEADER_OR_FOLLOWER)
         self.waiting_fetches.role_changed()
@@ -316,19 +312,8 @@ class Partition:
     # Checks
 
     def check_leader(self, current_leader_epoch: LeaderEpoch) -> LeaderState:
-        """The leader's state, if this replica leads in the requested epoch.
-
-        Raises:
-            ApiError: KAFKA_STORAGE_ERROR, NOT_LEADER_OR_FOLLOWER, FENCED_LEADER_EPOCH, UNKNOWN_LEADER_EPOCH (KIP-320).
-        """
-        if self.offline is not None:
-            raise ApiError(ErrorCode.KAFKA_STORAGE_ERROR, str(self.offline))
-        if self.leader is None:
-            raise ApiError(ErrorCode.NOT_LEADER_OR_FOLLOWER)
-        if current_leader_epoch not in (self.leader_epoch, NO_EPOCH):
-            stale = current_leader_epoch < self.leader_epoch
-            raise ApiError(ErrorCode.FENCED_LEADER_EPOCH if stale else ErrorCode.UNKNOWN_LEADER_EPOCH)
-        return self.leader
+        """As `append_rules.check_leader`."""
+        return append_rules.check_leader(self.appender, current_leader_epoch)
 
     def check_follower(self, current_leader_epoch: LeaderEpoch) -> None:
         """Whether this replica, which does not lead, may serve a consumer (KIP-392).
@@ -341,28 +326,36 @@ class Partition:
         if self.state is None:
             # This node is not currently a replica, so its log is not kept up to date.
             raise ApiError(ErrorCode.NOT_LEADER_OR_FOLLOWER)
-        if current_leader_epoch not in (NO_EPOCH, self.leader_epoch):
-            stale = current_leader_epoch < self.leader_epoch
-            raise ApiError(ErrorCode.FENCED_LEADER_EPOCH if stale else ErrorCode.UNKNOWN_LEADER_EPOCH)
+        if current_leader_epoch != NO_EPOCH:
+            append_rules.check_epoch(self.appender, current_leader_epoch)
 
     # Leading
 
     def append(
-        self, records: memoryview, epoch: LeaderEpoch, needs_isr: bool, now_ms: TimestampMs, is_checked: bool = False
+        self,
+        records: memoryview,
+        epoch: LeaderEpoch,
+        needs_isr: bool,
+        now_ms: TimestampMs,
+        *,
+        is_checked: bool = False,
+        is_client: bool = False,
     ) -> Appended:
         """Append a producer's batches; the view is stamped in place and not needed afterwards.
 
         Duplicates from an idempotent producer are not appended; the result has their original offsets and 0 `bytes`.
-        For `is_checked`, see `Log.append_as_leader`.
+        For `is_checked`, see `Appender.append_produced`.
 
         Raises:
             ApiError: refused, nothing was appended.
         """
-        leader = self.leader
-        if leader is None or not leader.can_commit or epoch != NO_EPOCH or self.offline is not None or self.mirror:
+        appender = self.appender
+        if is_client:
+            append_rules.check_writer(appender, epoch, needs_isr, True)
+        else:
             self._check_append(epoch, needs_isr=needs_isr)
         try:
-            appended = self.log.append_as_leader(records, self.leader_epoch, now_ms, is_checked)
+            appended = appender.append_produced(records, appender.leader_epoch, now_ms, is_checked)
         except StorageError as error:
             raise self.write_failed(error) from error
         return self._count(appended)
@@ -377,7 +370,9 @@ class Partition:
         """
         self._check_append(epoch, needs_isr=True)
         return self._append(
-            lambda: self.log.append_in_transaction(records, producer, leader_epoch=self.leader_epoch, now_ms=now_ms)
+            lambda: self.appender.append_in_transaction(
+                records, producer, leader_epoch=self.leader_epoch, now_ms=now_ms
+            )
         )
 
     def append_marker(
@@ -398,7 +393,7 @@ class Partition:
         self._check_append(epoch, needs_isr=True)
         self.log.producers.forget_below(self.high_watermark)
         return self._append(
-            lambda: self.log.append_marker(
+            lambda: self.appender.append_marker(
                 marker,
                 producer_id=producer_id,
                 producer_epoch=producer_epoch,
@@ -425,7 +420,7 @@ class Partition:
         self._check_append(NO_EPOCH, needs_isr=True, mirror=self.mirror)
         marker = Marker(False, max(entry.coordinator_epoch, 0))
         self._append(
-            lambda: self.log.append_marker(
+            lambda: self.appender.append_marker(
                 marker,
                 producer_id=producer_id,
                 producer_epoch=max(entry.epoch, least_epoch),
@@ -436,22 +431,23 @@ class Partition:
         )
         return True
 
-    def mirror_refusal(self) -> ApiError:
-        """The error for a client that writes to a mirrored topic. During a promotion, it is one that clients retry."""
-        assert self.mirror is not None
+    def _read_only(self) -> ApiError | None:
+        """The error for a client's write, if any. During a promotion, it is one that clients retry."""
+        if self.mirror is None:
+            if self.topic not in INTERNAL_TOPICS:
+                return None
+            # Only the coordinator may write here, because its state must match the log.
+            return ApiError(ErrorCode.INVALID_TOPIC_EXCEPTION, f"Cannot append to internal topic {self.topic}")
         if self.mirror.state in (MirrorState.PROMOTING, MirrorState.FORCING):
             return ApiError(ErrorCode.NOT_ENOUGH_REPLICAS, f"Topic '{self.topic}' is being promoted.")
         return read_only(self.topic, self.mirror)
 
     def _check_append(self, epoch: LeaderEpoch, *, needs_isr: bool, mirror: Mirror | None = None) -> None:
-        leader = self.check_leader(epoch)
+        """Check a write of the broker itself. In a mirrored topic, only the link that acts on `mirror` may write."""
         if self.mirror is not mirror:
-            raise self.mirror_refusal() if mirror is None else ApiError(ErrorCode.FENCED_LEADER_EPOCH)
-        if needs_isr and not leader.can_commit:
-            raise ApiError(
-                ErrorCode.NOT_ENOUGH_REPLICAS,
-                f"{self} has {len(leader.isr)} in-sync replicas of the {leader.least_isr} that it needs",
-            )
+            self.check_leader(epoch)
+            raise (self._read_only() if mirror is None else None) or ApiError(ErrorCode.FENCED_LEADER_EPOCH)
+        append_rules.check_writer(self.appender, epoch, needs_isr, False)
 
     def _append(self, write: Callable[[], Appended]) -> Appended:
         try:
@@ -470,29 +466,27 @@ class Partition:
 
     def _count(self, appended: Appended) -> Appended:
         if appended.bytes:
-            self.counters.bytes_in += appended.bytes
-            self.counters.records_in += appended.records
+            self.appender.bytes_in += appended.bytes
+            self.appender.records_in += appended.records
             self.announce()
         return appended
 
     def announce(self) -> None:
         """Tell the flusher, the followers and the high watermark that the log has grown.
 
-        `rows` skips this if only the high watermark has to move, so a new duty here needs a condition there.
+        The shortcut skips this if only the high watermark has to move, so a new duty here needs a condition in
+        `is_settled` of `_shortcut.h`.
         """
-        log, watchers = self.log, self.waiting_fetches
-        if self._counts_flushed or log.wants_sync:
+        state = self.appender
+        if state.counts_flushed or state.wants_sync:
             self._flusher.request(self)
         # This runs for every batch, so it makes no call that would find nothing to do.
-        if watchers.followers:
-            watchers.log_end_moved()
-        leader, end = self.leader, log.log_end_offset
-        if (
-            leader is not None
-            and leader.on_local(end, log.flushed_offset if self._counts_flushed else end)
-            and (watchers.consumers or watchers.followers or self.waiting_commits.waits or log.tail is not None)
-        ):
-            self._watermark_moved()
+        if self._uncommitted is not None:
+            self._uncommitted.add(state.log_end_offset, state.bytes_in)
+        if state.followers:
+            self.waiting_fetches.log_end_moved()
+        if not state.counts_flushed:
+            self._local_progress()
 
     def on_replica_fetch(
         self,
@@ -504,19 +498,20 @@ class Partition:
         log_start_offset: Offset = NO_OFFSET,
     ) -> None:
         """A follower has everything from `log_start_offset` to `fetch_offset`, and below `flushed_offset` on its disk."""
-        assert self.leader is not None
+        leader = self.appender.leader
+        assert leader is not None
         if self._follower_starts.get(node_id) != log_start_offset:
             self.on_replica_start(node_id, log_start_offset)
-        moved = self.leader.on_fetch(
+        moved = leader.on_fetch(
             node_id,
             fetch_offset=fetch_offset,
-            counted_offset=flushed_offset if self._counts_flushed else fetch_offset,
+            counted_offset=flushed_offset if self.appender.counts_flushed else fetch_offset,
             broker_epoch=broker_epoch,
             now=self._now(),
         )
         if moved:
             self._watermark_moved()
-        if len(self.leader.isr) < len(self.leader.replicas):
+        if len(leader.isr) < len(leader.replicas):
             self._isr_may_change(self)
 
     def on_replica_start(self, node_id: NodeId, log_start_offset: Offset) -> None:
@@ -527,9 +522,10 @@ class Partition:
 
     def on_replica_waits(self, node_id: NodeId, *, broker_epoch: BrokerEpoch) -> None:
         """A follower repeats its fetch offset: it is alive but has made no progress."""
-        assert self.leader is not None
-        self.leader.on_same_fetch(node_id, broker_epoch=broker_epoch, now=self._now())
-        if len(self.leader.isr) < len(self.leader.replicas):
+        leader = self.appender.leader
+        assert leader is not None
+        leader.on_same_fetch(node_id, broker_epoch=broker_epoch, now=self._now())
+        if len(leader.isr) < len(leader.replicas):
             self._isr_may_change(self)
 
     # Deleting records
@@ -555,7 +551,7 @@ class Partition:
 
     def raise_log_start(self, offset: Offset) -> bool:
         """Raise the leader's log start to `offset`, which is at most the high watermark. True if it has moved."""
-        if not self.log.advance_log_start(offset):
+        if not self.log.cleanup.advance_log_start(offset):
             return False
         # Followers need the new start now, and a consumer's fetch offset may be out of range.
         self.waiting_fetches.log_end_moved()
@@ -566,11 +562,13 @@ class Partition:
         """The lowest log start reported by the followers that count; -1 until all have reported."""
         assert self.leader is not None
         others = (each for each in self.leader.replicas if each != self._node_id and counts(each))
-        return min((self._follower_starts.get(each, NO_OFFSET) for each in others), default=self.log.log_start_offset)
+        return min(
+            (self._follower_starts.get(each, NO_OFFSET) for each in others), default=self.appender.log_start_offset
+        )
 
     def has_deleted_records_on(self, node_id: NodeId) -> bool:
         """Whether this follower's log begins before the leader's, so that as a leader it would serve deleted records."""
-        return 0 <= self._follower_starts.get(node_id, NO_OFFSET) < self.log.log_start_offset
+        return 0 <= self._follower_starts.get(node_id, NO_OFFSET) < self.appender.log_start_offset
 
     async def log_starts_moved(self, *, timeout_s: float) -> None:
         """Wait up to `timeout_s` for a follower to report a new log start."""
@@ -595,22 +593,14 @@ class Partition:
         self.log.mark_flushed(end, files)
         self._local_progress()
 
-    def _counted(self) -> Offset:
-        return self.log.flushed_offset if self._counts_flushed else self.log.log_end_offset
-
     def _local_progress(self) -> None:
-        leader, log = self.leader, self.log
-        if leader is not None and leader.on_local(
-            log_end_offset=log.log_end_offset,
-            counted_offset=log.flushed_offset if self._counts_flushed else log.log_end_offset,
-        ):
+        if self.appender.leader is not None and append_rules.advance_watermark(self.appender):
             self._watermark_moved()
 
     def _watermark_moved(self) -> None:
-        """`announce` skips this if none of these three has anything to do."""
-        high_watermark = self.high_watermark
-        if self.log.tail is not None:
-            self.log.tail.drop_below(high_watermark)
+        high_watermark = self.appender.high_watermark
+        if self._uncommitted is not None:
+            self._uncommitted.commit(high_watermark)
         self.waiting_commits.complete(high_watermark)
         self.waiting_fetches.watermark_moved()
 
@@ -618,16 +608,16 @@ class Partition:
 
     def set_follower_watermark(self, leader_watermark: Offset) -> None:
         """Adopt the leader's high watermark, capped at the log end. It never decreases (I7)."""
-        end = self.log.log_end_offset
+        end = self.appender.log_end_offset
         reachable = min(end, leader_watermark)
-        if reachable > self._high_watermark:
-            self._high_watermark = reachable
+        if reachable > self.appender.high_watermark:
+            self.appender.high_watermark = reachable
             self.log.producers.forget_below(reachable)
             self.waiting_fetches.watermark_moved()
 
     def truncated(self) -> None:
         """Clamp the high watermark after a truncation. The removed records were never committed."""
-        self._high_watermark = _within(self.log, self._high_watermark)
+        self.appender.high_watermark = _within(self.log, self.appender.high_watermark)
 
 
 def _within(log: Log, high_watermark: Offset) -> Offset:

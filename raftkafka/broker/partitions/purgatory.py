@@ -83,9 +83,10 @@ class FetchWaiters:
 
     __slots__ = ("consumers", "followers")
 
-    def __init__(self) -> None:
-        self.followers: dict[Watcher, None] = {}  # ordered, for deterministic simulation
-        self.consumers: dict[Watcher, None] = {}  # ordered, for deterministic simulation
+    def __init__(self, followers: dict[Watcher, None], consumers: dict[Watcher, None]) -> None:
+        """The dictionaries belong to the append state. They are ordered, for deterministic simulation."""
+        self.followers = followers
+        self.consumers = consumers
 
     def __len__(self) -> int:
         return len(self.followers) + len(self.consumers)
@@ -99,20 +100,21 @@ class FetchWaiters:
 
     def log_end_moved(self) -> None:
         if self.followers:
-            watchers, self.followers = self.followers, {}
-            for watcher in watchers:
-                watcher.news(urgent=True)
+            _notify(self.followers)
 
     def watermark_moved(self) -> None:
         if self.consumers:
-            watchers, self.consumers = self.consumers, {}
-            for watcher in watchers:
-                watcher.news(urgent=True)
+            _notify(self.consumers)
         for watcher in self.followers:
             watcher.news(urgent=False)
 
     def role_changed(self) -> None:
         self.log_end_moved()
-        watchers, self.consumers = self.consumers, {}
-        for watcher in watchers:
-            watcher.news(urgent=True)
+        _notify(self.consumers)
+
+
+def _notify(watchers: dict[Watcher, None]) -> None:
+    notified = [*watchers]
+    watchers.clear()
+    for watcher in notified:
+        watcher.news(urgent=True)

@@ -6,18 +6,17 @@ Layer 3.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
-from functools import partial
-from typing import Any, Final, cast
+from typing import Any, cast
 
 from raftkafka.broker.logs.disk_space import DiskSpace
 from raftkafka.broker.partitions.partition import Partition
-from raftkafka.broker.produce.rows import row_kernels
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import PartitionIndex, TopicId, TopicIdPartition
-from raftkafka.model.slices import sliced
+from raftkafka.model.slices import sliced_sparsely
+from raftkafka.replica.append_state import AppendState
 
-_ROWS_AT_ONCE: Final = 1_000
-"""A mark costs more than the look-up of a row."""
+Targets = dict[int, tuple[AppendState, Partition]]
+"""The partitions of one topic by their index, as the Produce shortcut needs them."""
 
 
 class ReplicaTable:
@@ -28,12 +27,8 @@ class ReplicaTable:
         self._partitions: dict[tuple[TopicId, PartitionIndex], Partition] = {}
         self.find: Callable[[tuple[TopicId, PartitionIndex]], Partition | None] = self._partitions.get
         """As `get`, without the cost of a Python call."""
-        self.by_key = self._partitions
-        """For compiled code, which only reads it."""
-        kernels = row_kernels()
-        self._leads_all = partial(kernels.leads_all, self._partitions)
-        self.append_plain = partial(kernels.append_plain, self._partitions)
-        """See `RowKernels.append_plain`."""
+        self.targets: dict[bytes, Targets] = {}
+        """By topic id. Read-only."""
         self._spaces: set[DiskSpace] = set()
         self._offline: dict[TopicIdPartition, None] = {}
 
@@ -62,9 +57,12 @@ class ReplicaTable:
 
     def leads_all(self, rows: tuple[Any, ...]) -> bool:
         """Whether this node leads the partition of each row of a request. May pause."""
-        if len(rows) <= _ROWS_AT_ONCE:
-            return self._leads_all(rows)
-        return all(self._leads_all(rows[at : at + _ROWS_AT_ONCE]) for at in sliced(range(0, len(rows), _ROWS_AT_ONCE)))
+        find = self.find
+        for row in sliced_sparsely(rows):
+            partition = find((row.topic_id, row.partition))
+            if partition is None or partition.appender.leader is None:
+                return False
+        return True
 
     def require(self, topic_id: TopicId, index: PartitionIndex) -> Partition:
         """The partition, if this node has a replica of it.
@@ -79,6 +77,8 @@ class ReplicaTable:
 
     def add(self, partition: Partition) -> None:
         self._partitions[partition.topic_partition] = partition
+        topic_id, index = partition.topic_partition
+        self.targets.setdefault(topic_id, {})[index] = partition.appender, partition
         self._spaces.add(partition.space)
         partition.on_offline = self._note_offline
         if partition.offline is not None:
@@ -90,4 +90,9 @@ class ReplicaTable:
 
     def remove(self, key: TopicIdPartition) -> Partition | None:
         self._offline.pop(key, None)
-        return self._partitions.pop(key, None)
+        if (partition := self._partitions.pop(key, None)) is not None:
+            topic_id, index = key
+            del self.targets[topic_id][index]
+            if not self.targets[topic_id]:
+                del self.targets[topic_id]
+        return partition

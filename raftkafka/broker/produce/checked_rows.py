@@ -5,25 +5,26 @@ Invariant: a row becomes a `CheckedPartition` without a verdict only if its reco
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
 from typing import Final, NamedTuple
 
-from raftkafka.broker.partitions.partition import Partition
-from raftkafka.broker.produce.rows import CheckedPartition
 from raftkafka.model.api.produce import ProducePartition
 from raftkafka.model.errors import ApiError, ErrorCode
-from raftkafka.model.ids import PartitionIndex, TopicId
-from raftkafka.model.slices import sliced_rows
+from raftkafka.model.frozen import frozen
 from raftkafka.record.compression import Workspace, WorkspaceFullError
 from raftkafka.record.framing import only_batch
 from raftkafka.record.header import COMPRESSION_MASK, HEADER_BYTES, TRANSACTIONAL, BatchHeader
-from raftkafka.record.packed import FULL, OWN_CODECS, ordinary_size, unfolded_size
+from raftkafka.record.packed import FULL, unfolded_size
 from raftkafka.record.produced import Rules, UnusableBatchError, check_produced
-
-Find = Callable[[tuple[TopicId, PartitionIndex]], Partition | None]
 
 _NO_RECORDS: Final = memoryview(b"")
 _FLAGS_AT: Final = 22  # the low byte of the attributes
+
+
+@frozen
+class CheckedPartition(ProducePartition):
+    """A row whose `records` are ready to be stored, unless `verdict` is the reason to refuse them."""
+
+    verdict: ApiError | None
 
 
 class RowChecks(NamedTuple):
@@ -33,49 +34,6 @@ class RowChecks(NamedTuple):
     is_kafka: bool
     has_transactional_id: bool
     is_compiled: bool
-
-    def run_quick(
-        self, rows: Sequence[ProducePartition], find: Find, room: memoryview
-    ) -> tuple[list[ProducePartition], int]:
-        """Check the leading rows that hold ordinary lz4 or snappy, while their records together fit into `room`.
-
-        Also return the bytes that this has spent. It runs on the event loop, and may pause.
-        """
-        checked: list[ProducePartition] = []
-        now_ms, left = self.now_ms, len(room)
-        mask = COMPRESSION_MASK if self.has_transactional_id else COMPRESSION_MASK | TRANSACTIONAL
-        for row in sliced_rows(rows):
-            records, partition = row.records, find((row.topic_id, row.partition))
-            # These codecs halve typical records, so a larger batch is unlikely to fit.
-            if partition is None or partition.is_read_only or not HEADER_BYTES < len(records) < left >> 1:
-                break
-            codec, rules = records[_FLAGS_AT] & mask, partition.log.config
-            if codec not in OWN_CODECS or (rules.repacks_by is not None and rules.repacks_by != codec):
-                break
-            size = ordinary_size(
-                records,
-                room[:left],
-                -1,
-                rules.message_max_bytes,
-                now_ms,
-                rules.timestamp_before_max_ms,
-                rules.timestamp_after_max_ms,
-                rules.compacts,
-            )
-            if size < 0:
-                left = 0 if size == FULL else left
-                break
-            left -= size
-            checked.append(
-                CheckedPartition(
-                    topic_id=row.topic_id,
-                    partition=row.partition,
-                    leader_epoch=row.leader_epoch,
-                    records=records,
-                    verdict=None,
-                )
-            )
-        return checked, len(room) - left
 
     def run(self, row: ProducePartition, rules: Rules, workspace: Workspace) -> CheckedPartition:
         """It uses nothing that the event loop changes, so it may run in a thread. Raises WorkspaceFullError."""

@@ -2,8 +2,7 @@
 
 Layer 3. The log checks an ordinary uncompressed batch itself, which takes about as long as its checksum. Invariants:
 
-- A request decompresses at most `ON_LOOP_BYTES` on the event loop, or `QUICK_TIMES` as much of lz4 and snappy.
-  The rest of it is copied and checked in a thread.
+- A request decompresses at most `ON_LOOP_BYTES` on the event loop. The rest of it is copied and checked in a thread.
 - Until all of it is appended, `context.appending` is set and the connection dispatches no later request.
 - At most one batch per core is decompressed in threads. A request gives up its thread after `SLICE_BYTES` and appends
   what it has, so that it neither starves other clients nor piles up recompressed batches.
@@ -33,14 +32,11 @@ from raftkafka.record import packed
 from raftkafka.record.compression import Workspace, WorkspaceFullError
 from raftkafka.record.header import COMPRESSION_MASK, LENGTH_OVERHEAD, MAGIC, TRANSACTIONAL
 from raftkafka.record.produced import Rules
-from raftkafka.storage.append import kernels
 
 ON_LOOP_BYTES: Final = 256 << 10
 """This takes less than a millisecond with gzip. For less work, handing it to a thread is a large part of the cost."""
 HEAVY_BYTES: Final = ON_LOOP_BYTES // 4
 """A batch of this size is not tried on the event loop if it has to be decompressed or compressed."""
-QUICK_TIMES: Final = 4
-"""The compiled check of lz4 and snappy may decompress this many times `ON_LOOP_BYTES`, in about the same time."""
 THREADS_MAX: Final = 4
 """Each thread may hold the records of one batch, which can inflate to hundreds of megabytes."""
 SLICE_BYTES: Final = 4 << 20
@@ -60,10 +56,8 @@ class CheckingProduce:
         self._append = append
         self._find = replicas.find
         self._clock = clock
-        self._plain_rows = kernels.chosen().plain_rows
         self._is_compiled = packed.IS_COMPILED and COMPILED.get()
         self._on_loop = Workspace(ON_LOOP_BYTES, grows=False)
-        self._quick_room = Workspace(QUICK_TIMES * ON_LOOP_BYTES).room
         # The checks in Python hold the GIL, so more cores would not help them.
         threads = min(usable_cores(), THREADS_MAX) if self._is_compiled else 2
         self._idle = [Workspace(SLICE_BYTES) for _ in range(threads)]
@@ -71,11 +65,7 @@ class CheckingProduce:
 
     def __call__(self, context: RequestContext, request: Produce) -> Outcome:
         unusual = COMPRESSION_MASK if request.transactional_id is not None else COMPRESSION_MASK | TRANSACTIONAL
-        rows = request.partitions
-        plain = self._plain_rows(rows, unusual, HEAVY_BYTES)
-        if plain == len(rows):
-            return self._append(context, request)
-        for row in sliced_rows(rows[plain:]):
+        for row in sliced_rows(request.partitions):
             try:
                 base_offset, length, magic, attributes = _start(row.records)
             except struct.error:
@@ -91,17 +81,15 @@ class CheckingProduce:
     def _rules(self, row: ProducePartition) -> Rules | None:
         """None if the row will be refused whatever it holds."""
         partition = self._find((row.topic_id, row.partition))
-        return None if partition is None or partition.is_read_only else partition.log.config
+        return None if partition is None or partition.appender.read_only else partition.appender.config
 
     def _checked(self, context: RequestContext, request: Produce) -> Outcome:
         has_id = request.transactional_id is not None
         checks = RowChecks(self._clock.now_ms(), context.kafka_version >= 0, has_id, self._is_compiled)
         workspace = self._on_loop
-        rows, spent_bytes = (
-            checks.run_quick(request.partitions, self._find, self._quick_room) if self._is_compiled else ([], 0)
-        )
-        spent_bytes //= QUICK_TIMES
-        for row in sliced_rows(request.partitions[len(rows) :]):
+        rows: list[ProducePartition] = []
+        spent_bytes = 0
+        for row in sliced_rows(request.partitions):
             if (rules := self._rules(row)) is None:
                 rows.append(row)
                 continue

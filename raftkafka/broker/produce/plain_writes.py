@@ -1,39 +1,34 @@
 """Decides when a connection may append Produce frames without the dispatch (ADR 43).
 
-Layer 3. Invariant (I2): nothing is granted in advance. The listener asks `is_open` before each call, and the call asks
-`writable` for each topic, so a write that the dispatch would hold, refuse or throttle always goes to the dispatch.
+Layer 3. Invariant (I2): nothing is granted in advance. The shortcut asks for the lease and the quotas in each step, and
+for the rights in each frame. So a write that the dispatch would hold, refuse or throttle always goes to the dispatch.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable
-from functools import partial
-from typing import Final, Protocol
+from typing import Any, Final, Protocol
 
+from raftkafka.broker.partitions.replicas import Targets
 from raftkafka.broker.produce.commits import PendingProduces
 from raftkafka.broker.requests.client_quotas import ClientQuotas
 from raftkafka.broker.requests.services import Services
 from raftkafka.model.api import name_of
 from raftkafka.model.api.produce import Produce, ProducePartitionResponse
 from raftkafka.model.context import RequestContext
-from raftkafka.model.errors import ErrorCode
-from raftkafka.model.ids import TopicId
-from raftkafka.ports.probe import Probe
+from raftkafka.model.rights import AclResourceType
+from raftkafka.record.compression import Workspace
 
-MayWrite = Callable[[RequestContext, str], bool]
-"""Whether a client is known to have the right to write to a topic. It does not pause."""
+MayWrite = Callable[[RequestContext, int, str], bool]
+"""Whether a client is known to have the right to write to a topic or a transactional id. It does not pause."""
 
 FailedRows = tuple[ProducePartitionResponse, ...]
 """The rows of a frame that have failed after its append had begun."""
 
 API: Final = name_of(Produce)
-
-
-def count_answered(probe: Probe, frames: int, seconds: float) -> None:
-    """Count frames that have succeeded at once, and have taken `seconds` together."""
-    if frames:
-        probe.kafka_request(API, frames)
-        probe.request(API, ErrorCode.NONE, seconds / frames, frames)
+UNFOLDED_MAX_BYTES: Final = 1 << 20
+"""A frame may decompress to so many bytes with lz4 and snappy, or a quarter with other codecs. That takes under 1 ms."""
+_TOPIC: Final = AclResourceType.TOPIC
 
 
 class WriteWatcher(Protocol):
@@ -49,19 +44,7 @@ class WriteWatcher(Protocol):
 
 
 class PlainWrites:
-    """`may_write` is None without an authorizer."""
-
-    __slots__ = (
-        "_has_lease",
-        "_has_started",
-        "_may_write",
-        "_quotas",
-        "_store",
-        "now_ms",
-        "partitions",
-        "waiting",
-        "watcher",
-    )
+    """The broker as the Produce shortcut sees it. `may_write` is None without an authorizer."""
 
     def __init__(
         self,
@@ -72,34 +55,30 @@ class PlainWrites:
         watcher: WriteWatcher | None = None,
     ) -> None:
         self._store = services.store
-        self._has_lease = services.has_lease
-        self._has_started = services.has_started
-        self._quotas = quotas
+        self.has_lease = services.has_lease
+        self.has_started = services.has_started
+        self.quotas = quotas
         self._may_write = may_write
         self.watcher = watcher
         self.now_ms = services.clock.now_ms
-        self.partitions = services.replicas.by_key
+        self._targets = services.replicas.targets
+        self._verifying = services.verifier.queued
+        self.room = Workspace(UNFOLDED_MAX_BYTES).room
         self.waiting = PendingProduces(services.has_lease)
 
-    def is_open(self) -> bool:
-        return not self._quotas.active and self._has_lease() and self._has_started()
-
-    def writable_by(self, context: RequestContext) -> Callable[[str | bytes], TopicId | None]:
-        """A function that takes the name or the id of a topic, and returns the id if the client may write to it."""
-        writable = self._existing if self._may_write is None else partial(self._permitted, self._may_write, context)
-        if (watcher := self.watcher) is None:
-            return writable
-        return lambda key: None if watcher.needs_dispatch(context) else writable(key)
-
-    def _existing(self, key: str | bytes) -> TopicId | None:
+    def writable(self, context: RequestContext, key: str | bytes) -> Targets | None:
+        """The local partitions of the topic with this name or id, if the client may write to it."""
         image = self._store.image
-        if isinstance(key, str):
-            return image.topic_ids.get(key)
-        topic = image.topics.get(key)  # type: ignore[call-overload]
-        return None if topic is None else TopicId(key)
+        topic_id: Any = image.topic_ids.get(key) if type(key) is str else key
+        topic = image.topics.get(topic_id)
+        if topic is None or (self._may_write is not None and not self._may_write(context, _TOPIC, topic.name)):
+            return None
+        if self.watcher is not None and self.watcher.needs_dispatch(context):
+            return None
+        return self._targets.get(topic_id)
 
-    def _permitted(self, may_write: MayWrite, context: RequestContext, key: str | bytes) -> TopicId | None:
-        topic_id = self._existing(key)
-        return (
-            topic_id if topic_id is not None and may_write(context, self._store.image.topics[topic_id].name) else None
+    def may_continue(self, context: RequestContext, transactional_id: str) -> bool:
+        """Whether the client may use this id, and its request would overtake none that waits for the coordinator."""
+        return transactional_id not in self._verifying and (
+            self._may_write is None or self._may_write(context, AclResourceType.TRANSACTIONAL_ID, transactional_id)
         )

@@ -100,7 +100,7 @@ class Answers:
                 appended += count
                 if followed.throttle is not None:
                     followed.throttle.record(partition, count)
-                if followed.reports_syncs or log.wants_sync:
+                if followed.reports_syncs or log.appender.wants_sync:
                     self._flusher_of(partition).request(partition)
             if followed.session.refused:
                 # A full fetch is served in request order, so move served partitions to the end.
@@ -109,7 +109,7 @@ class Answers:
             followed.refusals.pop(partition.topic_partition, None)
         partition.set_follower_watermark(response.high_watermark)
         if response.log_start_offset > log.log_start_offset:
-            log.advance_log_start(response.log_start_offset)
+            log.cleanup.advance_log_start(response.log_start_offset)
         return appended
 
     def _is_same_after_pause(self, partition: Partition) -> bool:
@@ -135,7 +135,7 @@ class Answers:
         if response.error_code is not ErrorCode.OFFSET_OUT_OF_RANGE:
             return
         # The leader has not compared the logs, so they may diverge above the high watermark.
-        partition.log.advance_log_start(min(response.log_start_offset, partition.high_watermark))
+        partition.log.cleanup.advance_log_start(min(response.log_start_offset, partition.high_watermark))
         if partition.log.log_end_offset < response.log_start_offset:
             self._start_again(partition, response)
 
@@ -151,7 +151,7 @@ class Answers:
         log = partition.log
         cut = follower.truncation_offset(epochs=log.epochs, log_end_offset=log.log_end_offset, diverging=diverging)
         # After a partial truncation the logs still diverge, so the leader's next response leads here again.
-        cut = log.step_towards(cut, most=SEGMENTS_AT_ONCE)
+        cut = log.truncation.step_towards(cut, most=SEGMENTS_AT_ONCE)
         if not self._truncations.is_ready(partition, cut):
             self._followed.back_off(partition, ErrorCode.NOT_LEADER_OR_FOLLOWER)  # asks again soon, then less often
             return
@@ -165,9 +165,9 @@ class Answers:
                 partition.high_watermark - 1,
             )
         if cut < log.log_start_offset:
-            log.truncate_fully_and_start_at(cut)
+            log.truncation.truncate_fully_and_start_at(cut)
         else:
-            log.truncate_to(cut)
+            log.truncation.truncate_to(cut)
         partition.truncated()
         self._followed.refusals.pop(partition.topic_partition, None)
 
@@ -181,13 +181,13 @@ class Answers:
         if start is None:
             self._followed.back_off(partition, ErrorCode.OFFSET_OUT_OF_RANGE)
             return
-        if start > log.log_end_offset and log.discard_oldest(now_ms=self._now_ms(), most=SEGMENTS_AT_ONCE):
+        if start > log.log_end_offset and log.cleanup.discard_oldest(now_ms=self._now_ms(), most=SEGMENTS_AT_ONCE):
             partition.truncated()
             self._followed.refusals.pop(partition.topic_partition, None)
             self._followed.back_off(partition, ErrorCode.NOT_LEADER_OR_FOLLOWER)  # asks again soon
             return
         end = log.log_end_offset
-        log.truncate_fully_and_start_at(start)
+        log.truncation.truncate_fully_and_start_at(start)
         partition.truncated()
         _log.warning("%s: the leader no longer has offset %d, starting again at %d", partition, end, start)
 
@@ -207,5 +207,5 @@ def _begin_with_batch(partition: Partition, records: bytes | memoryview) -> None
     """Let an empty log begin where the first batch does: the leader's log start may lie within it (DeleteRecords, KAFKA-6975)."""
     log, first = partition.log, next(walk(records), None)
     if first is not None and first.base_offset < log.log_end_offset <= first.last_offset:
-        log.truncate_fully_and_start_at(Offset(first.base_offset))
+        log.truncation.truncate_fully_and_start_at(Offset(first.base_offset))
         partition.truncated()

@@ -17,7 +17,7 @@ from typing import Final
 
 from raftkafka.broker.fetch.lane import Lane
 from raftkafka.model.ids import NodeId
-from raftkafka.storage.append.tail import TailMemory
+from raftkafka.replica.uncommitted import Backlog
 
 ROUND_MIN_S: Final = 0.001
 """The resolution of the loop's timers. Nothing waits while rounds are shorter."""
@@ -40,15 +40,23 @@ class Gathering(Lane):
     """The lane of the followers' fetches. While it gathers appends, it keeps the work that it is given."""
 
     __slots__ = (
-        "_answered", "_is_on_trial", "_kept", "_loop", "_misses", "_paused_until", "_round_s", "_tails", "_timer",
+        "_answered",
+        "_backlog",
+        "_is_on_trial",
+        "_kept",
+        "_loop",
+        "_misses",
+        "_paused_until",
+        "_round_s",
+        "_timer",
     )  # fmt: skip
 
-    def __init__(self, start: Callable[[Callable[[], None]], object], tails: TailMemory) -> None:
+    def __init__(self, start: Callable[[Callable[[], None]], object], backlog: Backlog) -> None:
         super().__init__(start)
-        self._tails = tails
+        self._backlog = backlog
         self._loop = asyncio.get_running_loop()
         self._answered: dict[NodeId, tuple[int, float]] = {}
-        """For each follower, `TailMemory.appended` and the time at its last response."""
+        """For each follower, `Backlog.appended` and the time at its last response."""
         self._round_s = 0.0
         """The average time from a response to the follower's next fetch."""
         self._kept: list[Callable[[], None]] = []
@@ -65,20 +73,20 @@ class Gathering(Lane):
             self._kept.append(work)
 
     def note_answer(self, follower: NodeId) -> None:
-        self._answered[follower] = self._tails.appended, self._loop.time()
+        self._answered[follower] = self._backlog.appended, self._loop.time()
 
     def delays(self, follower: NodeId, uncommitted: int) -> bool:
         """Whether the response to a follower that keeps up should wait in this lane.
 
-        `uncommitted` is `TailMemory.appends` before the progress of the fetch was noted.
+        `uncommitted` is `Backlog.appends` before the progress of the fetch was noted.
         """
-        tails, now = self._tails, self._loop.time()
+        backlog, now = self._backlog, self._loop.time()
         if uncommitted < APPENDS_MIN or (answered := self._answered.get(follower)) is None:
             return False
-        unsent = tails.appended - answered[0]
+        unsent = backlog.appended - answered[0]
         # One stall must not lengthen the waits much.
         self._round_s += (min(now - answered[1], 2 * (self._round_s + ROUND_MIN_S)) - self._round_s) / 8
-        if self._is_on_trial and tails.appends < uncommitted:
+        if self._is_on_trial and backlog.appends < uncommitted:
             self._judge(is_useful=unsent <= uncommitted * LATE_SHARE)
         if self._timer is not None:
             return True
@@ -86,23 +94,25 @@ class Gathering(Lane):
             unsent >= uncommitted
             or now < self._paused_until
             or self._round_s < ROUND_MIN_S
-            or tails.size_bytes - tails.free_bytes > UNCOMMITTED_MAX_BYTES
+            or backlog.size_bytes > UNCOMMITTED_MAX_BYTES
         ):
             return False
-        tails.alarm_at, tails.alarm = answered[0] + uncommitted, self._on_enough
+        backlog.alarm_at, backlog.alarm = answered[0] + uncommitted, self._on_enough
         self._watch(WAIT_MAX_S)
         return True
 
     def _watch(self, left_s: float) -> None:
-        tails, step_s = self._tails, min(QUIET_ROUNDS * self._round_s, left_s)
-        self._timer = self._loop.call_later(step_s, self._on_timer, (tails.appended, tails.appends), left_s - step_s)
+        backlog, step_s = self._backlog, min(QUIET_ROUNDS * self._round_s, left_s)
+        self._timer = self._loop.call_later(
+            step_s, self._on_timer, (backlog.appended, backlog.appends), left_s - step_s
+        )
 
     def _on_enough(self) -> None:
         self._is_on_trial = True
         self._release()
 
     def _on_timer(self, before: tuple[int, int], left_s: float) -> None:
-        if left_s >= ROUND_MIN_S and before != (self._tails.appended, self._tails.appends):
+        if left_s >= ROUND_MIN_S and before != (self._backlog.appended, self._backlog.appends):
             self._watch(left_s)
             return
         self._judge(is_useful=False)
@@ -119,6 +129,6 @@ class Gathering(Lane):
     def _release(self) -> None:
         if self._timer is not None:
             self._timer.cancel()
-        kept, self._kept, self._timer, self._tails.alarm_at = self._kept, [], None, -1
+        kept, self._kept, self._timer, self._backlog.alarm_at = self._kept, [], None, -1
         for work in kept:
             super().add(work)

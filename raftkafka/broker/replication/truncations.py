@@ -21,7 +21,7 @@ class Truncations:
 
     def is_ready(self, partition: Partition, offset: Offset) -> bool:
         """Whether `Log.truncate_to(offset)` is quick now. If not, it will be later."""
-        if partition.log.is_ready_to_truncate(offset):
+        if partition.log.truncation.is_ready_to_truncate(offset):
             return True
         self._wanted[partition] = offset
         self._task.start()
@@ -35,7 +35,7 @@ class Truncations:
         while self._wanted:
             partition, offset = next(iter(self._wanted.items()))
             try:
-                await partition.log.prepare_truncation(offset, in_slices)
+                await partition.log.truncation.prepare_truncation(offset, in_slices)
             except CorruptionError as error:
                 partition.take_offline(error)
             except StorageError as error:

@@ -57,18 +57,18 @@ class ByteRate:
         else:
             samples.append((now, count))
 
-    def excess_s(self, rate: float, now: float) -> float:
-        """Idle seconds needed to get back within `rate`; 0 if it is not exceeded."""
+    def excess_s(self, rate: float, now: float, more: int = 0) -> float:
+        """Idle seconds needed to get back within `rate` after `more` bytes; 0 if it is not exceeded."""
         samples = self._samples
         while samples and now - samples[0][0] >= self.num * self.size_s:
             self._total -= samples.popleft()[1]
-        if not samples:
+        if not samples and not more:
             return 0.0
         # A new client is treated as previously idle, so it may start with a burst.
-        elapsed_s = now - samples[0][0]
+        elapsed_s = now - samples[0][0] if samples else 0.0
         missing = self.num - 1 - int(elapsed_s / self.size_s)
         window_s = elapsed_s + max(0, missing) * self.size_s
-        return max(0.0, self._total / rate - window_s)
+        return max(0.0, (self._total + more) / rate - window_s)
 
 
 class _Limits(NamedTuple):
@@ -90,7 +90,7 @@ class ClientQuotas:
         window_size_s: float,
         spent_s: Callable[[], float] | None = None,
     ) -> None:
-        self._spent_s = spent_s or now
+        self.spent_s = spent_s or now
         self._probe = probe
         self._now = now
         self._num = window_num
@@ -132,6 +132,29 @@ class ClientQuotas:
             return 0
         return self._count(context, PRODUCER_BYTE_RATE, quota, sum([len(each.records) for each in request.partitions]))
 
+    def limits_writes(self, context: RequestContext) -> bool:
+        produce, _, request = self.limits(context)
+        return not (produce is None and request is None) and not context.is_node
+
+    def has_headroom(self, context: RequestContext, count: int) -> bool:
+        """Whether the client can produce `count` bytes without being throttled."""
+        produce, _, request = self.limits(context)
+        if produce is not None and self._rate(PRODUCER_BYTE_RATE, produce.shares).excess_s(
+            produce.rate, self._now(), count
+        ):
+            return False
+        return request is None or not self._rate(REQUEST_PERCENTAGE, request.shares).excess_s(
+            request.rate / 100, self._now()
+        )
+
+    def charge(self, context: RequestContext, count: int, spent_s: float) -> None:
+        """Count requests that were served after `has_headroom`. If they took too long, the next one is throttled."""
+        produce, _, request = self.limits(context)
+        if produce is not None:
+            self._rate(PRODUCER_BYTE_RATE, produce.shares).record(count, self._now())
+        if request is not None:
+            self._rate(REQUEST_PERCENTAGE, request.shares).record(spent_s, self._now())
+
     # Time
 
     def timed(self, context: RequestContext, work: Callable[[], Any]) -> Any:
@@ -139,7 +162,7 @@ class ClientQuotas:
         quota = self.limits(context).request
         if quota is None:
             return work()
-        outcome, spent_s = with_own_time(work, self._spent_s)
+        outcome, spent_s = with_own_time(work, self.spent_s)
         share = QuotaOf(quota.rate / 100, quota.shares)
         throttle_ms = self._count(context, REQUEST_PERCENTAGE, share, spent_s)
         return with_throttle(outcome, throttle_ms) if throttle_ms else outcome

@@ -273,7 +273,7 @@ class ShareFetching:
         assert cold is not None
         partition = cold.share.partition
         try:
-            cold.result = await partition.log.read_cold(
+            cold.result = await partition.log.reads.read_cold(
                 cold.offset, max_bytes=cold.max_bytes, end=cold.end, min_one=False
             )
         except (ApiError, CorruptionError, StorageError) as error:

@@ -119,7 +119,7 @@ class DeadLetters:
         records: bytes | memoryview = b""
         last = log.log_start_offset - 1
         if first > last:
-            read = await log.read_cold(Offset(first), max_bytes=STEP_BYTES, end=share.partition.high_watermark)
+            read = await log.reads.read_cold(Offset(first), max_bytes=STEP_BYTES, end=share.partition.high_watermark)
             if not len(read.records) and first >= share.partition.high_watermark and first < log.log_end_offset:
                 raise ApiError(ErrorCode.OFFSET_NOT_AVAILABLE, "the new leader does not serve the record yet")
             records, last = read.records, max(first, read.next_offset - 1)

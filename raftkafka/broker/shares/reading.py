@@ -73,7 +73,7 @@ class ShareReader:
         end = share.end_offset(settings)
         if deliveries is None or (wanted := deliveries.wanted(0, end, settings)) is None:
             return 0
-        planned = share.partition.log.plan_read(Offset(wanted.start), end)
+        planned = share.partition.log.reads.plan_read(Offset(wanted.start), end)
         return self._request.min_bytes if planned is None or not planned.reaches_end else planned.available_bytes
 
     def read(self, share: SharePartition) -> bool:
@@ -148,7 +148,7 @@ class ShareReader:
         expected = int(min(len(wanted), self._left_records) * share.record_bytes * 1.1)
         # A read returns whole batches. Without room for the last one, the fetch would have to read twice more.
         size = max(0, min(room, expected + max(READ_MIN_BYTES, share.batch_bytes)))
-        planned = share.partition.log.plan_read(offset, end)
+        planned = share.partition.log.reads.plan_read(offset, end)
         read = None if planned is None else planned.read_cached(size)
         if read is None and cold is not None and cold.share is share and cold.offset == offset:
             read = cold.result if cold.result is not None and cold.result.unfit_bytes else None

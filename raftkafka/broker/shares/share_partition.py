@@ -28,7 +28,7 @@ from raftkafka.model.settings.values import ShareGroupSettings
 from raftkafka.ports.clock import Clock
 from raftkafka.share.deliveries import Deliveries
 from raftkafka.share.spans import Span
-from raftkafka.storage.log_reads import LogChangedError
+from raftkafka.storage.log import LogChangedError
 
 SCAN_GAP_S: Final = 0.000_01
 """For each span, the least time between two searches for what is due."""
@@ -133,7 +133,7 @@ class SharePartition:
         elif settings.auto_offset_reset != "latest":
             since_ms = max(0, self._around.clock.now_ms() - reset_age_ms(settings.auto_offset_reset))
             try:
-                found = log.offset_for_timestamp(TimestampMs(since_ms), end=Offset(start))
+                found = log.reads.offset_for_timestamp(TimestampMs(since_ms), end=Offset(start))
             except LogChangedError:
                 return False
             start = start if found is None else found[1]

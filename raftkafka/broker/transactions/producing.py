@@ -46,8 +46,7 @@ class TransactionalProduce:
         self._append = append
         self._replicas = replicas
         self._verifier = verifier
-        self._last: dict[str, asyncio.Future[None]] = {}
-        """By transactional id: completes when the latest queued request has been appended."""
+        self._last = verifier.queued
         self._tasks = background.Tasks()
 
     def __call__(self, context: RequestContext, request: Produce) -> Outcome:

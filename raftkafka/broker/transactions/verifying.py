@@ -7,6 +7,7 @@ consumers back until it times out.
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Sequence
 from typing import Final, cast
 
@@ -45,6 +46,8 @@ class Verifier:
         self._peers = peers
         self._transactions = transactions
         self._timeout_s = timeout_s
+        self.queued: dict[str, asyncio.Future[None]] = {}
+        """By transactional id: completes when the latest request that waits for a verification has been appended."""
 
     async def admit(
         self, partitions: Sequence[Partition], transactional_id: str, producer: tuple[int, int], *, adds: bool

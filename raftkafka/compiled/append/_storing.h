@@ -1,19 +1,16 @@
 /*
- * The steps of an append to a segment that has room: begin, check, write, account. Include it after Python.h.
+ * The steps of an append after `admits`: check the records, stamp, write, account. False means an exception.
  *
- * Invariant: nothing changes before the write, so an append that is refused or whose write fails changes nothing. False
- * without an exception leaves the append to the Python code.
+ * Invariant: the state does not change before the write, so an append whose write fails changes nothing.
  */
 
-#include <unistd.h>
-
-#include "_accounting.h"
+#include "_rules.h"
 
 #define UNLOCKED_FROM_BYTES (64 << 10) /* a shorter pass costs less than handing over the GIL */
 
-static inline PyThreadState *unlock_for(const Py_buffer *bytes)
+static inline PyThreadState *unlock_for(int64_t size)
 {
-    return bytes->len >= UNLOCKED_FROM_BYTES ? PyEval_SaveThread() : NULL;
+    return size >= UNLOCKED_FROM_BYTES ? PyEval_SaveThread() : NULL;
 }
 
 static inline void relock(PyThreadState *unlocked)
@@ -22,129 +19,37 @@ static inline void relock(PyThreadState *unlocked)
         PyEval_RestoreThread(unlocked);
 }
 
-enum {
-    SEGMENT_MAX_BYTES,
-    TIMESTAMP_MAX,
-    OFFSET_MAX,
-    BATCH_MAX_BYTES,
-    BEFORE_MAX_MS,
-    AFTER_MAX_MS,
-    NEEDS_KEYS,
-    ROOM_FIELDS
-};
-
-/* The caller sets the first two lines, keeps those objects alive, and zeroes the rest. It may set `bytes` instead of
- * `records`, which only an incomplete write needs. */
-typedef struct {
-    PyObject *segment, *records, *now;
-    int64_t now_ms, offset, epoch;
-    int64_t room[ROOM_FIELDS], size, descriptor, written;
-    Py_buffer bytes;
-    PyObject *file;
-    Table table;
-} Append;
-
-/* Whether the bytes fit the room, and the segment's file is open and has the expected size. */
-static int begin_append(Append *append, PyObject *room, PyObject *table)
+/* As check_ordinary. */
+static ptrdiff_t check_records(const AppendState *state, const uint8_t *batch, int64_t size, int64_t now_ms,
+                               uint8_t *room, ptrdiff_t room_size, ptrdiff_t unfolded)
 {
-    int64_t file_size;
+    const Limits limits = limits_of(state, now_ms);
+    PyThreadState *unlocked = unlock_for(size);
 
-    if (!PyBytes_Check(room) || PyBytes_GET_SIZE(room) != sizeof(append->room)) {
-        PyErr_SetString(PyExc_TypeError, "expected a packed room");
-        return 0;
-    }
-    memcpy(append->room, PyBytes_AS_STRING(room), sizeof(append->room));
-    return get_number(append->segment, &names[SIZE], &append->size) &&
-           (append->bytes.buf != NULL || PyObject_GetBuffer(append->records, &append->bytes, PyBUF_SIMPLE) == 0) &&
-           append->bytes.len <= append->room[SEGMENT_MAX_BYTES] - append->size &&
-           (append->file = get_attribute(append->segment, &names[SEGMENT_FILE])) != NULL && append->file != Py_None &&
-           get_number(append->file, &names[SIZE], &file_size) && file_size == append->size &&
-           get_number(append->file, &names[DESCRIPTOR], &append->descriptor) && open_table(table, &append->table);
-}
-
-static void end_append(Append *append)
-{
-    close_table(&append->table);
-    Py_XDECREF(append->file);
-    PyBuffer_Release(&append->bytes);
-}
-
-static int is_sound(const Append *append, int64_t *fields)
-{
-    const int64_t *room = append->room;
-    Limits limits = {room[BATCH_MAX_BYTES], append->now_ms, room[BEFORE_MAX_MS], room[AFTER_MAX_MS], room[NEEDS_KEYS]};
-    PyThreadState *unlocked = unlock_for(&append->bytes);
-    int sound = is_storable(append->bytes.buf, append->bytes.len, &limits, fields);
-
+    unfolded = check_ordinary(batch, size, room, room_size, unfolded, &limits);
     relock(unlocked);
-    return sound;
+    return unfolded;
 }
 
-/* Whether the bytes are one batch that needs no correction and is the next of its producer. Sets `run` to its end. */
-static int admits_produced(const Append *append, int is_checked, Fetched *run)
+/* As Appender._store, for batches that have room. `records` is the object that has the bytes. */
+static int store(AppendState *state, PyObject *records, const uint8_t *bytes, int64_t size, int64_t now_ms)
 {
-    const Py_buffer *batch = &append->bytes;
-    const int64_t *room = append->room;
-    int64_t fields[HEADER_FIELDS];
+    SegmentEnd *segment = expect(state->segment, &SegmentEnd_type);
+    Sequences *table;
 
-    if (batch->readonly || batch->len > room[BATCH_MAX_BYTES] ||
-        !is_one_produced(batch->buf, batch->len, TRANSACTIONAL | (is_checked ? COMPRESSION_MASK : 0), fields) ||
-        fields[LARGEST_TIME] > room[TIMESTAMP_MAX] || fields[LAST_DELTA] > room[OFFSET_MAX] - append->offset ||
-        !is_in_sequence(&append->table, fields) || !(is_checked || is_sound(append, fields)))
+    if (segment == NULL || !has_succeeded(call_with(segment->write, PyTuple_Pack(1, records))) ||
+        (segment = expect(state->segment, &SegmentEnd_type)) == NULL || !index_batches(segment, bytes, size))
         return 0;
-    *run = (Fetched){append->offset + fields[COUNT], append->epoch, fields[COUNT], Py_MAX(fields[LARGEST_TIME], -1)};
-    return 1;
+    segment->last_append_ms = now_ms;
+    state->log_end_offset = segment->next_offset;
+    return (table = expect(state->producers, &Sequences_type)) != NULL && note_batches(table, bytes, size) >= 0;
 }
 
-static inline int is_written(const Append *append)
+static int store_produced(AppendState *state, PyObject *records, uint8_t *batch, int64_t size, int64_t epoch,
+                          int64_t now_ms)
 {
-    return append->written == append->bytes.len;
-}
-
-/* One system call, which needs no GIL. `note_write` and `end_write` must follow. */
-static inline void try_write(Append *append)
-{
-    if (append->descriptor >= 0)
-        append->written = write((int)append->descriptor, append->bytes.buf, (size_t)append->bytes.len);
-}
-
-/* It runs no Python code. False means an exception. */
-static inline int note_write(const Append *append)
-{
-    return !is_written(append) || set_number(append->file, &names[SIZE], append->size + append->written);
-}
-
-static inline int begin_write(Append *append)
-{
-    PyThreadState *unlocked = unlock_for(&append->bytes);
-
-    try_write(append);
-    relock(unlocked);
-    return note_write(append);
-}
-
-/* The file itself completes a write that did not succeed at once, or undoes it and raises the error. */
-static int end_write(const Append *append)
-{
-    PyObject *call[] = {append->file, append->records, NULL}, *result = NULL;
-    int is_done;
-
-    if (is_written(append))
-        return 1;
-    if ((call[2] = PyLong_FromLongLong(Py_MAX(append->written, 0))) != NULL)
-        result = PyObject_VectorcallMethod(names[APPEND_REST].text, call, 3, NULL);
-    is_done = result != NULL;
-    Py_XDECREF(call[2]);
-    Py_XDECREF(result);
-    return is_done;
-}
-
-/* Indexes and notes the written batches. */
-static int account(Append *append)
-{
-    const Py_buffer *bytes = &append->bytes;
-
-    return set_attribute(append->segment, &names[LAST_APPEND], append->now) &&
-           index_batches(append->segment, append->size, bytes->buf, bytes->len) &&
-           note_batches(&append->table, append->offset, bytes->buf, bytes->len) >= 0;
+    stamp(batch, state->log_end_offset, epoch);
+    if (state->stamps_append_time)
+        stamp_time(batch, size, now_ms);
+    return store(state, records, batch, size, now_ms);
 }

@@ -532,40 +532,6 @@ static PyObject *scan(PyObject *module, PyObject *const *arguments, Py_ssize_t g
     return scan_result(&found);
 }
 
-PyDoc_STRVAR(ordinary_header_doc,
-             "ordinary_header(batch, message_max_bytes, now_ms, before_max_ms, after_max_ms, needs_keys)"
-             " -> tuple[int, ...] | None\n\n"
-             "The header's fields, if this is one uncompressed batch that needs no correction. Ignores the checksum.");
-
-static PyObject *ordinary_header(PyObject *module, PyObject *const *arguments, Py_ssize_t given)
-{
-    int64_t limits[5], fields[HEADER_FIELDS];
-    Py_buffer batch;
-    PyThreadState *unlocked;
-    PyObject *header;
-    int ordinary, at;
-
-    (void)module;
-    if (!parse_bytes_and_numbers(arguments, given, &batch, limits, 5))
-        return NULL;
-    unlocked = unlock_for(&batch);
-    ordinary =
-        is_ordinary(batch.buf, batch.len, &(Limits){limits[0], limits[1], limits[2], limits[3], limits[4]}, fields);
-    relock(unlocked);
-    PyBuffer_Release(&batch);
-    if (!ordinary)
-        Py_RETURN_NONE;
-    header = PyTuple_New(HEADER_FIELDS);
-    for (at = 0; header != NULL && at < HEADER_FIELDS; at++) {
-        PyObject *field = PyLong_FromLongLong(fields[at]);
-        if (field == NULL)
-            Py_CLEAR(header);
-        else
-            PyTuple_SET_ITEM(header, at, field);
-    }
-    return header;
-}
-
 /* Returns the size of the renumbered records, or -1 if one is malformed or they exceed `room`. Writes them unless `to`
  * is NULL. */
 static int64_t put_renumbered(const uint8_t *at, const uint8_t *end, uint8_t *to, int64_t room)
@@ -667,7 +633,6 @@ static PyMethodDef functions[] = {
     {"read_values", read_values, METH_VARARGS, read_values_doc},
     {"read_records", read_records, METH_VARARGS, read_records_doc},
     {"scan", (PyCFunction)(void (*)(void))scan, METH_FASTCALL, scan_doc},
-    {"ordinary_header", (PyCFunction)(void (*)(void))ordinary_header, METH_FASTCALL, ordinary_header_doc},
     {"renumber", renumber, METH_O, renumber_doc},
     {"stamp_epochs", stamp_epochs, METH_VARARGS, stamp_epochs_doc},
     {NULL, NULL, 0, NULL},

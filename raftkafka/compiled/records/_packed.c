@@ -35,7 +35,7 @@ static PyObject *ordinary_size(PyObject *module, PyObject *const *arguments, Py_
     }
     limits = (Limits){numbers[1], numbers[2], numbers[3], numbers[4], numbers[5]};
     unlocked = batch.len >= UNLOCKED_FROM_BYTES ? PyEval_SaveThread() : NULL;
-    size = ordinary_packed(batch.buf, batch.len, room.buf, room.len, (ptrdiff_t)numbers[0], &limits);
+    size = check_ordinary(batch.buf, batch.len, room.buf, room.len, (ptrdiff_t)numbers[0], &limits);
     if (unlocked != NULL)
         PyEval_RestoreThread(unlocked);
     PyBuffer_Release(&room);

@@ -115,41 +115,4 @@ static inline Scan scan_section(const uint8_t *at, const uint8_t *end, const Exp
     return found;
 }
 
-/* The rules of a topic for produced batches, and the broker's time. */
-typedef struct {
-    int64_t message_max_bytes, now_ms, before_max_ms, after_max_ms, needs_keys;
-} Limits;
-
-/* Whether the bytes are one batch whose header a producer may send, with no attributes but `allowed`. Sets `fields`. */
-static inline int is_one_produced(const uint8_t *batch, int64_t size, int64_t allowed, int64_t *fields)
-{
-    if (size < HEADER_BYTES)
-        return 0;
-    read_header(batch, fields);
-    return fields[LENGTH] == size - LENGTH_OVERHEAD && fields[MAGIC] == 2 && !(fields[ATTRIBUTES] & ~allowed) &&
-           fields[COUNT] >= 1 && fields[COUNT] == fields[LAST_DELTA] + 1 &&
-           (fields[PRODUCER_ID] < 0 || (fields[PRODUCER_EPOCH] >= 0 && fields[SEQUENCE] >= 0));
-}
-
-/* Whether the uncompressed records in [at, end) match the header's `fields` and need no correction. */
-static inline int has_sound_records(const uint8_t *at, const uint8_t *end, const int64_t *fields, const Limits *limits)
-{
-    Expected expected = {fields[COUNT], fields[LAST_DELTA], fields[BASE_TIME], 0, 0, limits->needs_keys};
-    Scan found;
-
-    if (__builtin_sub_overflow(limits->now_ms, limits->before_max_ms, &expected.earliest_ms))
-        return 0;
-    if (__builtin_add_overflow(limits->now_ms, limits->after_max_ms, &expected.latest_ms))
-        expected.latest_ms = INT64_MAX;
-    found = scan_section(at, end, &expected);
-    return found.flaw == SOUND && found.largest_ms == fields[LARGEST_TIME];
-}
-
-/* Whether the bytes are one uncompressed batch that a log may store as it is. Ignores the checksum. Sets `fields`. */
-static inline int is_ordinary(const uint8_t *batch, int64_t size, const Limits *limits, int64_t *fields)
-{
-    return size <= limits->message_max_bytes && is_one_produced(batch, size, TRANSACTIONAL, fields) &&
-           has_sound_records(batch + HEADER_BYTES, batch + size, fields, limits);
-}
-
 #endif

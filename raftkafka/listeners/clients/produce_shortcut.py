@@ -1,7 +1,7 @@
-"""Serves plain Produce frames of a Kafka connection in one compiled call, from the receive buffer to the responses.
+"""The shortcut of a Produce: one compiled call takes a plain frame from the receive buffer to the logs and its response.
 
-Layer 4. A frame is plain if it has no transactional id and no compressed batch, and if each of its rows could be appended
-without a decision (ADR 43). Every other frame is left untouched for the dispatch, which is the Python twin of this path.
+Layer 4. A Kafka frame is plain if each of its rows can be appended without a decision (ADR 43). Every other frame is left
+untouched for the dispatch, which is the general way and the twin of this one.
 Invariant: the logs, the responses and the metrics are the same on both paths.
 """
 
@@ -14,49 +14,51 @@ from typing import Final
 
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.produce.commits import Commits
-from raftkafka.broker.produce.plain_writes import API, FailedRows, PlainWrites, WriteWatcher, count_answered
-from raftkafka.compiled import COMPILED, load
+from raftkafka.broker.produce.plain_writes import API, FailedRows, PlainWrites
+from raftkafka.compiled import COMPILED
 from raftkafka.listeners.clients.responses import ResponseQueue
 from raftkafka.model.api.produce import Produce, ProducePartitionResponse
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ErrorCode, StorageError
 from raftkafka.ports.probe import Probe
+from raftkafka.record.packed import unfold_by_library
+from raftkafka.replica.append_state import IS_COMPILED
 from raftkafka.wire.kafka import produce
 from raftkafka.wire.session import Incoming
 
-Unsettled = tuple[int, int, int, int, int, list[tuple[Partition, int, int | StorageError]]]
-"""A frame with rows that are not committed: the start and the end of its response, its version, acks and timeout in ms,
-and these rows. A row has its partition, its position in the response, and the offset after it or the error of its write.
-"""
+if IS_COMPILED:
+    from raftkafka.compiled.append._append import append_frame
 
+STEP_COST: Final = 1 << 20
+"""A step cannot pause, so it begins no frame beyond this cost: 1 MiB, or 64 rows."""
+REST_FRAMES: Final = 16
+"""After records were decompressed in vain, so many requests go straight to the dispatch, which has threads for them."""
+
+_Unsettled = tuple[int, int, int, list[tuple[Partition, int, int | StorageError]]]
 _Errors = dict[int, tuple[ErrorCode, str | None]]
 
 _NONE: Final = ErrorCode.NONE
 READY: Final = Incoming(0, Produce.api_key, 0, "", None, None, None)
 """The queue needs a request only for its API and its size."""
 
-_IS_COMPILED = load("append._frames")
-if _IS_COMPILED:
-    from raftkafka.compiled.append import _frames
-
 
 def is_available() -> bool:
-    return _IS_COMPILED and COMPILED.get()
+    return IS_COMPILED and COMPILED.get()
 
 
 class ProduceShortcut:
-    """`wake` tells the connection that a response has become ready, and `close` closes it."""
+    """The shortcut of one connection. `wake` tells the connection that a response has become ready, and `close` closes it."""
 
     __slots__ = (
         "_close",
-        "_watched",
-        "is_plain",
+        "_context",
+        "_has_started",
+        "_hooks",
+        "_resting",
         "now",
-        "on_frame",
         "probe",
         "responses",
         "wake",
-        "writable",
         "writes",
     )
 
@@ -77,76 +79,90 @@ class ProduceShortcut:
         self.probe = probe
         self.wake = wake
         self.now = asyncio.get_running_loop().time
-        self.is_plain = _frames.is_plain
-        """Whether the bytes begin with a complete frame that has the form of a plain one."""
         self._close = close
-        self.writable = writes.writable_by(context)
-        self._watched: list[Callable[[FailedRows], None]] = []
-        self.on_frame = None if writes.watcher is None else partial(_show, writes.watcher, context, self._watched)
-        """The compiled code calls it with each frame that it has taken, and with whether that frame is settled."""
+        self._context = context
+        self._has_started = False
+        self._resting = 0
+        writable, may_continue = partial(writes.writable, context), partial(writes.may_continue, context)
+        self._hooks = writable, may_continue, unfold_by_library, writes.room, StorageError
 
     def take(self, view: memoryview, size_max: int, frames_max: int, began: float) -> tuple[int, bytes]:
-        """Serve the leading plain frames, up to about 64 rows and 1 MiB, and return their size. It does not pause."""
-        writes = self.writes
-        if not self.is_plain(view) or not writes.is_open():
+        """Serve the leading plain frames. Return their size, and the responses that follow those in the queue."""
+        writes, context, size = self.writes, self._context, len(view)
+        if size < 6 or view[5] or not writes.has_lease():  # the low byte of the API key
             return 0, b""
-        consumed, frames, content, unsettled = _frames.append_frames(
-            StorageError, writes.partitions, self.writable, self.on_frame, view, size_max, frames_max, writes.now_ms()
-        )
-        if unsettled:
-            self.settle(content, unsettled, began)
-        count_answered(self.probe, frames - len(unsettled or ()), self.now() - began)
-        return consumed, b"" if unsettled else content
+        if self._resting or not self._has_started:
+            self._has_started = writes.has_started()
+            self._resting = max(0, self._resting - 1)
+            if self._resting or not self._has_started:
+                return 0, b""
+        quotas = writes.quotas
+        if is_metered := quotas.active and quotas.limits_writes(context):
+            if not quotas.has_headroom(context, size):
+                return 0, b""
+            spent_s = quotas.spent_s()
+        at = frames = answered = batch_bytes = cost = 0
+        ready, now_ms, watcher, on_final = b"", writes.now_ms(), writes.watcher, None
+        while at < size and frames < frames_max and cost < STEP_COST:
+            if not (taken := append_frame(self._hooks, context.client_id, view, at, size_max, now_ms)):
+                if taken is False:
+                    self._resting = REST_FRAMES
+                break
+            if watcher is not None:
+                on_final = watcher.appended(context, bytes(view[at : taken[0]]))
+            at, response, more_bytes, more_cost, unsettled = taken
+            frames += 1
+            batch_bytes += more_bytes
+            cost += more_cost
+            if unsettled is None:
+                ready += response
+                answered += 1
+                if on_final is not None:
+                    on_final(())
+                continue
+            if ready:
+                self.responses.add(READY, (ready,))
+                ready = b""
+            if not self._settle(response, unsettled, began, on_final):
+                break
+        if frames:
+            self.probe.kafka_request(API, frames)
+            if answered:
+                self.probe.request(API, _NONE, (self.now() - began) / frames, answered)
+            if is_metered:
+                quotas.charge(context, batch_bytes, quotas.spent_s() - spent_s)
+        return at, ready
 
     def detach(self) -> None:
         """The responses are dropped, and `take` is not called again. Frames that wait must not keep the connection."""
         self.wake = self._close = lambda: None
-        del self.writable, self.on_frame
+        del self._hooks, self._context
 
-    def settle(self, content: bytes, unsettled: Sequence[Unsettled], began: float) -> None:
-        """Queue the responses to frames that were appended."""
-        queued, announced = 0, None
-        for start, stop, version, acks, timeout_ms, rows in unsettled:
-            if start > queued:
-                self.responses.add(READY, (content[queued:start],))
-            queued = stop
-            self.probe.kafka_request(API, 1)
-            answer = _Answer(self, content[start:stop], version, began)
-            if self._watched:
-                answer.on_final = partial(_show_failed, self._watched.pop(0), rows)
-            failed = []
-            for partition, position, outcome in rows:
-                if isinstance(outcome, StorageError):
-                    failed.append((partition, position, outcome))
-                    continue
-                if partition is not announced:
-                    (announced := partition).announce()
-                if acks < 0 and (partition.leader or partition).high_watermark < outcome:
-                    answer.await_commit(partition, position, outcome)
-            # Last, because a failed device ends the waits of its partitions, but would not end later ones.
-            for partition, position, error in failed:
-                partition.log.note_failed_write(error)
-                refusal = partition.write_failed(error)
-                answer.fail(position, refusal.code, refusal.message)
-            answer.queue(timeout_ms / 1000)
-            if failed and not acks:
-                self._close()  # so that the producer refreshes its metadata
-        if queued < len(content):
-            self.responses.add(READY, (content[queued:],))
-
-
-def _show(
-    watcher: WriteWatcher,
-    context: RequestContext,
-    waiting: list[Callable[[FailedRows], None]],
-    frame: bytes,
-    is_settled: bool,
-) -> None:
-    answered = watcher.appended(context, frame)
-    if is_settled:
-        answered(())
-    else:
-        waiting.append(answered)
+    def _settle(
+        self, response: bytes, unsettled: _Unsettled, began: float, on_final: Callable[[FailedRows], None] | None
+    ) -> bool:
+        """Announce the rows of a frame, and queue its response. False if a write has failed."""
+        version, acks, timeout_ms, rows = unsettled
+        answer = _Answer(self, response, version, began)
+        if on_final is not None:
+            answer.on_final = partial(_show_failed, on_final, rows)
+        failed = []
+        for partition, position, outcome in rows:
+            if not isinstance(outcome, int):
+                failed.append((partition, position, outcome))
+                continue
+            partition.announce()
+            if acks < 0 and partition.appender.high_watermark < outcome:
+                answer.await_commit(partition, position, outcome)
+        # Last, because a failed device ends the waits of its partitions, but would not end later ones.
+        for partition, position, error in failed:
+            partition.appender.note_failed_write(error)
+            refusal = partition.write_failed(error)
+            answer.fail(position, refusal.code, refusal.message)
+        answer.queue(timeout_ms / 1000)
+        if failed and not acks:
+            self._close()  # so that the producer refreshes its metadata
+        return not failed
 
 
 def _show_failed(

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
 
-from raftkafka._cgroups import memory_limit_bytes
 from raftkafka.adapters.peers.sources import KafkaSources
 from raftkafka.adapters.tracing import Tracing
 from raftkafka.broker.configs.live_settings import LiveSettings
@@ -12,7 +11,6 @@ from raftkafka.broker.logs.log_dirs import LogDirs
 from raftkafka.broker.membership.registration import Registration
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import BrokerEpoch
-from raftkafka.node.memory import tails_max_bytes
 from raftkafka.node.parts.given import Given
 from raftkafka.node.parts.raft import Raft, build_raft
 from raftkafka.node.parts.replication import Replication
@@ -57,7 +55,6 @@ def build_member(
         isr_may_change=lambda partition: replication().isr.consider(partition),  # noqa: PLW0108
         went_offline=lambda: registration.report_soon(),  # noqa: PLW0108
         on_all_failed=given.on_fatal,
-        tails_max_bytes=tails_max_bytes(memory_limit_bytes()),
     )
     sources = KafkaSources(settings.cluster_secret)
     raft = build_raft(

@@ -6,22 +6,20 @@ Layer 2, pure. This module never touches the log, so one invalid batch rejects t
 from __future__ import annotations
 
 from struct import Struct
-from typing import Final, NewType
+from typing import Final, NamedTuple
 
 from raftkafka.model.errors import ApiError, ErrorCode
-from raftkafka.model.frozen import frozen
+from raftkafka.model.frozen import frozen_tuple
 from raftkafka.model.ids import NO_TIMESTAMP, Offset, TimestampMs
-from raftkafka.model.settings.values import INT64_MAX
 from raftkafka.record.header import HEADER, LENGTH_OVERHEAD, BatchHeader, set_log_append_time
-from raftkafka.storage.batches import BATCH_BYTES_MAX, content_ok, walk
-from raftkafka.storage.config import LogConfig
+from raftkafka.storage.batches import content_ok, walk
 
 NO_TIME: Final = int(NO_TIMESTAMP)
 _stamp: Final = Struct(">qii").pack_into  # base offset, length and leader epoch: the checksum does not cover them
 
 
-@frozen
-class Appended:
+@frozen_tuple
+class Appended(NamedTuple):
     """The result of one append. `log_append_time_ms` is -1 unless the broker stamped its own time.
 
     `bytes` is the size of the appended batches. It is 0 for a producer's retry, whose batches already have these
@@ -34,31 +32,6 @@ class Appended:
     max_timestamp: TimestampMs
     records: int
     bytes: int
-
-
-Room = NewType("Room", bytes)
-"""The limits within which an append needs no roll, no more disk space and no change to its records. They are packed,
-because with many partitions each object that an append reads is a cache miss.
-"""
-
-_ROOM: Final = Struct("=7q")
-NO_ROOM: Final = Room(bytes(_ROOM.size))
-
-
-def room_of(config: LogConfig, *, size_max_bytes: int, timestamp_max_ms: int, offset_max: int) -> Room:
-    """The room of an active segment that may grow up to this size, timestamp and offset."""
-    is_rewritten = config.stamps_append_time or config.repacks_by
-    return Room(
-        _ROOM.pack(
-            size_max_bytes,
-            min(timestamp_max_ms, INT64_MAX),
-            min(offset_max, INT64_MAX - 1),
-            0 if is_rewritten else min(config.message_max_bytes, BATCH_BYTES_MAX),
-            config.timestamp_before_max_ms,
-            config.timestamp_after_max_ms,
-            config.compacts,
-        )
-    )
 
 
 def headers_of(records: memoryview) -> list[BatchHeader]:
@@ -113,7 +86,7 @@ def check_fetched(records: memoryview | bytes, *, offset: int, epoch: int) -> tu
     starts: dict[int, int] = {}
     for batch in walk(records):
         position = batch.position + batch.size
-        if position > len(records) or batch.last_offset >= INT64_MAX or not content_ok(records, batch):
+        if position > len(records) or not content_ok(records, batch):
             raise _refused(f"a damaged batch where offset {offset} is next")
         if batch.base_offset < offset or batch.leader_epoch < epoch:
             raise _refused(

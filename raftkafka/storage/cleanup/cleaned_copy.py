@@ -69,7 +69,7 @@ class CleanedCopy:
         segment = self.segment
         segment.flushed_size = segment.syncing_size = segment.size
         segment.created_ms, segment.last_append_ms = last.created_ms, last.last_append_ms
-        segment.index = segment.time_index = None
+        segment.set_indexes(None, None)
         return segment
 
     def discard(self) -> None:

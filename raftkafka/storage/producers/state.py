@@ -35,7 +35,7 @@ from raftkafka.replica.aborted import Aborted, AbortedTransactions
 from raftkafka.replica.producer_entry import HEAD, WRITTEN, with_batch
 from raftkafka.replica.producers import SEQUENCE_MAX, ProducerTable
 from raftkafka.storage.batches import StoredBatch, shape_at
-from raftkafka.storage.producers.snapshot_entries import SNAPSHOT_ROW, snapshot_rows
+from raftkafka.storage.producers import abort_index
 from raftkafka.storage.segment.segment import NAME_DIGITS, Segment, file_name
 from raftkafka.storage.steps import RunsSteps
 
@@ -44,6 +44,7 @@ VERSION: Final = 1
 CHUNK_BYTES: Final = 128 << 10
 """At most 2,000 batches, which are replayed in one step."""
 
+SNAPSHOT_ROW: Final = Struct(">qhiqiqiq")
 _HEAD: Final = Struct(">hI")
 _COUNT: Final = Struct(">i")
 
@@ -64,7 +65,16 @@ class Row(NamedTuple):
 
 def encode(table: ProducerTable) -> bytes:
     """The table as a snapshot."""
-    encoded = snapshot_rows(table.packed)
+    pack = SNAPSHOT_ROW.pack
+    packed = [
+        pack(producer_id, epoch, sequence, last_offset, last_offset - base_offset, timestamp_ms, marked_by, open_from)
+        for producer_id, entry in table.packed.items()
+        for epoch, marked_by, open_from, marked_ms in (HEAD.unpack_from(entry),)
+        for _, sequence, base_offset, last_offset, timestamp_ms in (
+            WRITTEN.iter_unpack(entry[HEAD.size :]) if len(entry) > HEAD.size else ((-1, -1, -1, -1, marked_ms),)
+        )
+    ]
+    encoded = b"".join(packed)
     count = _COUNT.pack(len(encoded) // SNAPSHOT_ROW.size)
     return _HEAD.pack(VERSION, crc32c(encoded, crc32c(count))) + count + encoded
 
@@ -161,7 +171,7 @@ class ProducerState:
         """Files are open only during a sync, because many segments may roll between two syncs."""
 
     def note(self, records: Buffer, note_ordinary: Callable[[ProducerTable, Buffer], int]) -> None:
-        """Apply appended batches. `note_ordinary` is `Kernels.note`, and those that it leaves are applied here."""
+        """Apply appended batches. `note_ordinary` applies the leading ones that it can, and returns the bytes left."""
         table, rest = self.table, memoryview(records)
         while left := note_ordinary(table, rest):
             rest = rest[-left:]
@@ -172,9 +182,16 @@ class ProducerState:
             table.end = batch.last_offset + 1
             rest = rest[batch.size :]
 
+    def save_aborted(self, *segments: Segment) -> None:
+        """Write the abort index for one segment, or for adjacent ones that become one."""
+        first, last = segments[0], segments[-1]
+        abort_index.save(
+            self._disk, self._directory, self.aborted, base_offset=first.base_offset, next_offset=last.next_offset
+        )
+
     # Snapshots
 
-    def take_snapshot(self, segment_bases: Iterable[int]) -> None:
+    def take_snapshot(self, segments: Iterable[Segment]) -> None:
         """Write a snapshot if the log has grown since the last one. Remove older snapshots that are not at a segment
         base.
 
@@ -198,7 +215,7 @@ class ProducerState:
             return
         self._unsynced.append(offset)
         self._offsets.append(offset)
-        keep = {offset, *segment_bases}
+        keep = {offset, *[each.base_offset for each in segments]}
         with suppress(DiskFullError):
             self._remove([old for old in self._offsets if old not in keep])
 

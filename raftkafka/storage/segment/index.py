@@ -63,7 +63,7 @@ class TimeIndex(Entries):
 
     def add(self, timestamp_ms: int, relative: int, /) -> None:
         """Add an entry unless it would break the ascending order. The index tracks only the largest timestamp so far."""
-        if self.last is None or timestamp_ms > self.last[0]:
+        if (last := self.last) is None or timestamp_ms > last[0]:
             Entries.add(self, timestamp_ms, relative)
 
     def before(self, timestamp_ms: int) -> int:

@@ -64,47 +64,49 @@ def stored_in(disk: Disk, path: str) -> Stored:
 class Entries:
     """Pairs of numbers: those that were stored, then those that were added. `_accounting.h` adds them too."""
 
-    __slots__ = ("_added", "_count", "_format", "_stored", "_stored_count", "last")
+    __slots__ = ("_format", "_stored", "_stored_count", "_stored_last", "added")
 
     def __init__(self, entry: Struct, stored: Stored) -> None:
         self._format = entry
         self._stored = stored
-        self._count = self._stored_count = len(stored) // entry.size
-        self._added = bytearray()
-        self.last: Entry | None = self[self._count - 1] if self._count else None
+        self._stored_count = len(stored) // entry.size
+        self.added = bytearray()
+        self._stored_last = self[self._stored_count - 1] if self._stored_count else None
+
+    @property
+    def last(self) -> Entry | None:
+        return self._format.unpack_from(self.added, -self._format.size) if self.added else self._stored_last
 
     def __len__(self) -> int:
-        return self._count
+        return self._stored_count + len(self.added) // self._format.size
 
     def __getitem__(self, at: int) -> Entry:
         size = self._format.size
         if at >= self._stored_count:
-            return self._format.unpack_from(self._added, (at - self._stored_count) * size)
+            return self._format.unpack_from(self.added, (at - self._stored_count) * size)
         return self._format.unpack(self._stored[at * size : (at + 1) * size])
 
     @property
     def size_bytes(self) -> int:
-        return self._count * self._format.size
+        return len(self) * self._format.size
 
     def add(self, first: int, second: int, /) -> None:
-        self._added += self._format.pack(first, second)
-        self._count += 1
-        self.last = first, second
+        self.added += self._format.pack(first, second)
 
     def _count_below(self, column: int, value: int) -> int:
         """The entry before the result has been compared, so it is below `value` even if a damaged index is unsorted."""
-        if self.last is None or self.last[column] < value:
-            return self._count
+        if (last := self.last) is None or last[column] < value:
+            return len(self)
         if self._stored_count:
-            return bisect_left(range(self._count), value, key=lambda at: self[at][column])
-        unpack, added = self._format.unpack_from, self._added
+            return bisect_left(range(len(self)), value, key=lambda at: self[at][column])
+        unpack, added = self._format.unpack_from, self.added
         return bisect_left(range(0, len(added), self._format.size), value, key=lambda at: unpack(added, at)[column])
 
     def _keep(self, count: int) -> None:
-        self._count, self._stored_count = count, min(count, self._stored_count)
-        del self._added[(count - self._stored_count) * self._format.size :]
+        self._stored_count = min(count, self._stored_count)
+        del self.added[(count - self._stored_count) * self._format.size :]
         self.detach()
-        self.last = self[count - 1] if count else None
+        self._stored_last = self[self._stored_count - 1] if self._stored_count else None
 
     def detach(self) -> None:
         """Read the stored entries into memory, because their file will be replaced."""
@@ -113,7 +115,7 @@ class Entries:
     def parts(self) -> list[Bytes]:
         """The content of the file, without a copy. It is valid until the next change."""
         self.detach()
-        return [each for each in (self._stored[:], self._added) if each]
+        return [each for each in (self._stored[:], self.added) if each]
 
     def encode(self) -> bytes:
         return b"".join(self.parts())

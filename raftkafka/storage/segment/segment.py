@@ -14,6 +14,7 @@ from raftkafka.model.errors import CorruptionError, StorageError
 from raftkafka.model.ids import NO_TIMESTAMP
 from raftkafka.ports.disk import Bytes, Disk, File
 from raftkafka.record.header import HEADER_BYTES
+from raftkafka.replica.append_state import SegmentEnd
 from raftkafka.storage.batches import StoredBatch, shape_at
 from raftkafka.storage.segment.index import OFFSET_ENTRY_BYTES, TIME_ENTRY_BYTES, OffsetIndex, TimeIndex
 from raftkafka.storage.segment.index_entries import stored_in
@@ -44,16 +45,14 @@ def base_offsets(names: Iterable[str]) -> list[int]:
     return sorted(int(stem) for stem in stems if len(stem) == NAME_DIGITS and stem.isdecimal() and stem.isascii())
 
 
-class Segment:
-    """Positions and sizes are in bytes. The owning log may read the attributes."""
+class Segment(SegmentEnd):
+    """One file of a log. Positions and sizes are in bytes. The owning log may read the attributes."""
 
     __slots__ = (
         "_disk",
         "_index_files",
-        "_index_interval_bytes",
         "_reserved",
         "_stem",
-        "base_offset",
         "created_ms",
         "cut_is_synced",
         "cut_is_syncing",
@@ -61,23 +60,16 @@ class Segment:
         "first_timestamp",
         "flushed_size",
         "index",
-        "last_append_ms",
-        "max_timestamp",
-        "max_timestamp_offset",
-        "next_offset",
         "rebuilding",
-        "size",
         "syncing_size",
         "time_index",
-        "until_index_bytes",
     )
 
     def __init__(self, disk: Disk, directory: str, base_offset: int, *, index_interval_bytes: int, size: int) -> None:
         self._disk = disk
         self._stem = f"{directory}/{base_offset:0{NAME_DIGITS}d}"
-        self._index_interval_bytes = index_interval_bytes
+        self.index_interval_bytes = index_interval_bytes
         self.until_index_bytes = index_interval_bytes
-        """The next batch gets an index entry once this is no longer positive."""
         self.base_offset = base_offset
         self.next_offset = base_offset
         self.size = size
@@ -88,17 +80,15 @@ class Segment:
         self._index_files: list[File] = []
         self._reserved = PREALLOCATE_FROM_BYTES
         self.file: File | None = None
-        self.index: OffsetIndex | None = None
-        self.time_index: TimeIndex | None = None
+        self.set_indexes(None, None)
         self.rebuilding: Segment | None = None
         """The copy on which new indexes are being built. Every reader that needs them continues the same one."""
-        self.max_timestamp: int = NO_TIMESTAMP
+        self.max_timestamp = NO_TIMESTAMP
         self.max_timestamp_offset = base_offset
         self.first_timestamp: int | None = None
         """The largest timestamp in the first batch, or -1 if it has none. None until `lookup.first_timestamp` reads it."""
         self.created_ms: int = NO_TIMESTAMP
-        self.last_append_ms: int = NO_TIMESTAMP
-        """The broker's time at the last append. After a restart it is the file's time, if records have no timestamps."""
+        self.last_append_ms = NO_TIMESTAMP
 
     @classmethod
     def create(cls, disk: Disk, directory: str, base_offset: int, *, index_interval_bytes: int) -> Segment:
@@ -164,18 +154,31 @@ class Segment:
         if batch.max_timestamp > self.max_timestamp:
             self.note_timestamp(batch)
         if self.until_index_bytes <= 0:
-            self.until_index_bytes = self.add_index_entry(batch.last_offset, position)
+            assert self.index is not None
+            self.index.add(batch.last_offset - self.base_offset, position)
+            self._index_timestamp()
+            self.until_index_bytes = self.index_interval_bytes
         self.until_index_bytes -= batch.size
         self.size = position + batch.size
         self.next_offset = batch.last_offset + 1
 
-    def add_index_entry(self, last_offset: int, position: int) -> int:
-        """Index the batch at `position`. Return the number of bytes until the next entry."""
-        assert self.index is not None
-        assert self.time_index is not None
-        self.index.add(last_offset - self.base_offset, position)
-        self.time_index.add(self.max_timestamp, self.max_timestamp_offset - self.base_offset)
-        return self._index_interval_bytes
+    def _index_timestamp(self) -> None:
+        if self.max_timestamp > self.indexed_timestamp and self.time_index is not None:
+            self.indexed_timestamp = self.max_timestamp
+            self.time_index.add(self.max_timestamp, self.max_timestamp_offset - self.base_offset)
+
+    def set_indexes(self, index: OffsetIndex | None, time_index: TimeIndex | None) -> None:
+        """It also ends the room, which depends on the size of the indexes."""
+        self.index, self.time_index = index, time_index
+        self.offset_entries = None if index is None else index.added
+        self.time_entries = None if time_index is None else time_index.added
+        last = None if time_index is None else time_index.last
+        self.indexed_timestamp = NO_TIMESTAMP - 1 if last is None else last[0]
+        self.end_room()
+
+    def end_room(self) -> None:
+        """The next append must pass `Segments.write`."""
+        self.room_size, self.write = 0, None
 
     def note_first(self, header: Bytes) -> None:
         """Read the timestamp of the first batch from the first `HEADER_BYTES` of the file."""
@@ -190,9 +193,8 @@ class Segment:
 
     def reset_indexes(self) -> None:
         """Empty indexes, ready for a rebuild by `note` from the segment's first byte."""
-        self.index = OffsetIndex()
-        self.time_index = TimeIndex()
-        self.until_index_bytes = self._index_interval_bytes
+        self.set_indexes(OffsetIndex(), TimeIndex())
+        self.until_index_bytes = self.index_interval_bytes
         self.max_timestamp = NO_TIMESTAMP
         self.max_timestamp_offset = self.base_offset
 
@@ -202,7 +204,7 @@ class Segment:
             self._disk,
             self._stem.rpartition("/")[0],
             self.base_offset,
-            index_interval_bytes=self._index_interval_bytes,
+            index_interval_bytes=self.index_interval_bytes,
             size=0,
         )
         other.reset_indexes()
@@ -210,13 +212,14 @@ class Segment:
 
     def adopt_indexes(self, other: Segment) -> None:
         """Adopt the indexes built on `other`. The time index of a closed segment ends with its largest timestamp."""
-        self.index, self.time_index, self.rebuilding = other.index, other.time_index, None
+        self.set_indexes(other.index, other.time_index)
+        self.rebuilding = None
         self.max_timestamp, self.max_timestamp_offset = other.max_timestamp, other.max_timestamp_offset
         self._finish_time_index()
 
     def _finish_time_index(self) -> None:
-        if self.max_timestamp > NO_TIMESTAMP and self.time_index is not None:
-            self.time_index.add(self.max_timestamp, self.max_timestamp_offset - self.base_offset)
+        if self.max_timestamp > NO_TIMESTAMP:
+            self._index_timestamp()
 
     def index_is_full(self, size_max_bytes: int) -> bool:
         """Whether either index is full. The time index reserves one entry for closing the segment."""
@@ -231,7 +234,7 @@ class Segment:
     def index_room_bytes(self, size_max_bytes: int) -> int:
         """The indexes cannot become full before the segment has grown by this much. It may be negative."""
         entries = size_max_bytes // TIME_ENTRY_BYTES - 3 - len(self.index or ())
-        return entries * max(self._index_interval_bytes, HEADER_BYTES)
+        return entries * max(self.index_interval_bytes, HEADER_BYTES)
 
     def position_for(self, offset: int) -> tuple[int, int] | None:
         """The start of a search for `offset`: (position, last offset of the batch there or -1 at the first byte).
@@ -245,8 +248,8 @@ class Segment:
 
     def seal(self) -> None:
         """No more appends: give back preallocated space and write the indexes (they stay in memory for now)."""
-        file = self.opened()
-        file.truncate(self.size)
+        self.end_room()
+        self.opened().truncate(self.size)
         self.write_indexes()
 
     def write_indexes(self) -> None:
@@ -282,7 +285,7 @@ class Segment:
             # The time index is torn or was written on a full disk. Using it would leave the segment without a
             # timestamp.
             return False
-        self.index, self.time_index = index, time_index
+        self.set_indexes(index, time_index)
         if time_index.last is not None:
             self.max_timestamp, relative = time_index.last
             self.max_timestamp_offset = self.base_offset + relative
@@ -290,7 +293,7 @@ class Segment:
 
     def unload(self) -> None:
         """Release the indexes and the descriptor until they are needed again. Unsynced files stay open."""
-        self.index = self.time_index = None
+        self.set_indexes(None, None)
         if not self.is_dirty:
             self.close()
 
@@ -305,9 +308,10 @@ class Segment:
             self.index.truncate(next_offset - self.base_offset)
             self.time_index.truncate(next_offset - self.base_offset)
             last = self.index.last
-            self.until_index_bytes = self._index_interval_bytes - size + (last[1] if last is not None else 0)
+            self.until_index_bytes = self.index_interval_bytes - size + (last[1] if last is not None else 0)
             newest, relative = self.time_index.last or (NO_TIMESTAMP, 0)
             self.max_timestamp, self.max_timestamp_offset = newest, self.base_offset + relative
+        self.set_indexes(self.index, self.time_index)
         self.size = size
         self.flushed_size = min(self.flushed_size, size)
         self.syncing_size = min(self.syncing_size, size)
@@ -329,6 +333,7 @@ class Segment:
         self._disk.rename(self.path, self.path + ASIDE_SUFFIX)
 
     def close(self) -> None:
+        self.end_room()
         self._close_index_files()
         if self.file is not None:
             self.file.close()

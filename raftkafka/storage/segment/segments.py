@@ -14,17 +14,15 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from typing import Final
 
-from crc32c import crc32c
-
 from raftkafka.model.errors import DiskFullError, InvariantViolationError
 from raftkafka.ports.disk import Bytes, Disk, File
 from raftkafka.record.header import HEADER_BYTES
-from raftkafka.storage.append import kernels
-from raftkafka.storage.append.appending import NO_ROOM, Appended, room_of
+from raftkafka.storage.append.appending import Appended
 from raftkafka.storage.cleanup import swap
 from raftkafka.storage.config import LogConfig
 from raftkafka.storage.read import lookup
-from raftkafka.storage.segment.index import RELATIVE_MAX
+from raftkafka.storage.recovery.recover import save_sparse_mark
+from raftkafka.storage.segment import rolling
 from raftkafka.storage.segment.open_segments import OpenSegments
 from raftkafka.storage.segment.segment import Segment
 
@@ -38,8 +36,6 @@ UNSYNCED_MAX: Final = 4
 class Segments:
     """Always holds at least one segment."""
 
-    __slots__ = ("__dict__", "active", "room")  # see `Log.__slots__`
-
     def __init__(
         self,
         disk: Disk,
@@ -48,6 +44,7 @@ class Segments:
         segments: list[Segment],
         *,
         sparse: bool = False,
+        has_sparse_mark: bool = False,
         open_segments: OpenSegments | None = None,
     ) -> None:
         self._disk = disk
@@ -64,16 +61,12 @@ class Segments:
         self.has_full_abort_index: Callable[[Segment], bool] = lambda segment: False
         self.sparse = sparse
         """Compaction may have removed batches: offsets increase from batch to batch but need not be consecutive."""
-        self._index = kernels.chosen().index
-        self.room = NO_ROOM
-        """What the kernels may append without this class. It is computed by `append`, and given up when the active
-        segment or the settings change.
-        """
+        self._has_sparse_mark = has_sparse_mark
 
     def reconfigure(self, config: LogConfig) -> None:
         """Use `config` for new segments."""
         self._config = config
-        self.room = NO_ROOM
+        self.active.end_room()
 
     def __len__(self) -> int:
         return len(self._segments)
@@ -116,13 +109,24 @@ class Segments:
 
     # Appending
 
-    def append(self, records: Bytes, batches: Appended, now_ms: int) -> None:
-        """Append `batches`, whose bytes are `records`, with one write. Roll first if the active segment is full or old.
+    def allow_gaps(self) -> None:
+        """Durably mark the log as sparse before its first gap, so recovery accepts gaps under any cleanup policy."""
+        if not self._has_sparse_mark:
+            save_sparse_mark(self._disk, self._directory)
+            self._has_sparse_mark = True
+        self.sparse = True
+
+    def write(self, records: Bytes, batches: Appended, now_ms: int) -> None:
+        """Write `records`, the bytes of `batches`, to the active segment, and compute its room. The caller indexes them.
 
         Raises:
             DiskFullError, StorageError: nothing was appended.
         """
-        active = self._make_room(batches, now_ms)
+        active, config = self.active, self._config
+        active.end_room()
+        if active.size and (rolling.is_due(active, config, batches, now_ms) or self.has_full_abort_index(active)):
+            active = self.roll()
+        reserved = active.reserve(batches.bytes, config.preallocate_bytes)
         file = active.opened()
         if file.size != active.size:
             raise InvariantViolationError(f"{active.path} has {file.size} bytes, its log counts {active.size}")
@@ -131,45 +135,13 @@ class Segments:
             active.created_ms = now_ms
             active.note_first(records[:HEADER_BYTES])
         active.last_append_ms = now_ms
-        self._index(active, records)
+        rolling.set_room(active, config, reserved)
         self._list_active()
 
     def _list_active(self) -> None:
-        """List the active segment as unsynced. The kernels write to it without doing so."""
+        """List the active segment as unsynced. Compiled code writes to it without doing so."""
         if not self._dirty or self._dirty[-1] is not self.active:
             self._dirty.append(self.active)
-
-    def _make_room(self, batches: Appended, now_ms: int) -> Segment:
-        """Return the segment for `batches`, and compute the room for later appends."""
-        active, config = self.active, self._config
-        self.room = NO_ROOM
-        if active.size and self._must_roll(active, batches, now_ms):
-            active = self.roll()
-        reserved = active.reserve(batches.bytes, config.preallocate_bytes)
-        if active.size and active.first_timestamp is not None and active.first_timestamp >= 0:
-            indexed = active.size + active.index_room_bytes(config.index_size_max_bytes)
-            self.room = room_of(
-                config,
-                size_max_bytes=min(config.segment_bytes, reserved, indexed),
-                timestamp_max_ms=active.first_timestamp + config.roll_ms - self._jitter_ms(active),
-                offset_max=active.base_offset + RELATIVE_MAX,
-            )
-        return active
-
-    def _must_roll(self, active: Segment, batches: Appended, now_ms: int) -> bool:
-        config = self._config
-        return (
-            active.size + batches.bytes > config.segment_bytes
-            or _span_ms(active, batches.max_timestamp, now_ms) > config.roll_ms - self._jitter_ms(active)
-            or batches.last_offset - active.base_offset > RELATIVE_MAX
-            or active.index_is_full(config.index_size_max_bytes)
-            or self.has_full_abort_index(active)
-        )
-
-    def _jitter_ms(self, segment: Segment) -> int:
-        """How much earlier `segment` rolls. The value is below the limit and constant for each segment."""
-        limit = min(self._config.segment_jitter_ms, self._config.roll_ms)
-        return crc32c(segment.path.encode()) % limit if limit else 0
 
     def roll(self) -> Segment:
         """Start a new active segment. The next group sync covers the old one."""
@@ -179,7 +151,7 @@ class Segments:
             self._disk, self._directory, old.next_offset, index_interval_bytes=self._config.index_interval_bytes
         )
         self._segments.append(new)
-        self.active, self.room = new, NO_ROOM
+        self.active = new
         try:
             old.seal()
         except DiskFullError:
@@ -236,14 +208,13 @@ class Segments:
                 self._remove(self._segments.pop())
             self._disk.sync_dir(self._directory)
         self._forget(segment)
-        self.active, self.room = segment, NO_ROOM
+        self.active = segment
         lookup.cut(segment, position, next_offset)
         if segment not in self._dirty:
             self._dirty.append(segment)
 
     def begin_anew(self, base_offset: int) -> None:
         """Remove all segments and go on with an empty one at `base_offset`."""
-        self.room = NO_ROOM
         while self._segments:
             self._remove(self._segments.pop())
         self._disk.sync_dir(self._directory)
@@ -274,6 +245,7 @@ class Segments:
         self.on_replaced()
 
     def close(self, *, write_indexes: bool) -> None:
+        self.on_replaced = lambda: None  # its owner refers to this object
         if write_indexes:
             # On a full disk the index files are incomplete. They are rebuilt on demand.
             with suppress(DiskFullError):
@@ -291,20 +263,6 @@ class Segments:
     def _forget(self, segment: Segment) -> None:
         self._loaded.pop(segment, None)
         self._open_segments.forget(segment)
-
-
-def _span_ms(active: Segment, newest_ms: int, now_ms: int) -> int:
-    """The time between the first batch of `active` and `newest_ms`, by record timestamps (KIP-33).
-
-    This keeps old and new records in separate segments, regardless of send times and restarts. If the first batch has
-    no timestamp, the broker's clock is used.
-    """
-    first = active.first_timestamp
-    if first is None:
-        first = lookup.first_timestamp(active)
-    if first < 0:
-        return now_ms - active.created_ms
-    return newest_ms - first
 
 
 def _base_offset(segment: Segment) -> int:

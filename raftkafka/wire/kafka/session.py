@@ -22,7 +22,7 @@ from raftkafka.model.errors import ApiError, ErrorCode, ProtocolError
 from raftkafka.model.features import KAFKA_FEATURES, METADATA_VERSION, SUPPORTED
 from raftkafka.model.ids import NodeId
 from raftkafka.model.kafka_types import FlexibleReader, FlexibleWriter, Reader, Writer, copied
-from raftkafka.wire.kafka import fetch, heartbeat_frames, produce, produce_frames, share_fetch
+from raftkafka.wire.kafka import fetch, heartbeat_frames, produce, share_fetch
 from raftkafka.wire.kafka.api import TopicNames, request_reader, response_writer
 from raftkafka.wire.kafka.apis import (
     API_VERSIONS,
@@ -70,15 +70,9 @@ class KafkaSession:
         """True while SASL messages are exchanged without request and response headers."""
         self._names = names
         self._listener = listener
-        self._read_produce, self._write_produce = produce_frames.chosen()
 
     def receive(self, view: memoryview, limit: int = 1_000_000) -> Received:
         """As `wire.session.ServerSession.receive`."""
-        if limit == 1 and not self.bare_tokens:
-            found = self._read_produce(view, self._names, self.rows_max, self.request_max_bytes)
-            if found is not None:
-                correlation_id, version, client_id, request, topics, end = found
-                return Received([KafkaIncoming(correlation_id, PRODUCE, version, client_id, request, topics)], end, 0)
         requests: list[Incoming] = []
         consumed, size = 0, len(view)
         needed = 0
@@ -184,11 +178,7 @@ class KafkaSession:
     def encode_response(self, incoming: Incoming, response: Response | ApiError) -> list[Buffer]:
         """The frame that answers `incoming`; records are not copied."""
         assert isinstance(incoming, KafkaIncoming)
-        if type(response) is ProduceResponse:
-            whole_frame = self._write_produce(incoming.correlation_id, incoming.version, incoming.asked, response)
-            if whole_frame is not None:
-                return [whole_frame]
-        elif type(response) is ConsumerGroupHeartbeatResponse:
+        if type(response) is ConsumerGroupHeartbeatResponse:
             whole_frame = heartbeat_frames.write(incoming.correlation_id, response)
             if whole_frame is not None:
                 return [whole_frame]

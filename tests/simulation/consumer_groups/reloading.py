@@ -90,8 +90,8 @@ async def _read(shard: GroupShard) -> list[Entry] | None:
     try:
         async with asyncio.timeout(0.1):
             while offset < end:
-                read = log.read(offset, max_bytes=1 << 20, end=end)
-                read = read or await log.read_cold(offset, max_bytes=1 << 20, end=end)
+                read = log.reads.read(offset, max_bytes=1 << 20, end=end)
+                read = read or await log.reads.read_cold(offset, max_bytes=1 << 20, end=end)
                 entries += entries_of(bytes(read.records))
                 offset = read.next_offset if read.next_offset > offset else end
     except (RaftKafkaError, TimeoutError):

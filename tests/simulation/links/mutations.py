@@ -55,13 +55,14 @@ def take_writes_while_sealed() -> Bug:
     def make(original: Any) -> Any:
         def set_mirror(self: Partition, mirror: Any) -> None:
             original(self, mirror)
-            self.is_read_only &= mirror is None or mirror.state is MirrorState.COPYING
+            if mirror is not None and mirror.state is not MirrorState.COPYING:
+                self.appender.read_only = None
 
         return set_mirror
 
     def check(original: Any) -> Any:
         def check_append(self: Partition, epoch: Any, *, needs_isr: bool, mirror: Any = None) -> None:
-            original(self, epoch, needs_isr=needs_isr, mirror=mirror if self.is_read_only else self.mirror)
+            original(self, epoch, needs_isr=needs_isr, mirror=mirror if self.appender.read_only else self.mirror)
 
         return check_append
 

@@ -273,7 +273,7 @@ class Transactions(Feature):
         table, aborted = ProducerTable(log.log_start_offset), AbortedTransactions()
         offset = log.log_start_offset
         while offset < log.log_end_offset:
-            read = await log.read_cold(offset, max_bytes=1 << 20, end=log.log_end_offset)
+            read = await log.reads.read_cold(offset, max_bytes=1 << 20, end=log.log_end_offset)
             for position, header in iter_headers(read.records):
                 batch = shape_at(read.records, position)
                 assert batch is not None

@@ -327,7 +327,7 @@ class World:
         )
         self.sessions = FetchSessions(slots=settings.fetch_session_slots, random=Random(2))
         checks = FetchChecks(replicas=self.replicas, store=self.store)
-        self.fetch = FetchHandler(checks=checks, sessions=self.sessions, tails=self.logs.tail_memory)
+        self.fetch = FetchHandler(checks=checks, sessions=self.sessions, backlog=self.logs.backlog)
 
     def open_log_dirs(self) -> LogDirs:
         if self.live.file is not self.settings:

@@ -11,7 +11,7 @@ from raftkafka.broker.logs.cleaner import LogCleaner
 from raftkafka.broker.logs.log_dirs import LogDirs
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.task_kinds import TaskKind
-from raftkafka.storage.log import Log
+from raftkafka.storage.cleanup.log_cleanup import LogCleanup
 
 
 @pytest.fixture
@@ -67,7 +67,7 @@ async def test_a_replica_that_cannot_change_its_role_goes_offline_and_can_be_del
 )
 async def test_housekeeping_skips_only_the_log_in_which_it_fails(world, break_for_bad, failed_tasks, method, kind):
     bad, _ = [await world.leading(name, cleanup_policy="compact,delete") for name in ("bad", "good")]
-    served = break_for_bad(Log, method)
+    served = break_for_bad(LogCleanup, method, lambda self: str(self._state))
     await world.logs.delete_old_segments()
     await world.logs.expire_producers()
     await LogCleaner(logs=world.logs, settings=lambda: world.live.log, clock=world.clock).clean_all()

@@ -208,6 +208,7 @@ async def test_replicas_forget_ended_transactions(shop):
         await shop.end()
     await shop.reaches(S.COMPLETE_COMMIT)
     assert len(decided) == 1, "on the leader"
+    shop.orders.appender.high_watermark -= 1  # a follower learns of the last marker's commit later
     shop.orders.set_follower_watermark(shop.orders.log.log_end_offset)
     assert not decided, "on a follower"
 

@@ -25,11 +25,12 @@ from raftkafka.model.api.produce import Produce
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.settings.values import FlushPolicy, Listener, NetworkSettings
 from raftkafka.ports.probe import NullProbe
-from raftkafka.record.build import encode_values
+from raftkafka.record.build import encode_records, encode_values
+from raftkafka.record.header import TRANSACTIONAL, set_attributes
 from tests.example_counts import examples
 from tests.kafka_messages import REQUESTS, built, response_class
 from tests.unit.broker.partitions.test_rows import REFUSALS, TOPIC_ID, change, files_up_to, lead, row, running
-from tests.unit.storage.test_kernels import CONFIGS, NOW_MS, damage, random_batch
+from tests.unit.storage.test_kernels import CONFIGS, NOW_MS, compressed, damage, random_batch
 from tests.unit.wire.kafka.test_session import Names, framed
 
 pytestmark = pytest.mark.skipif(not produce_shortcut.is_available(), reason="no compiler was there")
@@ -57,6 +58,7 @@ class Client(NullProbe):
             store=SimpleNamespace(image=image),
             replicas=node.replicas,
             clock=clock,
+            verifier=SimpleNamespace(queued={}),
             has_lease=lambda: node.has_lease,
             has_started=lambda: True,
         )
@@ -224,7 +226,7 @@ async def test_a_stalled_partition_delays_no_earlier_response():
 async def test_a_batch_that_waits_does_not_keep_the_buffer_of_a_lost_connection(takes_frames):
     async with running(1, FlushPolicy.GROUP) as node:
         [partition] = node.partitions
-        client = await Client.connect(node, takes_frames=takes_frames, may_write=lambda context, topic: True)
+        client = await Client.connect(node, takes_frames=takes_frames, may_write=lambda context, kind, topic: True)
         await client.send(frame(plain(0)))
         buffer = weakref.ref(client.connection.get_buffer(-1).obj)
         client.connection.connection_lost(None)
@@ -262,14 +264,14 @@ async def test_a_change_between_two_frames_refuses_the_second(name):
         assert (client.rows(), client.dispatched) == ([[(0, 2)], [(code, -1)]], 1)
 
 
-async def test_quotas_unknown_rights_and_transactions_are_left_to_the_dispatch():
+async def test_exhausted_quotas_unknown_rights_and_new_transactions_are_left_to_the_dispatch():
     async with running(1) as node:
         writers = {"orders"}
-        client = await Client.connect(node, may_write=lambda context, topic: topic in writers)
+        client = await Client.connect(node, may_write=lambda context, kind, topic: topic in writers)
         await client.send(frame(plain(0)), frame(plain(0), version=13))
         assert client.dispatched == 0
         await client.send(frame(plain(0), transactional_id="billing"))
-        client.quotas.active = True
+        vars(client.quotas).update(active=True, limits_writes=lambda _: True, has_headroom=lambda *_: False)
         await client.send(frame(plain(0)))
         client.quotas.active = False
         writers.clear()
@@ -317,7 +319,7 @@ async def test_no_reference_is_kept_or_lost():
         node.produce(node.plain_rows())
         node.partitions[5].log.reconfigure(replace(node.partitions[5].log.config, message_max_bytes=10))
         client = await Client.connect(node)
-        parts = [(each, each.log, each.log.producers, each.log._segments.active) for each in node.partitions]
+        parts = [(each, each.appender, each.log.producers, each.log._segments.active) for each in node.partitions]
         counted = [TOPIC_ID, *[each for some in parts for each in some]]
         before = [*map(sys.getrefcount, counted)]
         for rows in (plain(0), plain(0, 1, 2, 3), plain(0, 99), plain(0, 0), plain(0, 1, 5)):
@@ -325,3 +327,49 @@ async def test_no_reference_is_kept_or_lost():
                 client.connection._exchange._plain.take(view, 1 << 20, 10, 0.0)
         assert [*map(sys.getrefcount, counted)] == before
         assert [each.log.log_end_offset for each in node.partitions] == [5, 4, 4, 4, 3, 3]
+
+
+@pytest.mark.parametrize("codec", [1, 2, 3, 4])
+async def test_compressed_batches_need_no_dispatch_unless_they_inflate(codec):
+    async with running(2) as node:
+        client = await Client.connect(node)
+        for value, dispatched in ((b"v" * 1_000, 0), (bytes(600_000), 1)):
+            await client.send(frame([(at, compressed(each, codec)) for at, each in plain(0, 1, value=value)]))
+            while not client.written:
+                await asyncio.sleep(0)
+            assert (client.rows(), client.dispatched) == ([[(0, 2 + dispatched)] * 2], dispatched)
+
+
+def in_transaction(index, sequence, producer_id=7):
+    batch = encode_records(
+        [(None, b"v", NOW_MS, ())], producer_id=producer_id, producer_epoch=0, base_sequence=sequence
+    )
+    set_attributes(batch, 0, TRANSACTIONAL)
+    return index, batch
+
+
+@pytest.mark.parametrize("obstacle", [None, "right", "no id", "mixed", "not open", "queued"])
+async def test_a_transaction_continues_without_the_dispatch_only_if_nothing_is_to_decide(obstacle):
+    async with running(3) as node:
+        for index, producer_id in ((0, 7), (1, 7), (1, 8)):
+            node.partitions[index].log.producers.allow(producer_id, 0)
+            node.produce([row(*in_transaction(index, 0, producer_id))])
+        client = await Client.connect(
+            node, may_write=lambda context, kind, name: name == "orders" or obstacle != "right"
+        )
+        if obstacle == "queued":
+            client.server._surroundings.plain_writes._verifying["billing"] = None
+        second = {"mixed": in_transaction(1, 1, 8), "not open": in_transaction(2, 0)}.get(
+            obstacle, in_transaction(1, 1)
+        )
+        await client.send(
+            frame([in_transaction(0, 1), second], transactional_id=None if obstacle == "no id" else "billing")
+        )
+        assert client.dispatched == (obstacle is not None)
+
+
+async def test_another_client_id_reaches_the_dispatch_because_it_may_have_another_quota():
+    async with running(1) as node:
+        client = await Client.connect(node)
+        await client.send(frame(plain(0)), *[frame(plain(0)).replace(b"shop", b"mall")] * 3)
+        assert (len(client.rows()), client.dispatched) == (4, 1)

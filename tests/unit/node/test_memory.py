@@ -7,7 +7,7 @@ from dataclasses import replace
 import pytest
 
 from raftkafka.model.settings.values import Settings
-from raftkafka.node.memory import held_max_bytes, tails_max_bytes, within_memory
+from raftkafka.node.memory import held_max_bytes, within_memory
 
 MIB = 1 << 20
 
@@ -19,7 +19,6 @@ def budgets_mib(given: Settings, limit: int | None) -> list[int]:
         settings.fetch_memory_max_bytes,
         settings.log.cleaner_dedupe_buffer_bytes,
         settings.network.unsent_max_bytes,
-        tails_max_bytes(limit),
     ]
     return [each // MIB for each in found]
 
@@ -27,11 +26,11 @@ def budgets_mib(given: Settings, limit: int | None) -> list[int]:
 @pytest.mark.parametrize(
     ("limit", "expected"),
     [
-        (None, [1024, 256, 128, 64, 32]),
-        (3072 * MIB, [1024, 256, 128, 64, 32]),
-        (1024 * MIB, [341, 128, 64, 32, 32]),
-        (256 * MIB, [132, 32, 16, 8, 8]),
-        (4096, [101, 1, 1, 1, 1]),
+        (None, [1024, 256, 128, 64]),
+        (3072 * MIB, [1024, 256, 128, 64]),
+        (1024 * MIB, [341, 128, 64, 32]),
+        (256 * MIB, [132, 32, 16, 8]),
+        (4096, [101, 1, 1, 1]),
     ],
 )
 def test_a_limit_only_lowers_the_defaults(limit, expected):
@@ -40,7 +39,7 @@ def test_a_limit_only_lowers_the_defaults(limit, expected):
 
 def test_a_budget_in_the_file_stays_even_if_it_equals_the_default():
     settings = Settings(given=(("fetch.memory.max.bytes", str(256 * MIB)),))
-    assert budgets_mib(settings, 512 * MIB) == [356, 256, 32, 16, 16]
+    assert budgets_mib(settings, 512 * MIB) == [356, 256, 32, 16]
 
 
 def test_a_budget_that_a_program_has_set_stays():

@@ -104,7 +104,7 @@ class Node:
         assert log.offline is None
         records, offset = [], log.log_start_offset
         while offset < log.log_end_offset:
-            result = await log.read_cold(offset, max_bytes=1 << 20, end=log.log_end_offset)
+            result = await log.reads.read_cold(offset, max_bytes=1 << 20, end=log.log_end_offset)
             for position, _ in iter_headers(result.records):
                 records += decode_records(result.records, position)
             offset = result.next_offset

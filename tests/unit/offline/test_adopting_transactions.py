@@ -90,7 +90,7 @@ def node(tmp_path: Path, request: pytest.FixtureRequest) -> Node:
 async def batches(log: Log) -> list[tuple[BatchHeader, bytes, list[Record]]]:
     found, offset = [], log.log_start_offset
     while offset < log.log_end_offset:
-        result = await log.read_cold(offset, max_bytes=1 << 20, end=log.log_end_offset)
+        result = await log.reads.read_cold(offset, max_bytes=1 << 20, end=log.log_end_offset)
         for at, header in iter_headers(result.records):
             batch = bytes(result.records[at : at + header.batch_size])
             found.append((header, batch, decode_records(batch)))

@@ -4,12 +4,11 @@ from __future__ import annotations
 
 import pytest
 
-from raftkafka.record import build, compiled, iterate, produced
+from raftkafka.record import build, compiled, iterate
 
 NAMES = {
     build: ("lay_out_values", "lay_out_records"),
     iterate: ("read_values", "read_records"),
-    produced: ("ordinary_header",),
 }
 
 

@@ -73,7 +73,7 @@ class Logs:
     def append(self, log: Log, *values: bytes, epoch: int = 0, now_ms: int = 1_000, timestamp: int = 1_000) -> bytes:
         """Append one batch as leader; returns the bytes as stored in the log."""
         batch = self.batch(*values, timestamp=timestamp)
-        log.append_as_leader(batch, leader_epoch=LeaderEpoch(epoch), now_ms=TimestampMs(now_ms))
+        log.appender.append_produced(batch, leader_epoch=LeaderEpoch(epoch), now_ms=TimestampMs(now_ms))
         return bytes(batch)
 
     async def flush(self, log: Log, disk: MemoryDisk) -> None:
@@ -86,9 +86,9 @@ class Logs:
         batches = []
         offset = log.log_start_offset
         while offset < log.log_end_offset:
-            result = log.read(offset, max_bytes=max_bytes, end=log.log_end_offset)
+            result = log.reads.read(offset, max_bytes=max_bytes, end=log.log_end_offset)
             if result is None:
-                result = await log.read_cold(offset, max_bytes=max_bytes, end=log.log_end_offset)
+                result = await log.reads.read_cold(offset, max_bytes=max_bytes, end=log.log_end_offset)
             assert result.next_offset > offset
             batches += self.split(result.records)
             offset = result.next_offset

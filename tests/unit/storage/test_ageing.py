@@ -15,7 +15,7 @@ NOW_MS = 10_000 * DAY_MS
 
 def append(log, timestamp: int, *, now_ms: int = NOW_MS, size: int = 1) -> None:
     batch = memoryview(encode_records([(b"k", bytes(size), timestamp, ())]))
-    log.append_as_leader(batch, leader_epoch=0, now_ms=now_ms)
+    log.appender.append_produced(batch, leader_epoch=0, now_ms=now_ms)
 
 
 @pytest.fixture(params=["running", "stopped", "killed"])
@@ -55,12 +55,12 @@ async def test_old_and_new_records_share_no_segment_whenever_they_come(logs, dis
     for offset, age_days in enumerate((30, 29, 0)):
         batch = memoryview(encode_records([(b"k", b"v", NOW_MS - age_days * DAY_MS, ())]))
         if role == "leader":
-            log.append_as_leader(batch, leader_epoch=0, now_ms=NOW_MS)
+            log.appender.append_produced(batch, leader_epoch=0, now_ms=NOW_MS)
         else:
             stamp(batch, 0, offset, 0)
             log.append_as_follower(batch, now_ms=NOW_MS)
     assert log.segment_count == 2
-    assert log.delete_old_segments(now_ms=NOW_MS, high_watermark=3) == 1
+    assert log.cleanup.delete_old_segments(now_ms=NOW_MS, high_watermark=3) == 1
     assert log.log_start_offset == 2
 
 
@@ -87,8 +87,8 @@ async def test_the_brokers_time_counts_where_records_carry_none(logs, disk):
     assert log.segment_count == 1
     append(log, NO_TIMESTAMP, now_ms=NOW_MS + HOUR_MS + 1)
     assert log.segment_count == 2
-    assert log.delete_old_segments(now_ms=NOW_MS + HOUR_MS + DAY_MS, high_watermark=3) == 0
-    assert log.delete_old_segments(now_ms=NOW_MS + HOUR_MS + DAY_MS + 1, high_watermark=3) == 1
+    assert log.cleanup.delete_old_segments(now_ms=NOW_MS + HOUR_MS + DAY_MS, high_watermark=3) == 0
+    assert log.cleanup.delete_old_segments(now_ms=NOW_MS + HOUR_MS + DAY_MS + 1, high_watermark=3) == 1
 
 
 async def test_a_cut_segment_keeps_its_age(logs, disk):
@@ -97,12 +97,12 @@ async def test_a_cut_segment_keeps_its_age(logs, disk):
     append(log, NOW_MS + 10)
     append(log, NOW_MS + 2 * HOUR_MS)
     assert log.segment_count == 2
-    log.truncate_to(1)
+    log.truncation.truncate_to(1)
     append(log, NOW_MS + HOUR_MS)
     assert log.segment_count == 1
     append(log, NOW_MS + HOUR_MS + 1)
     assert log.segment_count == 2
-    log.truncate_to(0)
+    log.truncation.truncate_to(0)
     append(log, NOW_MS + 2 * DAY_MS)
     append(log, NOW_MS + 2 * DAY_MS + HOUR_MS)
     assert log.segment_count == 1
@@ -141,9 +141,9 @@ async def test_records_from_the_future_wait_for_their_time(logs, disk, restarted
     year = NOW_MS + 365 * DAY_MS
     append(log, year)
     log = await restarted(log, NOW_MS, **config)
-    assert log.delete_old_segments(now_ms=NOW_MS + 8 * DAY_MS, high_watermark=1) == 0
-    assert log.delete_old_segments(now_ms=year + 7 * DAY_MS, high_watermark=1) == 0
-    assert log.delete_old_segments(now_ms=year + 7 * DAY_MS + 1, high_watermark=1) == 1
+    assert log.cleanup.delete_old_segments(now_ms=NOW_MS + 8 * DAY_MS, high_watermark=1) == 0
+    assert log.cleanup.delete_old_segments(now_ms=year + 7 * DAY_MS, high_watermark=1) == 0
+    assert log.cleanup.delete_old_segments(now_ms=year + 7 * DAY_MS + 1, high_watermark=1) == 1
 
 
 async def test_a_damaged_time_index_does_not_put_records_into_the_future(logs, disk):
@@ -156,8 +156,8 @@ async def test_a_damaged_time_index_does_not_put_records_into_the_future(logs, d
     time_index = f"{logs.PATH}/{0:020d}.timeindex"
     disk.flip(time_index, disk.file_size(time_index) - 12, 0x10)
     log = await logs.open(disk, clean=True, **config)
-    assert log.delete_old_segments(now_ms=NOW_MS + DAY_MS, high_watermark=2) == 0
-    assert log.delete_old_segments(now_ms=NOW_MS + DAY_MS, high_watermark=2) == 1
+    assert log.cleanup.delete_old_segments(now_ms=NOW_MS + DAY_MS, high_watermark=2) == 0
+    assert log.cleanup.delete_old_segments(now_ms=NOW_MS + DAY_MS, high_watermark=2) == 1
 
 
 async def test_the_active_segment_stays_while_an_older_one_does(logs, disk):
@@ -166,15 +166,15 @@ async def test_the_active_segment_stays_while_an_older_one_does(logs, disk):
     append(log, NOW_MS + DAY_MS, size=150)
     append(log, 1, size=150)
     assert log.segment_count == 2
-    assert log.delete_old_segments(now_ms=NOW_MS, high_watermark=2) == 0
+    assert log.cleanup.delete_old_segments(now_ms=NOW_MS, high_watermark=2) == 0
     assert log.segment_count == 2
 
 
 async def test_retention_of_no_bytes_empties_the_log(logs, disk):
     log = await logs.open(disk, retention_bytes=0, retention_ms=-1)
     append(log, NOW_MS)
-    assert log.delete_old_segments(now_ms=NOW_MS, high_watermark=0) == 0
-    assert log.delete_old_segments(now_ms=NOW_MS, high_watermark=1) == 1
+    assert log.cleanup.delete_old_segments(now_ms=NOW_MS, high_watermark=0) == 0
+    assert log.cleanup.delete_old_segments(now_ms=NOW_MS, high_watermark=1) == 1
     assert (log.log_start_offset, log.log_end_offset, log.size_bytes) == (1, 1, 0)
 
 
@@ -182,7 +182,7 @@ async def test_no_limit_of_time_keeps_everything(logs, disk):
     log = await logs.open(disk, retention_ms=-1)
     append(log, 1)
     append(log, NO_TIMESTAMP)
-    assert log.delete_old_segments(now_ms=NOW_MS, high_watermark=2) == 0
+    assert log.cleanup.delete_old_segments(now_ms=NOW_MS, high_watermark=2) == 0
 
 
 async def test_compaction_leaves_records_of_the_future_alone_as_long_as_young_ones(logs, disk):
@@ -191,8 +191,8 @@ async def test_compaction_leaves_records_of_the_future_alone_as_long_as_young_on
     for _ in range(10):
         append(log, NOW_MS + DAY_MS, size=100)
     await logs.flush(log, disk)
-    assert log.cleanable(high_watermark=10, now_ms=NOW_MS + HOUR_MS + 1) is None
-    assert log.cleanable(high_watermark=10, now_ms=NOW_MS + DAY_MS + HOUR_MS) is not None
+    assert log.cleanup.cleanable(high_watermark=10, now_ms=NOW_MS + HOUR_MS + 1) is None
+    assert log.cleanup.cleanable(high_watermark=10, now_ms=NOW_MS + DAY_MS + HOUR_MS) is not None
 
 
 async def test_times_lead_to_records_after_a_restart(logs, disk, restarted):
@@ -205,8 +205,8 @@ async def test_times_lead_to_records_after_a_restart(logs, disk, restarted):
     append(log, NOW_MS + 300 * 60_000)
     for at in (0, 1, 59, 60, 61, 299, 300):
         wanted = NOW_MS + at * 60_000
-        assert log.offset_for_timestamp(wanted, end=301) == (wanted, at, 0)
-    assert log.max_timestamp_offset(301)[1] == 300
+        assert log.reads.offset_for_timestamp(wanted, end=301) == (wanted, at, 0)
+    assert log.reads.max_timestamp_offset(301)[1] == 300
 
 
 async def test_without_times_a_closed_segment_is_as_old_as_its_file_after_a_restart(logs, disk, restarted):
@@ -217,6 +217,6 @@ async def test_without_times_a_closed_segment_is_as_old_as_its_file_after_a_rest
     disk.now_ms = NOW_MS + HOUR_MS
     append(log, NO_TIMESTAMP, now_ms=NOW_MS + HOUR_MS, size=150)
     log = await restarted(log, NOW_MS + 20 * HOUR_MS, **config)
-    assert log.delete_old_segments(now_ms=NOW_MS + DAY_MS, high_watermark=2) == 0
-    assert log.delete_old_segments(now_ms=NOW_MS + DAY_MS + 1, high_watermark=2) == 1
-    assert log.delete_old_segments(now_ms=NOW_MS + HOUR_MS + DAY_MS + 1, high_watermark=2) == 1
+    assert log.cleanup.delete_old_segments(now_ms=NOW_MS + DAY_MS, high_watermark=2) == 0
+    assert log.cleanup.delete_old_segments(now_ms=NOW_MS + DAY_MS + 1, high_watermark=2) == 1
+    assert log.cleanup.delete_old_segments(now_ms=NOW_MS + HOUR_MS + DAY_MS + 1, high_watermark=2) == 1

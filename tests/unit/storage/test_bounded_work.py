@@ -78,35 +78,37 @@ def producers_below(end):
 async def test_a_truncation_replays_in_proportion_to_its_depth(logs, disk, monkeypatch):
     log, noted, note = await filled(logs, disk), [], producer_replay.note_batch
     monkeypatch.setattr(producer_replay, "note_batch", lambda *arguments: noted.append(1) or note(*arguments))
-    log.truncate_to(BATCHES - 150)
+    log.truncation.truncate_to(BATCHES - 150)
     assert len(noted) < 3 * 150
     assert log.producers.entries == producers_below(BATCHES - 150)
     for end in (900, 899, 500, 3):
-        log.truncate_to(end)
+        log.truncation.truncate_to(end)
         assert log.producers.entries == producers_below(end)
 
 
 @pytest.mark.parametrize("end", [BATCHES - 1, 600, 1])
 async def test_a_prepared_truncation_does_not_read_the_segment_on_the_loop(logs, disk, reads, end):
     log = await reopened(logs, disk, await filled(logs, disk))
-    assert not log.is_ready_to_truncate(end)
+    assert not log.truncation.is_ready_to_truncate(end)
     reads.clear()
-    await log.prepare_truncation(end, Workers().in_slices)
-    assert log.is_ready_to_truncate(end)
+    await log.truncation.prepare_truncation(end, Workers().in_slices)
+    assert log.truncation.is_ready_to_truncate(end)
     assert (log.log_end_offset, log.producers.entries) == (BATCHES, producers_below(BATCHES))
-    log.truncate_to(end)
+    log.truncation.truncate_to(end)
     assert sum(reads) < 5_000 + log._segments.active.index.size_bytes
     assert log.producers.entries == producers_below(end)
 
 
-@pytest.mark.parametrize("change", [lambda log: log.truncate_to(700), lambda log: log.close(to_be_deleted=True)])
+@pytest.mark.parametrize(
+    "change", [lambda log: log.truncation.truncate_to(700), lambda log: log.close(to_be_deleted=True)]
+)
 async def test_a_preparation_gives_up_if_the_log_changes(logs, disk, change):
     log = await reopened(logs, disk, await filled(logs, disk))
     calls = []
     workers = Workers(between=lambda: calls.append(1) or (len(calls) == 100 and change(log)))
-    await log.prepare_truncation(500, workers.in_slices)
+    await log.truncation.prepare_truncation(500, workers.in_slices)
     assert 100 <= len(calls) < 130
-    assert not log.is_ready_to_truncate(500)
+    assert not log.truncation.is_ready_to_truncate(500)
 
 
 def test_a_truncation_brings_back_an_evicted_producer(monkeypatch):
@@ -122,7 +124,7 @@ async def test_a_search_skips_a_run_of_equal_timestamps(logs, disk, reads):
     log = await filled(logs, disk, lambda offset: 1_000 + max(0, offset - 1_100))
     for later in (1, 2, 5, 99):
         reads.clear()
-        assert log.offset_for_timestamp(1_000 + later, end=BATCHES) == (1_000 + later, 1_100 + later, 0)
+        assert log.reads.offset_for_timestamp(1_000 + later, end=BATCHES) == (1_000 + later, 1_100 + later, 0)
         assert sum(reads) < log.size_bytes / 3
 
 
@@ -132,25 +134,25 @@ async def test_the_largest_timestamp_is_looked_up_in_one_segment(logs, disk, mon
     monkeypatch.setattr(
         lookup, "max_timestamp_offset", lambda each, **more: searched.append(each) or search(each, **more)
     )
-    assert log.max_timestamp_offset(BATCHES) == (1_950, 950, 0)
+    assert log.reads.max_timestamp_offset(BATCHES) == (1_950, 950, 0)
     assert len(searched) == 1
 
 
 async def test_a_search_decodes_no_records(logs, disk, monkeypatch):
     log = await logs.open(disk)
     times = [1_000 + 7 * at % 500 for at in range(500)]
-    log.append_as_leader(
+    log.appender.append_produced(
         memoryview(encode_records([(b"k", b"v", each, ()) for each in times])), leader_epoch=0, now_ms=0
     )
     monkeypatch.delattr(lookup, "decode_records")
-    assert log.offset_for_timestamp(1_490, end=500) == (1_490, 70, 0)
-    assert log.max_timestamp_offset(500) == (1_499, times.index(1_499), 0)
+    assert log.reads.offset_for_timestamp(1_490, end=500) == (1_490, 70, 0)
+    assert log.reads.max_timestamp_offset(500) == (1_499, times.index(1_499), 0)
 
 
 async def long_search(logs, disk):
     """The largest timestamp belongs to a deleted record, so the time index does not help."""
     log = await filled(logs, disk, lambda offset: {0: 9_000, 1_150: 2_000}.get(offset, 1_000))
-    log.advance_log_start(1)
+    log.cleanup.advance_log_start(1)
     return log
 
 
@@ -173,23 +175,24 @@ async def test_a_long_search_pauses_and_survives_the_unloading_of_its_segment(lo
             segment.unload()
 
     pauses = []
-    assert with_pauses(pause, log.max_timestamp_offset, BATCHES) == (2_000, 1_150, 0)
-    assert with_pauses(pause, log.offset_for_timestamp, 1_001, end=BATCHES) == (2_000, 1_150, 0)
+    assert with_pauses(pause, log.reads.max_timestamp_offset, BATCHES) == (2_000, 1_150, 0)
+    assert with_pauses(pause, log.reads.offset_for_timestamp, 1_001, end=BATCHES) == (2_000, 1_150, 0)
     assert len(pauses) > 100
 
 
 @pytest.mark.parametrize(
-    ("change", "error"), [(lambda log: log.truncate_to(5), LogChangedError), (lambda log: log.close(), ApiError)]
+    ("change", "error"),
+    [(lambda log: log.truncation.truncate_to(5), LogChangedError), (lambda log: log.close(), ApiError)],
 )
 async def test_a_search_ends_if_the_log_changes_during_a_pause(logs, disk, change, error):
     log = await long_search(logs, disk)
     with pytest.raises(error):
-        with_pauses(lambda: contextvars.Context().run(change, log), log.max_timestamp_offset, BATCHES)
+        with_pauses(lambda: contextvars.Context().run(change, log), log.reads.max_timestamp_offset, BATCHES)
 
 
 async def test_a_truncation_never_pauses(logs, disk):
     log = await reopened(logs, disk, await filled(logs, disk))
-    with_pauses(pytest.fail, log.truncate_to, 600)
+    with_pauses(pytest.fail, log.truncation.truncate_to, 600)
     assert log.producers.entries == producers_below(600)
 
 
@@ -202,7 +205,7 @@ async def test_a_rebuild_includes_what_is_appended_meanwhile(logs, disk):
 
     disk.on_read_cold = append
     await lookup.load_indexes(disk, log._segments.active, rebuild=True)
-    assert log.max_timestamp_offset(BATCHES + 1) == (5_000, BATCHES, 0)
+    assert log.reads.max_timestamp_offset(BATCHES + 1) == (5_000, BATCHES, 0)
 
 
 async def test_recovery_checks_a_bounded_number_of_batches_in_one_turn(logs, disk, monkeypatch):
@@ -236,7 +239,7 @@ async def test_a_valid_batch_after_damage_is_found_wherever_the_windows_end(logs
 
 async def test_retention_removes_at_most_the_given_number_of_segments(logs, disk):
     log = await filled(logs, disk, segment_bytes=8_000, retention_ms=1)
-    counts = [log.delete_old_segments(now_ms=9_000, high_watermark=BATCHES, most=5) for _ in range(4)]
+    counts = [log.cleanup.delete_old_segments(now_ms=9_000, high_watermark=BATCHES, most=5) for _ in range(4)]
     assert (counts, log.log_start_offset) == ([5, 5, 2, 0], BATCHES)
 
 
@@ -265,16 +268,16 @@ async def test_a_search_survives_the_removal_of_a_loaded_index(logs, disk, suffi
     assert segment.load_indexes()
     disk.remove(segment.path.replace(".log", suffix))
     for offset in (700, 1, 1_190):
-        assert log.offset_for_timestamp(1_000 + offset, end=BATCHES) == (1_000 + offset, offset, 0)
+        assert log.reads.offset_for_timestamp(1_000 + offset, end=BATCHES) == (1_000 + offset, offset, 0)
 
 
 async def test_a_segment_that_is_active_again_keeps_its_entries(logs, disk):
     log, segment = await with_closed_segment(logs, disk)
     names = [segment.path.replace(".log", suffix) for suffix in (".index", ".timeindex")]
-    before, removed = [disk.read_file(name) for name in names], log.read(700, max_bytes=1 << 20, end=BATCHES)
-    removed = removed or await log.read_cold(700, max_bytes=1 << 20, end=BATCHES)
+    before, removed = [disk.read_file(name) for name in names], log.reads.read(700, max_bytes=1 << 20, end=BATCHES)
+    removed = removed or await log.reads.read_cold(700, max_bytes=1 << 20, end=BATCHES)
     records = bytes(removed.records)
-    log.truncate_to(700)
+    log.truncation.truncate_to(700)
     log.append_as_follower(records, now_ms=1_000)
     for _ in range(2):
         log = await reopened(logs, disk, log)
@@ -290,8 +293,8 @@ async def test_retention_rebuilds_a_missing_index_with_pauses(logs, disk, reads)
         reads.clear()
 
     reads.clear()
-    with_pauses(pause, log.prepare_retention, now_ms=9_000, most=4)
-    assert log.delete_old_segments(now_ms=9_000, high_watermark=BATCHES, most=4) == 1
+    with_pauses(pause, log.cleanup.prepare_retention, now_ms=9_000, most=4)
+    assert log.cleanup.delete_old_segments(now_ms=9_000, high_watermark=BATCHES, most=4) == 1
     assert sum(reads) < segment.size / 3
 
 
@@ -302,8 +305,8 @@ async def test_a_segment_with_many_aborted_transactions_rolls(logs, disk, monkey
         batch = encode_values([b"v"], timestamp_ms=1_000, producer_id=1, producer_epoch=0, base_sequence=sequence)
         set_attributes(batch, 0, TRANSACTIONAL)
         log.producers.allow(1, 0)
-        log.append_as_leader(memoryview(batch), leader_epoch=0, now_ms=1_000)
-        log.append_marker(Marker(False, 1), producer_id=1, producer_epoch=0, leader_epoch=0, now_ms=1_000)
+        log.appender.append_produced(memoryview(batch), leader_epoch=0, now_ms=1_000)
+        log.appender.append_marker(Marker(False, 1), producer_id=1, producer_epoch=0, leader_epoch=0, now_ms=1_000)
     assert [log.aborted.count(each.base_offset, each.next_offset) for each in log._segments] == [3, 3, 2]
 
 

@@ -33,7 +33,7 @@ class World:
         producer_id = random.randrange(5)
         if producer_id in self.open and random.random() < 0.5:
             commits = random.random() < 0.6
-            log.append_marker(
+            log.appender.append_marker(
                 Marker(commits, 1), producer_id=producer_id, producer_epoch=0, leader_epoch=0, now_ms=self.now_ms
             )
             written = self.open.pop(producer_id)
@@ -53,7 +53,7 @@ class World:
         )
         set_attributes(batch, 0, TRANSACTIONAL)
         log.producers.allow(producer_id, 0)
-        log.append_as_leader(memoryview(batch), leader_epoch=0, now_ms=self.now_ms)
+        log.appender.append_produced(memoryview(batch), leader_epoch=0, now_ms=self.now_ms)
         self.sequences[producer_id] = sequence + len(pairs)
         self.open.setdefault(producer_id, {}).update(enumerate(pairs, log.log_end_offset - len(pairs)))
 
@@ -68,7 +68,7 @@ async def visible(log) -> tuple[dict[bytes, bytes | None], int]:
     markers, offset = 0, log.log_start_offset
     end = log.producers.stable_below(log.log_end_offset)
     while offset < end:
-        read = await log.read_cold(offset, max_bytes=400, end=end)
+        read = await log.reads.read_cold(offset, max_bytes=400, end=end)
         rows = [(each.producer_id, each.first_offset) for each in log.aborted.between(offset, read.next_offset)]
         records = without_aborted(bytes(read.records), rows)
         for at, header in iter_headers(records):
@@ -97,7 +97,7 @@ async def test_the_last_committed_values_stay(logs, disk, seed: int) -> None:
         await disk.sync(files)
         log.mark_flushed(end, files)
         stable = log.producers.stable_below(log.log_end_offset)
-        await log.clean(
+        await log.cleanup.clean(
             high_watermark=log.log_end_offset, now_ms=world.now_ms, workers=Workers(), key_map_bytes=1 << 20
         )
         assert alive((await visible(log))[0]) == world.visible(log)
@@ -122,7 +122,7 @@ async def test_markers_go_once_nothing_needs_them(logs, disk) -> None:
         await disk.sync(files)
         log.mark_flushed(end, files)
         written = log.log_end_offset
-        await log.clean(
+        await log.cleanup.clean(
             high_watermark=log.log_end_offset, now_ms=world.now_ms, workers=Workers(), key_map_bytes=1 << 20
         )
         world.now_ms += 2 * DAY_MS

@@ -36,7 +36,9 @@ DAY_MS = 24 * HOUR_MS
 
 async def clean(log, now_ms=DAY_MS, *, high_watermark=None, key_map_bytes=1 << 20, workers=None):
     end = log.log_end_offset if high_watermark is None else high_watermark
-    return await log.clean(high_watermark=end, now_ms=now_ms, workers=workers or Workers(), key_map_bytes=key_map_bytes)
+    return await log.cleanup.clean(
+        high_watermark=end, now_ms=now_ms, workers=workers or Workers(), key_map_bytes=key_map_bytes
+    )
 
 
 def put(log, *pairs, epoch=0, compression=0, now_ms=DAY_MS, timestamp=1_000, producer=-1, sequence=-1):
@@ -51,7 +53,7 @@ def put(log, *pairs, epoch=0, compression=0, now_ms=DAY_MS, timestamp=1_000, pro
         producer_epoch=0 if producer >= 0 else -1,
         base_sequence=sequence,
     )
-    return log.append_as_leader(memoryview(batch), leader_epoch=epoch, now_ms=now_ms)
+    return log.appender.append_produced(memoryview(batch), leader_epoch=epoch, now_ms=now_ms)
 
 
 async def everything(log):
@@ -59,9 +61,9 @@ async def everything(log):
     found = {}
     offset = log.log_start_offset
     while offset < log.log_end_offset:
-        result = log.read(offset, max_bytes=300, end=log.log_end_offset)
+        result = log.reads.read(offset, max_bytes=300, end=log.log_end_offset)
         if result is None:
-            result = await log.read_cold(offset, max_bytes=300, end=log.log_end_offset)
+            result = await log.reads.read_cold(offset, max_bytes=300, end=log.log_end_offset)
         for at, _ in iter_headers(result.records):
             for record in decode_records(result.records, at):
                 if record.offset >= offset:
@@ -118,8 +120,10 @@ async def _play(logs, steps):
     for step, first, second in steps:
         if step == "put":
             appended = put(log, *first, epoch=epoch, compression=second, now_ms=now_ms)
-            result = log.read(appended.first_offset, max_bytes=1 << 20, end=log.log_end_offset)
-            result = result or await log.read_cold(appended.first_offset, max_bytes=1 << 20, end=log.log_end_offset)
+            result = log.reads.read(appended.first_offset, max_bytes=1 << 20, end=log.log_end_offset)
+            result = result or await log.reads.read_cold(
+                appended.first_offset, max_bytes=1 << 20, end=log.log_end_offset
+            )
             written.update({record.offset: record for record in decode_records(result.records)})
             epochs[appended.first_offset] = epoch
         elif step == "clean":
@@ -138,10 +142,10 @@ async def _play(logs, steps):
             )
         elif step == "epoch":
             epoch += 1
-            log.begin_epoch(epoch)
+            log.appender.begin_epoch(epoch)
         else:
             start = max(start, int(first * log.log_end_offset * 0.3))
-            log.advance_log_start(start)
+            log.cleanup.advance_log_start(start)
         assert log.corruption is None
         found = await everything(log)
         assert log.log_end_offset == (max(written) + 1 if written else 0)
@@ -155,18 +159,18 @@ async def _play(logs, steps):
     found = await everything(log)
     for timestamp in (0, 1_000, 1_002):
         expected = next((offset for offset, record in found.items() if record.timestamp_ms >= timestamp), None)
-        answer = log.offset_for_timestamp(timestamp, end=log.log_end_offset)
+        answer = log.reads.offset_for_timestamp(timestamp, end=log.log_end_offset)
         assert (None if answer is None else answer[1]) == expected
     newest = max((record.timestamp_ms for record in found.values()), default=None)
-    answer = log.max_timestamp_offset(log.log_end_offset)
+    answer = log.reads.max_timestamp_offset(log.log_end_offset)
     assert (None if answer is None else answer[0]) == newest
     # A follower that starts late gets the same records.
     other = await logs.open(disk, "/data/follower-0", **SMALL)
     while other.log_end_offset < log.log_end_offset:
         at = max(other.log_end_offset, log.log_start_offset)
         if other.log_end_offset < at:
-            other.truncate_fully_and_start_at(at)
-        result = log.read(at, max_bytes=500, end=log.log_end_offset) or await log.read_cold(
+            other.truncation.truncate_fully_and_start_at(at)
+        result = log.reads.read(at, max_bytes=500, end=log.log_end_offset) or await log.reads.read_cold(
             at, max_bytes=500, end=log.log_end_offset
         )
         records = result.records
@@ -301,7 +305,7 @@ async def test_tombstones_stay_for_their_time_and_say_so(logs, disk):
     found = await everything(log)
     assert (found[2].value, found[2].timestamp_ms) == (None, 5_000)
     assert 0 not in found
-    header = read_header(log.read(2, max_bytes=1, end=log.log_end_offset).records)
+    header = read_header(log.reads.read(2, max_bytes=1, end=log.log_end_offset).records)
     assert header.attributes & DELETE_HORIZON
     assert (header.base_timestamp, header.max_timestamp) == (DAY_MS + HOUR_MS, 5_000)
     for now_ms, there in ((DAY_MS + HOUR_MS - 1, True), (DAY_MS + HOUR_MS, False)):
@@ -328,8 +332,8 @@ async def test_the_overdue_are_known(logs, disk):
     for _ in range(30):
         put(log, (0, bytes(50)), now_ms=DAY_MS, timestamp=DAY_MS)
     await logs.flush(log, disk)
-    assert not log.cleanable(high_watermark=30, now_ms=DAY_MS + HOUR_MS).overdue
-    assert log.cleanable(high_watermark=30, now_ms=DAY_MS + HOUR_MS + 1).overdue
+    assert not log.cleanup.cleanable(high_watermark=30, now_ms=DAY_MS + HOUR_MS).overdue
+    assert log.cleanup.cleanable(high_watermark=30, now_ms=DAY_MS + HOUR_MS + 1).overdue
 
 
 async def test_the_last_batch_of_a_producer_stays_without_its_records(logs, disk):
@@ -374,7 +378,7 @@ async def test_what_cannot_be_read_is_left_and_keeps_tombstones(logs, disk):
     batch[22] |= 4  # as if zstd had written it
     batch[17:21] = crc32c(batch[21:]).to_bytes(4, "big")
     with pytest.raises(ApiError):  # a leader refuses such a batch, but it may predate compaction of the topic
-        log.append_as_leader(batch, leader_epoch=0, now_ms=DAY_MS)
+        log.appender.append_produced(batch, leader_epoch=0, now_ms=DAY_MS)
     stamp(batch, 0, 0, 0)
     log.append_as_follower(batch, now_ms=DAY_MS)
     put(log, (1, None))
@@ -425,9 +429,9 @@ async def test_a_cleaning_gives_way_to_a_cut_at_any_time(logs, disk, how, eighth
         pauses += 1
         if pauses == after + 1:
             if how == "truncate":
-                log.truncate_to(5)
+                log.truncation.truncate_to(5)
             elif how == "start anew":
-                log.truncate_fully_and_start_at(100)
+                log.truncation.truncate_fully_and_start_at(100)
             elif how == "close":
                 log.close()
             else:
@@ -527,7 +531,7 @@ async def test_a_cut_takes_back_what_was_cleaned_also_after_a_crash(logs, disk):
     await clean(log)
     cleaned = log.compactor.cleaned_until
     assert cleaned > 20
-    log.truncate_to(10)
+    log.truncation.truncate_to(10)
     for number in range(20):
         put(log, (number % 4, bytes(50)), epoch=7)
     await logs.flush(log, disk)
@@ -539,7 +543,7 @@ async def test_a_cut_takes_back_what_was_cleaned_also_after_a_crash(logs, disk):
 async def test_compact_and_delete_delete_too(logs, disk):
     log = await filled(logs, disk, cleanup_policy="compact,delete", retention_ms=HOUR_MS)
     await clean(log, DAY_MS)
-    assert log.delete_old_segments(now_ms=DAY_MS + HOUR_MS + 1, high_watermark=40) > 0
+    assert log.cleanup.delete_old_segments(now_ms=DAY_MS + HOUR_MS + 1, high_watermark=40) > 0
     assert log.log_start_offset > 0
 
 
@@ -605,13 +609,13 @@ async def test_the_largest_time_is_that_of_a_record_above_the_log_start(logs, di
     for key in range(10):
         put(log, (key, bytes(60)), timestamp=2_000 - key)
     put(log, (1, b"new"), timestamp=900)
-    log.advance_log_start(2)
+    log.cleanup.advance_log_start(2)
     await logs.flush(log, disk)
-    assert log.max_timestamp_offset(log.log_end_offset)[:2] == (5_002, 2)
+    assert log.reads.max_timestamp_offset(log.log_end_offset)[:2] == (5_002, 2)
     # Two records of the first batch are superseded, and the remaining one is below the log start.
     put(log, (3, bytes(60)), timestamp=800)
     await logs.flush(log, disk)
     await clean(log)
     found = await everything(log)
     newest = max(record.timestamp_ms for record in found.values())
-    assert log.max_timestamp_offset(log.log_end_offset)[0] == newest
+    assert log.reads.max_timestamp_offset(log.log_end_offset)[0] == newest

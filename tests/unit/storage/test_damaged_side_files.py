@@ -66,9 +66,9 @@ async def _opened(logs, others: dict[str, bytes], *, asked: int) -> None:
         disk.write_atomic(f"{logs.PATH}/{name}", content)
     log = await logs.open(disk, clean=True, recovery_point=48, **SMALL)
     assert (log.log_start_offset, log.log_end_offset, log.offline) == (0, 48, None)
-    found = log.read(asked, max_bytes=1, end=48) or await log.read_cold(asked, max_bytes=1, end=48)
+    found = log.reads.read(asked, max_bytes=1, end=48) or await log.reads.read_cold(asked, max_bytes=1, end=48)
     assert read_header(found.records, 0).base_offset == asked // 2 * 2
-    assert (log.offset_for_timestamp(1_000 + asked, end=48) or ())[:2] == (1_000 + asked, asked)
+    assert (log.reads.offset_for_timestamp(1_000 + asked, end=48) or ())[:2] == (1_000 + asked, asked)
     assert await logs.read_all(log) == batches
     logs.append(log, b"goes on", epoch=9)
     assert log.log_end_offset == 49

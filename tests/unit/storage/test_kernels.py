@@ -1,7 +1,8 @@
-"""A log with the compiled kernels does exactly what one with the Python code does."""
+"""A log with the compiled appender does exactly what one with the Python code does."""
 
 import asyncio
 import contextvars
+import re
 import resource
 from pathlib import Path
 from random import Random
@@ -13,18 +14,19 @@ from hypothesis import strategies as st
 
 from raftkafka.adapters.disk.os_disk import OsDisk
 from raftkafka.compiled import COMPILED
-from raftkafka.model.api.produce import ProducePartition
 from raftkafka.model.errors import ApiError, StorageError
 from raftkafka.record.build import encode_records
+from raftkafka.record.compression import compress
 from raftkafka.record.header import CRC_START, TRANSACTIONAL, set_attributes, stamp
 from raftkafka.record.markers import Marker, encode_marker
 from raftkafka.record.produced import check_produced
-from raftkafka.replica import producers
+from raftkafka.replica import append_state, producers
 from raftkafka.replica.producers import SEQUENCE_MAX
-from raftkafka.storage.append.kernels import FASTEST, IN_PYTHON
+from raftkafka.storage.append.appender import Appender
+from raftkafka.storage.append.compiled_appender import CompiledAppender
 from tests.example_counts import examples
 
-pytestmark = pytest.mark.skipif(FASTEST is IN_PYTHON, reason="no compiler was there")
+pytestmark = pytest.mark.skipif(not append_state.IS_COMPILED, reason="no compiler was there")
 
 NOW_MS = 1_000
 CONFIGS = st.fixed_dictionaries(
@@ -61,7 +63,15 @@ def random_batch(rng, table):
     batch = encode_records(records, **(numbered if producer_id >= 0 else {}))
     if rng.random() < (0.9 if table.has_open(producer_id) else 0.1):
         set_attributes(batch, 0, TRANSACTIONAL)
-    return batch
+    return compressed(batch, rng.randint(1, 4)) if rng.random() < 0.2 else batch
+
+
+def compressed(batch, codec):
+    packed = batch[:61] + compress(codec, batch[61:])
+    packed[8:12] = (len(packed) - 12).to_bytes(4)
+    packed[22] |= codec
+    packed[17:CRC_START] = crc32c(packed[CRC_START:]).to_bytes(4)
+    return packed
 
 
 def damage(rng, batch):
@@ -72,7 +82,7 @@ def damage(rng, batch):
 
 def random_run(rng, log):
     """What a leader might send, with markers, gaps and new epochs."""
-    run, offset, epoch = bytearray(), log.log_end_offset, max(0, log.epochs.latest)
+    run, offset, epoch = bytearray(), log.log_end_offset, max(0, log.epochs.latest - (rng.random() < 0.1))
     for _ in range(rng.choice([1, 3, 12])):
         batch = random_batch(rng, log.producers)
         if rng.random() < 0.1:
@@ -91,7 +101,9 @@ def random_run(rng, log):
 def step(rng, log):
     choice = rng.random()
     if choice < 0.03:
-        return log.truncate_to(max(0, log.log_end_offset - rng.randrange(12)))
+        return log.truncation.truncate_to(max(0, log.log_end_offset - rng.randrange(12)))
+    if choice < 0.05:
+        return log.appender.begin_epoch(log.epochs.latest + 1)
     if choice < 0.1:
         files, end = log.files_to_sync()
         log.mark_flushed(end, files)
@@ -104,7 +116,7 @@ def step(rng, log):
     if is_checked:
         batch, _ = check_produced(batch, log.config, NOW_MS)
     log.producers.allow(rng.randrange(3), 0)
-    return log.append_as_leader(batch, max(0, log.epochs.latest) + (choice > 0.97), NOW_MS, is_checked)
+    return log.appender.append_produced(batch, max(0, log.epochs.latest) + (choice > 0.97), NOW_MS, is_checked)
 
 
 def state(log):
@@ -144,29 +156,29 @@ def test_both_logs_answer_and_store_the_same(logs, config, seed):
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(producers, "CHECKPOINT_BATCHES_MIN", 7)
         compiled, plain = (contextvars.copy_context().run(opened, each) for each in (True, False))
-        assert (compiled._kernels, plain._kernels) == (FASTEST, IN_PYTHON)
+        assert (type(compiled.appender), type(plain.appender)) == (CompiledAppender, Appender)
         one, other = Random(seed), Random(seed)
         for _ in range(50):
             assert outcome(one, compiled) == outcome(other, plain)
 
 
-async def test_ordinary_batches_need_no_python_code(logs, disk):
+async def test_ordinary_batches_need_no_python_code(logs, disk, monkeypatch):
     def numbered(sequence):
         return encode_records([(None, b"v", NOW_MS, ())], producer_id=1, producer_epoch=0, base_sequence=sequence)
 
     log = await logs.open(disk)
     for sequence in (0, 1):
-        log.append_as_leader(memoryview(numbered(sequence)), 0, NOW_MS)
-    batch, following, segments = memoryview(numbered(2)), numbered(3), log._segments
-    appended = FASTEST.append_produced(segments.active, segments.room, log.producers, batch, NOW_MS, 2, 0, False)
+        log.appender.append_produced(memoryview(numbered(sequence)), 0, NOW_MS)
+    batch, following = memoryview(numbered(2)), numbered(3)
+    monkeypatch.delattr(Appender, "_store")
+    appended = log.appender.append_produced(batch, 0, NOW_MS)
     assert (appended.first_offset, appended.bytes) == (2, len(batch))
-    assert FASTEST.admit_fetched(batch, 2, 0) == appended
     stamp(following, 0, 3, 0)
-    assert FASTEST.append_fetched(segments.active, segments.room, log.producers, following, NOW_MS, 3, 0) is not None
+    log.append_as_follower(following, now_ms=NOW_MS)
     assert log.producers.end == 4
 
 
-async def test_a_short_write_of_a_kernel_is_undone_if_the_rest_fails(logs, tmp_path):
+async def test_a_short_write_is_undone_if_the_rest_fails(logs, tmp_path):
     disk = OsDisk()
     log = await logs.open(disk, str(tmp_path))
     stored = [logs.append(log, b"v") for _ in range(3)]
@@ -191,11 +203,13 @@ async def test_a_follower_refuses_offsets_that_no_segment_can_index(logs, disk):
     assert (log.log_end_offset, log.size_bytes) == (0, 0)
 
 
-def test_plain_rows_end_at_the_first_unusual_one(logs):
-    plain, moved, transactional = (logs.batch(b"v") for _ in range(3))
-    stamp(moved, 0, 1, 0)
-    set_attributes(transactional, 0, TRANSACTIONAL)
-    doubled, heavy = memoryview(bytes(plain) * 2), logs.batch(bytes(200))
-    for unusual in (moved, transactional, doubled, heavy, plain[:-1], plain[:0]):
-        rows = [ProducePartition(topic_id=b"", partition=0, records=each) for each in (plain, plain, unusual, plain)]
-        assert FASTEST.plain_rows(tuple(rows), TRANSACTIONAL, 200) == 2
+@pytest.mark.parametrize("twin", append_state.TWINS)
+def test_both_languages_declare_the_same_fields(twin):
+    compiled = getattr(append_state, twin.__name__)
+    assert {each for each in vars(compiled) if not each.startswith("__")} == set(twin.__annotations__)
+
+
+def test_the_compiled_append_looks_up_no_attribute_by_name():
+    sources = [*Path(append_state.__file__).parents[1].glob("compiled/append/*.[ch]")]
+    assert sources
+    assert [each.name for each in sources if re.search("[GS]etAttr|[cC]allMethod|PyMember_", each.read_text())] == []

@@ -67,7 +67,7 @@ async def _play(logs, steps):
             model.append(batch)
         elif step == "truncate":
             cut = int(first * end())
-            log.truncate_to(cut)
+            log.truncation.truncate_to(cut)
             model = [batch for batch in model if read_header(batch).next_offset <= cut]
         elif step == "reopen":
             if first:
@@ -81,12 +81,12 @@ async def _play(logs, steps):
             assert log.flushed_offset == end()
         elif step == "epoch":
             epoch += 1
-            log.begin_epoch(epoch)
+            log.appender.begin_epoch(epoch)
         elif end():
             offset = min(int(first * end()), end() - 1)
-            result = log.read(offset, max_bytes=second, end=end())
+            result = log.reads.read(offset, max_bytes=second, end=end())
             if result is None:
-                result = await log.read_cold(offset, max_bytes=second, end=end())
+                result = await log.reads.read_cold(offset, max_bytes=second, end=end())
             expected = [batch for batch in model if read_header(batch).next_offset > offset]
             got = logs.split(result.records)
             assert got == expected[: len(got)]
@@ -108,7 +108,7 @@ async def test_offsets_and_epoch_are_stamped_in_place(logs, disk):
     log = await logs.open(disk)
     logs.append(log, b"a", b"b")
     batch = logs.batch(b"c", b"d", b"e")
-    appended = log.append_as_leader(batch, leader_epoch=7, now_ms=5_000)
+    appended = log.appender.append_produced(batch, leader_epoch=7, now_ms=5_000)
     assert (appended.first_offset, appended.last_offset, appended.records) == (2, 4, 3)
     assert (appended.log_append_time_ms, appended.max_timestamp, appended.bytes) == (-1, 1_002, len(batch))
     header = read_header(batch)
@@ -118,33 +118,33 @@ async def test_offsets_and_epoch_are_stamped_in_place(logs, disk):
 
 async def test_the_brokers_time_is_stamped_when_the_topic_says_so(logs, disk):
     log = await logs.open(disk, timestamp_type="LogAppendTime")
-    appended = log.append_as_leader(logs.batch(b"a"), leader_epoch=0, now_ms=777_000)
+    appended = log.appender.append_produced(logs.batch(b"a"), leader_epoch=0, now_ms=777_000)
     assert (appended.log_append_time_ms, appended.max_timestamp) == (777_000, 777_000)
     (batch,) = await logs.read_all(log)
     assert read_header(batch).has_log_append_time
-    assert log.offset_for_timestamp(777_000, end=1) == (777_000, 0, 0)
+    assert log.reads.offset_for_timestamp(777_000, end=1) == (777_000, 0, 0)
 
 
 async def test_reads_end_below_the_given_end_and_refuse_other_offsets(logs, disk):
     log = await logs.open(disk)
     first = logs.append(log, b"a", b"b")
     logs.append(log, b"c", b"d")
-    result = log.read(0, max_bytes=1 << 20, end=3)
+    result = log.reads.read(0, max_bytes=1 << 20, end=3)
     assert (result.records, result.next_offset) == (first, 2)
-    assert len(log.read(2, max_bytes=1 << 20, end=3).records) == 0
-    assert len(log.read(4, max_bytes=1 << 20, end=4).records) == 0
+    assert len(log.reads.read(2, max_bytes=1 << 20, end=3).records) == 0
+    assert len(log.reads.read(4, max_bytes=1 << 20, end=4).records) == 0
     for offset in (-1, 5):
         with pytest.raises(ApiError) as raised:
-            log.read(offset, max_bytes=100, end=4)
+            log.reads.read(offset, max_bytes=100, end=4)
         assert raised.value.code is ErrorCode.OFFSET_OUT_OF_RANGE
 
 
 async def test_a_batch_larger_than_the_limit_is_read_only_when_one_is_wanted(logs, disk):
     log = await logs.open(disk)
     batch = logs.append(log, bytes(500))
-    assert log.read(0, max_bytes=10, end=1).records == batch
-    assert len(log.read(0, max_bytes=10, end=1, min_one=False).records) == 0
-    assert len(log.read(0, max_bytes=100, end=1, min_one=False).records) == 0
+    assert log.reads.read(0, max_bytes=10, end=1).records == batch
+    assert len(log.reads.read(0, max_bytes=10, end=1, min_one=False).records) == 0
+    assert len(log.reads.read(0, max_bytes=100, end=1, min_one=False).records) == 0
 
 
 async def test_a_sequential_reader_needs_no_index(logs, disk, monkeypatch):
@@ -186,7 +186,7 @@ async def test_a_follower_takes_over_the_gaps_of_a_compacted_leader(logs, disk, 
     log.append_as_follower(second, now_ms=1_000)
     assert log.log_end_offset == 13
     for wanted, base in ((0, 3), (3, 3), (4, 7), (8, 7), (9, 12), (12, 12)):
-        result = log.read(wanted, max_bytes=1, end=13)
+        result = log.reads.read(wanted, max_bytes=1, end=13)
         assert read_header(result.records).base_offset == base, wanted
     await logs.flush(log, disk)
     # Recovery by scanning accepts the gaps, even under a cleanup policy that creates none.
@@ -195,7 +195,7 @@ async def test_a_follower_takes_over_the_gaps_of_a_compacted_leader(logs, disk, 
     assert log.corruption is None
     assert await logs.read_all(log) == logs.split(first + second)
     assert log.epochs.entries() == ((1, 3), (4, 12))
-    log.truncate_to(10)  # inside a gap: the log then ends where the preceding batch ends
+    log.truncation.truncate_to(10)  # inside a gap: the log then ends where the preceding batch ends
     assert log.log_end_offset == 9
     assert await logs.read_all(log) == logs.split(first)
 
@@ -222,7 +222,7 @@ async def test_a_gap_that_nobody_explains_is_damage(logs, disk):
     await logs.flush(log, disk)
     disk.flip(f"{logs.PATH}/00000000000000000000.log", size + 7, 4)  # offset 1 becomes 5
     with pytest.raises(CorruptionError):
-        log.read(1, max_bytes=100, end=2)
+        log.reads.read(1, max_bytes=100, end=2)
     assert (await logs.open(disk, recovery_point=2)).corruption is not None
 
 
@@ -236,7 +236,7 @@ async def test_a_stale_leader_cannot_write_an_older_epoch(logs, disk):
 async def test_a_leadership_that_wrote_nothing_gives_way(logs, disk):
     log = await logs.open(disk)
     log.append_as_follower(logs.fetched(0, 2, b"a"), now_ms=1_000)
-    log.begin_epoch(5)
+    log.appender.begin_epoch(5)
     log.append_as_follower(logs.fetched(1, 3, b"b") + logs.fetched(2, 6, b"c"), now_ms=1_000)
     assert log.epochs.entries() == ((2, 0), (3, 1), (6, 2))
     assert len(await logs.read_all(log)) == 3
@@ -303,7 +303,9 @@ async def test_a_failed_sync_takes_the_log_offline_and_counts_for_nothing(logs, 
         log.append_as_follower(logs.fetched(1, 0, b"b"), now_ms=1_000)
 
 
-@pytest.mark.parametrize("cut", [lambda log: log.truncate_to(2), lambda log: log.truncate_fully_and_start_at(9)])
+@pytest.mark.parametrize(
+    "cut", [lambda log: log.truncation.truncate_to(2), lambda log: log.truncation.truncate_fully_and_start_at(9)]
+)
 async def test_a_full_disk_leaves_a_log_that_is_to_be_cut_as_it_was(logs, disk, cut):
     """Otherwise a follower's replica would stay offline until the next restart."""
     log = await logs.open(disk)
@@ -330,7 +332,7 @@ async def test_a_truncation_during_a_sync_takes_back_its_part(logs, disk):
     for _ in range(5):
         logs.append(log, b"a")
     files, end = log.files_to_sync()
-    log.truncate_to(2)
+    log.truncation.truncate_to(2)
     logs.append(log, b"b", epoch=1)
     logs.append(log, b"c", epoch=1)
     log.mark_flushed(end, files)
@@ -359,7 +361,7 @@ async def test_truncating_fully_begins_anew(logs, disk):
     for _ in range(10):
         logs.append(log, bytes(200), epoch=2)
     await logs.flush(log, disk)
-    log.truncate_fully_and_start_at(500)
+    log.truncation.truncate_fully_and_start_at(500)
     assert (log.log_start_offset, log.log_end_offset, log.flushed_offset, log.segment_count) == (500, 500, 500, 1)
     assert log.epochs.entries() == ()
     batch = logs.fetched(500, 9, b"a")
@@ -377,7 +379,7 @@ async def test_a_cut_then_other_records_then_a_crash(logs, disk):
     await logs.flush(log, disk)
     checkpointed = log.recovery_point
     assert checkpointed == 10
-    log.truncate_to(4)
+    log.truncation.truncate_to(4)
     for _ in range(4):
         logs.append(log, bytes(100), epoch=2)
     disk.crash()
@@ -391,22 +393,22 @@ async def test_retention_by_time_and_by_size(logs, disk):
     for at in range(12):
         logs.append(log, bytes(200), timestamp=1_000 + at * 100, now_ms=1_000 + at * 100)
     count = log.segment_count
-    assert log.delete_old_segments(now_ms=2_000, high_watermark=12) == 0
-    assert log.delete_old_segments(now_ms=2_650, high_watermark=0) == 0
-    assert log.delete_old_segments(now_ms=2_650, high_watermark=12) > 0
+    assert log.cleanup.delete_old_segments(now_ms=2_000, high_watermark=12) == 0
+    assert log.cleanup.delete_old_segments(now_ms=2_650, high_watermark=0) == 0
+    assert log.cleanup.delete_old_segments(now_ms=2_650, high_watermark=12) > 0
     assert log.segment_count < count
     start = log.log_start_offset
     assert start > 0
     with pytest.raises(ApiError):
-        log.read(start - 1, max_bytes=100, end=12)
+        log.reads.read(start - 1, max_bytes=100, end=12)
     assert len(await logs.read_all(log)) == 12 - start
-    log.delete_old_segments(now_ms=1 << 40, high_watermark=12)
+    log.cleanup.delete_old_segments(now_ms=1 << 40, high_watermark=12)
     assert (log.log_start_offset, log.log_end_offset, log.size_bytes) == (12, 12, 0)
 
     log = await logs.open(disk, "/data/orders-1", retention_bytes=1_000, retention_ms=-1, **SMALL)
     for _ in range(12):
         logs.append(log, bytes(200))
-    log.delete_old_segments(now_ms=1 << 40, high_watermark=12)
+    log.cleanup.delete_old_segments(now_ms=1 << 40, high_watermark=12)
     assert 1_000 <= log.size_bytes < 2_000
 
 
@@ -420,9 +422,9 @@ async def test_a_flipped_bit_in_a_time_index_does_not_cost_a_segment(logs, disk)
     time_index = f"{logs.PATH}/{0:020d}.timeindex"
     disk.flip(time_index, disk.file_size(time_index) - 12 + 5, 0x10)
     log = await logs.open(disk, clean=True, now_ms=1 << 20, **config)
-    assert log.delete_old_segments(now_ms=(1 << 20) + 900, high_watermark=12) == 0
-    assert log.offset_for_timestamp(1 << 20, end=12) == (1 << 20, 0, 0)
-    assert log.delete_old_segments(now_ms=(1 << 20) + 2_000, high_watermark=12) > 0
+    assert log.cleanup.delete_old_segments(now_ms=(1 << 20) + 900, high_watermark=12) == 0
+    assert log.reads.offset_for_timestamp(1 << 20, end=12) == (1 << 20, 0, 0)
+    assert log.cleanup.delete_old_segments(now_ms=(1 << 20) + 2_000, high_watermark=12) > 0
 
 
 @pytest.mark.parametrize("position", range(0, 24, 3))
@@ -434,11 +436,11 @@ async def test_a_cut_does_not_believe_a_damaged_index(logs, disk, position):
     log.close()
     disk.flip(f"{logs.PATH}/{0:020d}.index", position, 0x01)
     log = await logs.open(disk, clean=True, **config)
-    log.truncate_to(6)
+    log.truncation.truncate_to(6)
     assert await logs.read_all(log) == batches[:6]
     batches[6:] = [logs.append(log, bytes(100), epoch=1) for _ in range(20)]
     for offset in range(26):
-        result = log.read(offset, max_bytes=1, end=26) or await log.read_cold(offset, max_bytes=1, end=26)
+        result = log.reads.read(offset, max_bytes=1, end=26) or await log.reads.read_cold(offset, max_bytes=1, end=26)
         assert result.records == batches[offset]
 
 
@@ -453,12 +455,12 @@ async def test_timestamps_lead_to_single_records(logs, disk):
             log.close()
             log = await logs.open(disk, clean=True, **SMALL)
         for asked, expected in ((0, (1_000, 0)), (1_000, (1_000, 0)), (1_002, (1_002, 2)), (1_003, (1_010, 3))):
-            assert log.offset_for_timestamp(asked, end=90) == (*expected, 0)
-        assert log.offset_for_timestamp(1_292, end=90) == (1_292, 89, 0)
-        assert log.offset_for_timestamp(1_292, end=89) is None
-        assert log.offset_for_timestamp(1_293, end=90) is None
-        assert log.max_timestamp_offset(90) == (1_292, 89, 0)
-        assert log.max_timestamp_offset(3) == (1_002, 2, 0)
+            assert log.reads.offset_for_timestamp(asked, end=90) == (*expected, 0)
+        assert log.reads.offset_for_timestamp(1_292, end=90) == (1_292, 89, 0)
+        assert log.reads.offset_for_timestamp(1_292, end=89) is None
+        assert log.reads.offset_for_timestamp(1_293, end=90) is None
+        assert log.reads.max_timestamp_offset(90) == (1_292, 89, 0)
+        assert log.reads.max_timestamp_offset(3) == (1_002, 2, 0)
 
 
 @settings(max_examples=examples(60), deadline=None)
@@ -480,12 +482,12 @@ def test_timestamps_in_any_order(logs, batches, asked, end, start, reopened):
             await logs.flush(log, disk)
             log.close()
             log = await logs.open(disk, clean=True, **config)
-        log.advance_log_start(start)
+        log.cleanup.advance_log_start(start)
         times = [timestamp + at for timestamp, count in batches for at in range(count)]
         visible = [(time, at, 0) for at, time in enumerate(times) if log.log_start_offset <= at < end]
         expected = next((each for each in visible if each[0] >= asked), None)
-        assert log.offset_for_timestamp(asked, end=end) == expected
-        newest = log.max_timestamp_offset(end)
+        assert log.reads.offset_for_timestamp(asked, end=end) == expected
+        newest = log.reads.max_timestamp_offset(end)
         largest = max(visible, key=lambda each: each[0], default=None)
         if end >= len(times):  # a high watermark is never inside a batch
             assert (newest and newest[0]) == (largest and largest[0])
@@ -509,7 +511,7 @@ async def test_damaged_bytes_are_not_served(logs, disk):
 async def _read_to_end(log):
     offset = 0
     while offset < log.log_end_offset:
-        result = log.read(offset, max_bytes=1 << 20, end=log.log_end_offset)
+        result = log.reads.read(offset, max_bytes=1 << 20, end=log.log_end_offset)
         assert result.next_offset > offset
         offset = result.next_offset
 
@@ -524,9 +526,9 @@ async def test_a_damaged_index_is_rebuilt(logs, disk):
     disk.flip(index, 7, 0x10)
     log = await logs.open(disk, clean=True, **SMALL)
     for offset in range(20):
-        result = log.read(offset, max_bytes=1, end=20)
+        result = log.reads.read(offset, max_bytes=1, end=20)
         if result is None:
-            result = await log.read_cold(offset, max_bytes=1, end=20)
+            result = await log.reads.read_cold(offset, max_bytes=1, end=20)
         assert result.records == batches[offset]
 
 
@@ -540,8 +542,8 @@ async def test_an_offset_beyond_its_segment_is_damage_to_whoever_reads_it(logs, 
 
     async def read():
         # If the index lists the batch, the index is suspected first, and the read falls back to the slow path.
-        if log.read(number, max_bytes=1, end=20) is None:
-            await log.read_cold(number, max_bytes=1, end=20)
+        if log.reads.read(number, max_bytes=1, end=20) is None:
+            await log.reads.read_cold(number, max_bytes=1, end=20)
 
     with pytest.raises(CorruptionError):
         await read()
@@ -555,9 +557,9 @@ async def test_an_index_is_rebuilt_up_to_an_offset_that_no_index_holds(logs, dis
     disk.flip(f"{logs.PATH}/{0:020d}.index", 7, 0x10)
     disk.flip(f"{logs.PATH}/{0:020d}.log", 2 * len(batches[0]) + 3, 0x01)
     log = await logs.open(disk, clean=True, **SMALL)
-    assert (await log.read_cold(0, max_bytes=1, end=20)).records == batches[0]
+    assert (await log.reads.read_cold(0, max_bytes=1, end=20)).records == batches[0]
     with pytest.raises(CorruptionError):
-        await log.read_cold(2, max_bytes=1, end=20)
+        await log.reads.read_cold(2, max_bytes=1, end=20)
 
 
 async def test_a_cold_read_survives_a_cut(logs, disk):
@@ -567,12 +569,12 @@ async def test_a_cold_read_survives_a_cut(logs, disk):
 
     async def cut():
         disk.on_read_cold = None
-        log.truncate_to(3)
+        log.truncation.truncate_to(3)
 
     disk.on_read_cold = cut
     with pytest.raises(ApiError):
-        await log.read_cold(15, max_bytes=1_000, end=20)
-    result = await log.read_cold(2, max_bytes=1_000, end=20)
+        await log.reads.read_cold(15, max_bytes=1_000, end=20)
+    result = await log.reads.read_cold(2, max_bytes=1_000, end=20)
     assert result.records == batches[2]
 
 
@@ -587,7 +589,7 @@ async def test_concurrent_cold_reads_after_a_restart(logs, disk):
     log = await logs.open(disk, clean=True, **SMALL)
     disk.cold = True
     disk.on_read_cold = lambda: asyncio.sleep(0)
-    results = await asyncio.gather(*(log.read_cold(at, max_bytes=1, end=40) for at in range(40)))
+    results = await asyncio.gather(*(log.reads.read_cold(at, max_bytes=1, end=40) for at in range(40)))
     assert [result.records for result in results] == batches
 
 
@@ -601,10 +603,10 @@ async def test_timestamps_are_compared_with_the_brokers_clock(logs, disk, timest
     log = await logs.open(disk, timestamp_before_max_ms=DAY_MS, timestamp_after_max_ms=DAY_MS)
     batch = memoryview(encode_records([(b"k", b"v", timestamp, ())]))
     if accepted:
-        log.append_as_leader(batch, leader_epoch=0, now_ms=10 * DAY_MS)
+        log.appender.append_produced(batch, leader_epoch=0, now_ms=10 * DAY_MS)
     else:
         with pytest.raises(ApiError) as refused:
-            log.append_as_leader(batch, leader_epoch=0, now_ms=10 * DAY_MS)
+            log.appender.append_produced(batch, leader_epoch=0, now_ms=10 * DAY_MS)
         assert refused.value.code is ErrorCode.INVALID_TIMESTAMP
     assert log.log_end_offset == int(accepted)
 
@@ -634,11 +636,11 @@ async def test_the_timestamp_of_every_record_is_compared(logs, disk, compression
     if producer_id >= 0:
         set_producer(batch, 0, producer_id=producer_id, producer_epoch=0, base_sequence=0)
     if not refused:
-        log.append_as_leader(batch, leader_epoch=0, now_ms=NOW_MS)
+        log.appender.append_produced(batch, leader_epoch=0, now_ms=NOW_MS)
         assert log.log_end_offset == len(records)
         return
     with pytest.raises(ApiError) as error:
-        log.append_as_leader(batch, leader_epoch=0, now_ms=NOW_MS)
+        log.appender.append_produced(batch, leader_epoch=0, now_ms=NOW_MS)
     assert error.value.code is ErrorCode.INVALID_TIMESTAMP
     assert error.value.message.endswith(refused)
     assert (log.log_end_offset, log.producers.entries) == (0, {})
@@ -649,14 +651,14 @@ async def test_a_header_that_tells_a_time_of_no_record_is_corrected(logs, disk):
     batch = memoryview(encode_records([(b"k", b"v", NOW_MS, ())]))
     HEADER.pack_into(batch, 0, *read_header(batch)._replace(max_timestamp=NOW_MS + 2 * DAY_MS))
     set_producer(batch, 0, producer_id=-1, producer_epoch=-1, base_sequence=-1)  # recomputes the checksum
-    assert log.append_as_leader(batch, leader_epoch=0, now_ms=NOW_MS).max_timestamp == NOW_MS
+    assert log.appender.append_produced(batch, leader_epoch=0, now_ms=NOW_MS).max_timestamp == NOW_MS
     (stored,) = await logs.read_all(log)
     assert read_header(stored).max_timestamp == NOW_MS
 
 
 async def test_the_brokers_own_time_is_never_refused(logs, disk):
     log = await logs.open(disk, timestamp_after_max_ms=0, timestamp_type="LogAppendTime")
-    log.append_as_leader(logs.batch(b"a", timestamp=DAY_MS), leader_epoch=0, now_ms=1_000)
+    log.appender.append_produced(logs.batch(b"a", timestamp=DAY_MS), leader_epoch=0, now_ms=1_000)
     assert log.log_end_offset == 1
 
 
@@ -665,18 +667,20 @@ async def test_a_compacted_topic_wants_keys(logs, disk, compression):
     log = await logs.open(disk, cleanup_policy="compact,delete")
     records = [(b"k", b"v", 1, ()), (None, b"v", 1, ())]
     with pytest.raises(ApiError) as refused:
-        log.append_as_leader(memoryview(encode_records(records, compression=compression)), leader_epoch=0, now_ms=1_000)
+        log.appender.append_produced(
+            memoryview(encode_records(records, compression=compression)), leader_epoch=0, now_ms=1_000
+        )
     assert refused.value.code is ErrorCode.INVALID_RECORD
     assert log.log_end_offset == 0
     good = memoryview(encode_records(records[:1], compression=compression))
-    assert log.append_as_leader(good, leader_epoch=0, now_ms=1_000).last_offset == 0
+    assert log.appender.append_produced(good, leader_epoch=0, now_ms=1_000).last_offset == 0
 
 
 async def test_only_deleting_topics_delete(logs, disk):
     log = await logs.open(disk, cleanup_policy="compact", retention_ms=1, retention_bytes=0, **SMALL)
     for _ in range(20):
         logs.append(log, bytes(150))
-    assert log.delete_old_segments(now_ms=1_000_000, high_watermark=20) == 0
+    assert log.cleanup.delete_old_segments(now_ms=1_000_000, high_watermark=20) == 0
 
 
 @pytest.mark.parametrize("reopened", [False, True])
@@ -684,16 +688,16 @@ async def test_a_log_start_within_a_batch_leaves_the_batch_readable(logs, disk, 
     log = await logs.open(disk)
     batch = logs.append(log, b"a", b"b", b"c", epoch=4)
     logs.append(log, b"d", epoch=6)
-    log.advance_log_start(1)
+    log.cleanup.advance_log_start(1)
     if reopened:
         await logs.flush(log, disk)
         log.close()
         log = await logs.open(disk, clean=True, recovery_point=4, log_start_offset=1)
-    result = log.read(1, max_bytes=1, end=4)
+    result = log.reads.read(1, max_bytes=1, end=4)
     assert (result.records, result.first_offset, result.next_offset) == (batch, 0, 3)
-    assert len(logs.split(log.read(1, max_bytes=1 << 20, end=4).records)) == 2
+    assert len(logs.split(log.reads.read(1, max_bytes=1 << 20, end=4).records)) == 2
     with pytest.raises(ApiError):
-        log.read(0, max_bytes=1, end=4)
+        log.reads.read(0, max_bytes=1, end=4)
 
 
 async def test_closed_segments_of_all_logs_share_a_budget_of_descriptors(logs, disk):
@@ -722,7 +726,7 @@ async def test_closed_segments_of_all_logs_share_a_budget_of_descriptors(logs, d
             closed = [each for log in opened for each in list(log._segments)[:-1]]
             assert len([each for each in closed if each.file is not None]) <= 3
     # A segment that becomes active again does not count against the budget of open files.
-    opened[0].truncate_to(2)
+    opened[0].truncation.truncate_to(2)
     for log in opened[1:]:
         await logs.read_all(log)
     assert opened[0]._segments.active.file is not None
@@ -732,11 +736,11 @@ async def test_closed_segments_of_all_logs_share_a_budget_of_descriptors(logs, d
 
 async def test_rolled_segments_ask_for_a_sync_and_then_let_go(logs, disk):
     log = await logs.open(disk, **SMALL)
-    while not log.wants_sync:
+    while not log.appender.wants_sync:
         logs.append(log, bytes(300))
     assert 4 < log.segment_count < 8
     await logs.flush(log, disk)
-    assert not log.wants_sync
+    assert not log.appender.wants_sync
     for _ in range(40):
         logs.append(log, bytes(300))
     await logs.flush(log, disk)
@@ -754,8 +758,8 @@ async def test_a_topic_with_a_codec_of_its_own_stores_all_batches_so(logs, disk,
         batch = encode_records(
             records, compression=sent, producer_id=7, producer_epoch=0, base_sequence=first
         ) + encode_records([(None, b"other", 900, ())], compression=target_of("lz4"))
-        log.append_as_leader(memoryview(batch), leader_epoch=0, now_ms=1_000)
-    result = log.read(0, max_bytes=1 << 20, end=log.log_end_offset)
+        log.appender.append_produced(memoryview(batch), leader_epoch=0, now_ms=1_000)
+    result = log.reads.read(0, max_bytes=1 << 20, end=log.log_end_offset)
     found = list(iter_headers(result.records))
     assert [header.compression for _, header in found] == [codec] * 4
     assert [header.base_offset for _, header in found] == [0, 100, 101, 201]
@@ -767,15 +771,15 @@ async def test_a_topic_with_a_codec_of_its_own_stores_all_batches_so(logs, disk,
     ]
     # A duplicate is recognized by its sequence numbers, whatever its compression.
     batch = encode_records(records, compression=3, producer_id=7, producer_epoch=0, base_sequence=100)
-    assert log.append_as_leader(memoryview(batch), leader_epoch=0, now_ms=1_000).first_offset == 101
+    assert log.appender.append_produced(memoryview(batch), leader_epoch=0, now_ms=1_000).first_offset == 101
 
 
 async def test_what_is_packed_as_the_topic_wants_is_not_touched(logs, disk):
     log = await logs.open(disk, repacks_by=4)
     batch = encode_records([(None, b"v" * 500, 1, ())], compression=4)
     before = bytes(batch[CRC_START:])
-    log.append_as_leader(memoryview(batch), leader_epoch=0, now_ms=1_000)
-    assert log.read(0, max_bytes=1 << 20, end=1).records[CRC_START:] == before
+    log.appender.append_produced(memoryview(batch), leader_epoch=0, now_ms=1_000)
+    assert log.reads.read(0, max_bytes=1 << 20, end=1).records[CRC_START:] == before
 
 
 async def test_the_size_counts_after_the_topic_s_codec(logs, disk):
@@ -783,7 +787,7 @@ async def test_the_size_counts_after_the_topic_s_codec(logs, disk):
     small = encode_records([(None, bytes(2_000), 1, ())], compression=1)
     assert len(small) < 200
     with pytest.raises(ApiError, match="compressed with the topic's codec, exceeds 1000") as refused:
-        log.append_as_leader(memoryview(small), leader_epoch=0, now_ms=1_000)
+        log.appender.append_produced(memoryview(small), leader_epoch=0, now_ms=1_000)
     assert refused.value.code is ErrorCode.MESSAGE_TOO_LARGE
     assert log.log_end_offset == 0
 
@@ -795,7 +799,7 @@ async def test_a_bomb_is_refused(logs, disk, codec):
     for config in ({"repacks_by": 4 if codec == 3 else 3}, {"cleanup_policy": "compact"}):
         log = await logs.open(disk, f"/data/{next(iter(config))}-0", message_max_bytes=8 << 20, **config)
         with pytest.raises(ApiError, match="decompresses to more than 67108864 bytes") as refused:
-            log.append_as_leader(memoryview(bytearray(bomb)), leader_epoch=0, now_ms=1_000)
+            log.appender.append_produced(memoryview(bytearray(bomb)), leader_epoch=0, now_ms=1_000)
         assert refused.value.code is ErrorCode.RECORD_LIST_TOO_LARGE
 
 
@@ -805,5 +809,5 @@ async def test_what_cannot_be_unpacked_is_not_packed_anew(logs, disk):
     batch[22] = 3
     batch[17:21] = crc32c(memoryview(batch)[CRC_START:]).to_bytes(4, "big")
     with pytest.raises(ApiError, match="lz4") as refused:
-        log.append_as_leader(memoryview(batch), leader_epoch=0, now_ms=1_000)
+        log.appender.append_produced(memoryview(batch), leader_epoch=0, now_ms=1_000)
     assert refused.value.code is ErrorCode.CORRUPT_MESSAGE

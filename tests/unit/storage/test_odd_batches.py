@@ -19,7 +19,7 @@ def replicate(log, content):
 
 
 def found_at(log, timestamp_ms):
-    found = log.offset_for_timestamp(timestamp_ms, end=log.log_end_offset)
+    found = log.reads.offset_for_timestamp(timestamp_ms, end=log.log_end_offset)
     return found and found[1]
 
 
@@ -40,7 +40,7 @@ async def test_an_odd_batch_survives_recovery_lookups_compaction_and_retention(l
     assert await logs.read_all(log) == [odd]
     assert found_at(log, NOW - 1) == 0
     assert found_at(log, NOW + 5) in (0, 1)
-    assert log.max_timestamp_offset(log.log_end_offset)[1] in (0, 1)
+    assert log.reads.max_timestamp_offset(log.log_end_offset)[1] in (0, 1)
 
     for number in range(1, 9):
         logs.append(log, bytes(100), timestamp=NOW + 100 * number, now_ms=NOW)
@@ -48,9 +48,9 @@ async def test_an_odd_batch_survives_recovery_lookups_compaction_and_retention(l
     assert found_at(log, NOW + 150) == 3 or kind == "time beyond 64 bits"
     before = log.size_bytes
     end = log.log_end_offset
-    await log.clean(high_watermark=end, now_ms=NOW + 1_000, workers=Workers(), key_map_bytes=1 << 20)
+    await log.cleanup.clean(high_watermark=end, now_ms=NOW + 1_000, workers=Workers(), key_map_bytes=1 << 20)
     assert log.size_bytes < before
-    assert log.delete_old_segments(now_ms=NOW + 20_000, high_watermark=end) > 0
+    assert log.cleanup.delete_old_segments(now_ms=NOW + 20_000, high_watermark=end) > 0
     assert (log.offline, log.log_start_offset) == (None, end)
 
 
@@ -75,9 +75,9 @@ async def test_records_are_found_by_time_whatever_the_headers_state(logs, disk, 
     for number in (0, 1, 299, 320, 471, 500, 699):
         assert [found_at(log, NOW + 100 * number + late) for late in (-20, 5)] == [2 * number, 2 * number + 1]
     assert found_at(log, NOW + 70_000) is None
-    assert log.max_timestamp_offset(log.log_end_offset)[:2] == (NOW + 69_910, 1_399)
-    assert log.offset_for_timestamp(NOW + 5_005, end=101) is None
-    log.advance_log_start(41)
+    assert log.reads.max_timestamp_offset(log.log_end_offset)[:2] == (NOW + 69_910, 1_399)
+    assert log.reads.offset_for_timestamp(NOW + 5_005, end=101) is None
+    log.cleanup.advance_log_start(41)
     assert found_at(log, NOW) == 41
 
 
@@ -85,5 +85,5 @@ async def test_retention_keeps_a_recent_record_whose_header_has_no_time(logs, di
     log = await logs.open(disk, retention_ms=10_000)
     replicate(log, pair(NOW, NOW + 10))
     replicate(log, pair(NOW + 9_000, -1))
-    assert log.delete_old_segments(now_ms=NOW + 15_000, high_watermark=4) == 0
-    assert log.delete_old_segments(now_ms=NOW + 20_000, high_watermark=4) == 1
+    assert log.cleanup.delete_old_segments(now_ms=NOW + 15_000, high_watermark=4) == 0
+    assert log.cleanup.delete_old_segments(now_ms=NOW + 20_000, high_watermark=4) == 1

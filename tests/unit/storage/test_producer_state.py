@@ -28,7 +28,7 @@ def produced(producer_id, epoch, sequence, count=1, timestamp=1_000):
 
 
 def append(log, *args, **more):
-    return log.append_as_leader(produced(*args, **more), leader_epoch=0, now_ms=1_000)
+    return log.appender.append_produced(produced(*args, **more), leader_epoch=0, now_ms=1_000)
 
 
 async def from_headers(logs, log):
@@ -63,8 +63,8 @@ async def test_a_repeated_batch_is_answered_and_not_appended(logs, disk):
 
 async def test_a_repeated_batch_tells_the_brokers_time(logs, disk):
     log = await logs.open(disk, timestamp_type="LogAppendTime")
-    first = log.append_as_leader(produced(1, 0, 0), leader_epoch=0, now_ms=5_000)
-    again = log.append_as_leader(produced(1, 0, 0), leader_epoch=0, now_ms=6_000)
+    first = log.appender.append_produced(produced(1, 0, 0), leader_epoch=0, now_ms=5_000)
+    again = log.appender.append_produced(produced(1, 0, 0), leader_epoch=0, now_ms=6_000)
     assert (first.log_append_time_ms, again.log_append_time_ms) == (5_000, 5_000)
 
 
@@ -97,7 +97,7 @@ async def test_a_follower_comes_to_the_same_table(logs, disk):
     for batch in await logs.read_all(leader):
         follower.append_as_follower(batch, now_ms=1_000)
     assert follower.producers.entries == leader.producers.entries
-    assert follower.append_as_leader(produced(1, 0, 6), leader_epoch=1, now_ms=1).first_offset == 18
+    assert follower.appender.append_produced(produced(1, 0, 6), leader_epoch=1, now_ms=1).first_offset == 18
 
 
 async def test_snapshots_stand_at_segments_and_at_a_clean_end(logs, disk):
@@ -169,7 +169,7 @@ async def test_a_snapshot_that_a_cut_has_outdated_never_comes_back(logs, disk):
     for sequence in range(8):
         append(log, 1, 0, sequence)
     await logs.flush(log, disk)
-    log.truncate_to(3)
+    log.truncation.truncate_to(3)
     assert all(offset <= 3 for offset in snapshots(disk, logs))
     for sequence in range(5):
         append(log, 2, 0, sequence)
@@ -184,7 +184,7 @@ async def test_a_deep_cut_is_rebuilt_from_snapshot_and_log(logs, disk):
     log = await logs.open(disk, segment_bytes=8_000)
     for sequence in range(400):
         append(log, 1, 0, sequence)
-    log.truncate_to(150)
+    log.truncation.truncate_to(150)
     assert log.producers.entries == await from_headers(logs, log)
     assert append(log, 1, 0, 149).first_offset == 149
     assert append(log, 1, 0, 150).first_offset == 150
@@ -196,7 +196,7 @@ async def test_retention_takes_snapshots_but_not_what_is_known(logs, disk):
     for sequence in range(9):
         append(log, 1, 0, sequence)
     known = dict(log.producers.entries)
-    assert log.delete_old_segments(now_ms=10_000, high_watermark=log.log_end_offset)
+    assert log.cleanup.delete_old_segments(now_ms=10_000, high_watermark=log.log_end_offset)
     assert log.producers.entries == known
     first = min(int(name[:20]) for name in disk.list_dir(logs.PATH) if name.endswith(".log"))
     assert snapshots(disk, logs)[0] == first
@@ -212,7 +212,7 @@ async def test_beginning_anew_forgets(logs, disk):
     log = await logs.open(disk, segment_bytes=200)
     for sequence in range(8):
         append(log, 1, 0, sequence)
-    log.truncate_fully_and_start_at(30)
+    log.truncation.truncate_fully_and_start_at(30)
     assert (log.producers.entries, log.producers.end) == ({}, 30)
     assert snapshots(disk, logs) == []
     append(log, 1, 0, 9)
@@ -286,21 +286,21 @@ async def _play(logs, steps, segment_bytes):
                 stamp(records, 0, end, max(log.epochs.latest, 0))
                 log.append_as_follower(bytes(records), now_ms=1_000)
             else:
-                log.append_as_leader(records, leader_epoch=max(log.epochs.latest, 0), now_ms=1_000)
+                log.appender.append_produced(records, leader_epoch=max(log.epochs.latest, 0), now_ms=1_000)
             assert log.log_end_offset == end + much
         elif what == "plain":
             logs.append(log, *[b"x"] * much)
         elif what == "flush":
             await logs.flush(log, disk)
             recovery_point = log.recovery_point
-            log.recovery_point_saved()
+            log.truncation.recovery_point_saved()
         elif what == "cut":
-            log.truncate_to(max(0, log.log_end_offset - much))
+            log.truncation.truncate_to(max(0, log.log_end_offset - much))
         elif what == "restart":
             await logs.flush(log, disk)
             log.close()
             recovery_point = log.recovery_point
-            log.recovery_point_saved()
+            log.truncation.recovery_point_saved()
             log = await logs.open(disk, clean=True, recovery_point=recovery_point, segment_bytes=segment_bytes)
         else:
             disk.crash(Random(who))
@@ -329,7 +329,7 @@ async def test_snapshots_are_open_only_while_they_are_synced(logs, disk, monkeyp
     syncing = [file for file in files if file.path.endswith(".snapshot")]
     assert sorted(file.path for file in syncing) == sorted(file.path for file in held)
     await disk.sync(files)
-    log.truncate_to(15)
+    log.truncation.truncate_to(15)
     log.mark_flushed(end, files)
     assert all(file.closed for file in syncing)
     assert not [file for file in log.files_to_sync()[0] if file.path.endswith(".snapshot")]

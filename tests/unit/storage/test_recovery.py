@@ -91,9 +91,9 @@ async def test_a_flip_before_valid_batches_is_kept_and_marked(logs):
         log = await logs.open(disk, recovery_point=0)
         assert isinstance(log.corruption, CorruptionError), position - size
         assert disk.read_file(LOG) == damaged
-        assert log.read(0, max_bytes=1 << 20, end=4).records == batches[0]
+        assert log.reads.read(0, max_bytes=1 << 20, end=4).records == batches[0]
         with pytest.raises(CorruptionError):
-            log.read(1, max_bytes=1 << 20, end=4)
+            log.reads.read(1, max_bytes=1 << 20, end=4)
         with pytest.raises(StorageError):
             logs.append(log, b"more")
 
@@ -148,8 +148,8 @@ async def test_an_orderly_stop_right_after_all_records_were_deleted_is_no_damage
     for _ in range(20):
         logs.append(log, bytes(100))
     await logs.flush(log, disk)
-    log.advance_log_start(20)
-    assert log.delete_old_segments(now_ms=0, high_watermark=20)
+    log.cleanup.advance_log_start(20)
+    assert log.cleanup.delete_old_segments(now_ms=0, high_watermark=20)
     log.close()
     log = await logs.open(disk, clean=True, recovery_point=20, log_start_offset=20, **SMALL)
     assert (log.corruption, log.log_start_offset, log.log_end_offset) == (None, 20, 20)
@@ -268,11 +268,11 @@ async def test_records_are_readable_after_a_crash_has_lost_the_log_start_that_tr
     log = await logs.open(disk, **SMALL)
     batches = [logs.append(log, bytes(150), epoch=at // 4) for at in range(20)]
     expected = log.epochs.entries()
-    log.advance_log_start(13)
+    log.cleanup.advance_log_start(13)
     await logs.flush(log, disk)
     disk.crash()
     log = await logs.open(disk, recovery_point=20, **SMALL)
-    assert (await log.read_cold(0, max_bytes=1, end=20)).records == batches[0]
+    assert (await log.reads.read_cold(0, max_bytes=1, end=20)).records == batches[0]
     assert log.epochs.entries() == expected
 
 
@@ -285,7 +285,7 @@ async def test_an_idle_log_waits_for_no_device_when_it_is_closed_or_opened(logs,
     for name in ("write_atomic", "sync_dir", "sync", "sync_names"):
         monkeypatch.setattr(disk, name, lambda *_, name=name: waits.append(name))
     for epoch in (1, 2):
-        log.begin_epoch(epoch)
+        log.appender.begin_epoch(epoch)
         assert log.is_saved
         log.close()
         log = await logs.open(disk, clean=True, recovery_point=1, **SMALL)
@@ -331,18 +331,18 @@ async def _crash_often(logs, random):
                 case "checkpoint":
                     checkpoint = log.recovery_point
                     start = log.log_start_offset
-                    log.recovery_point_saved()
+                    log.truncation.recovery_point_saved()
                 case "cut":
                     cut = random.randint((log.log_start_offset + log.log_end_offset) // 2, log.log_end_offset)
-                    log.truncate_to(cut)
+                    log.truncation.truncate_to(cut)
                     written = {offset: batch for offset, batch in written.items() if offset < cut}
                     epoch += 1
                 case "epoch":
                     epoch += 1
                 case "retain":
-                    log.delete_old_segments(now_ms=1_000, high_watermark=log.flushed_offset)
+                    log.cleanup.delete_old_segments(now_ms=1_000, high_watermark=log.flushed_offset)
                 case "begin" if random.random() < 0.3:
-                    log.truncate_fully_and_start_at(log.log_end_offset + random.randint(0, 5))
+                    log.truncation.truncate_fully_and_start_at(log.log_end_offset + random.randint(0, 5))
                     written.clear()
                     epoch += 1
                 case "stop":
@@ -372,7 +372,7 @@ async def _crash_often(logs, random):
             header = read_header(batch)
             epoch = max(epoch, header.partition_leader_epoch)
             assert log.epochs.epoch_at(offset) == header.partition_leader_epoch
-            again = log.read(offset, max_bytes=1, end=log.log_end_offset)
+            again = log.reads.read(offset, max_bytes=1, end=log.log_end_offset)
             assert again is None or again.records == batch
 
 

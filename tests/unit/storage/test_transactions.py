@@ -36,7 +36,7 @@ class Writer:
         producer_id = random.randrange(4)
         entry = log.producers.entries.get(producer_id)
         if random.random() < 0.3:
-            log.append_marker(
+            log.appender.append_marker(
                 Marker(random.random() < 0.5, 1),
                 producer_id=producer_id,
                 producer_epoch=0,
@@ -50,7 +50,7 @@ class Writer:
         )
         set_attributes(batch, 0, TRANSACTIONAL)
         log.producers.allow(producer_id, 0)
-        log.append_as_leader(memoryview(batch), leader_epoch=0, now_ms=1_000)
+        log.appender.append_produced(memoryview(batch), leader_epoch=0, now_ms=1_000)
 
 
 async def sync(disk, log) -> None:
@@ -82,7 +82,7 @@ async def test_it_is_what_the_batches_say(logs, disk, seed: int) -> None:
             writer.step()
         turn = random.randrange(4)
         if turn == 0:
-            log.truncate_to(random.randrange(log.log_end_offset // 2, log.log_end_offset + 1))
+            log.truncation.truncate_to(random.randrange(log.log_end_offset // 2, log.log_end_offset + 1))
         elif turn == 1:
             await sync(disk, log)
             log.close()

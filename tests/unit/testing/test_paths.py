@@ -23,7 +23,7 @@ pytestmark = pytest.mark.skipif(not produce_shortcut.is_available(), reason="pla
 @pytest.fixture(autouse=True)
 def ways(monkeypatch):
     """How many Produce requests of clients took each way."""
-    counts, dispatch, show = Counter(), Dispatch.__call__, produce_shortcut._show
+    counts, dispatch, show = Counter(), Dispatch.__call__, Interceptor.appended
 
     def dispatched(self, context, request):
         counts["dispatch"] += isinstance(request, Produce)
@@ -34,7 +34,7 @@ def ways(monkeypatch):
         show(*arguments)
 
     monkeypatch.setattr(Dispatch, "__call__", dispatched)
-    monkeypatch.setattr(produce_shortcut, "_show", shown)
+    monkeypatch.setattr(Interceptor, "appended", shown)
     return counts
 
 

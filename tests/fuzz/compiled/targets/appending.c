@@ -1,9 +1,15 @@
 /* Batches from a producer or a leader. appending.py describes the input. */
 
 #include "../inputs.h"
-#include "compiled/append/_appending.h"
+#include "compiled/append/_sequences.h"
 
 enum { HEAD_BYTES = 3, OFFSET = 10, EPOCH = 3 };
+
+static int is_storable(const uint8_t *batch, int64_t size, const Limits *limits, int64_t *fields)
+{
+    return is_one_produced(batch, size, limits, fields) && !(fields[ATTRIBUTES] & CODEC_MASK) &&
+           check_ordinary(batch, size, NULL, 0, -1, limits) == 0;
+}
 
 /* A batch that a leader stores, its followers accept. With one flipped bit that the checksum covers, neither does. */
 static void check_produced(const uint8_t *sent, size_t size, const Limits *limits, size_t chosen)
@@ -17,7 +23,9 @@ static void check_produced(const uint8_t *sent, size_t size, const Limits *limit
         stamp(batch, OFFSET, EPOCH);
         REQUIRE(continues_log(batch, (int64_t)size, &follower) && follower.next_offset == OFFSET + fields[COUNT]);
         batch[16 + chosen % (size - 16)] ^= 1 << chosen % 8;
-        REQUIRE(!is_storable(batch, (int64_t)size, limits, fields) && !continues_log(batch, (int64_t)size, &other));
+        REQUIRE(!continues_log(batch, (int64_t)size, &other));
+        stamp(batch, 0, EPOCH);
+        REQUIRE(!is_storable(batch, (int64_t)size, limits, fields));
     }
     free(batch);
 }

@@ -1,6 +1,6 @@
 """Appends to a leader's log and to a follower's. Logs with and without compiled code must end in the same state.
 
-An input has a byte of flags, two bytes that choose a bit or a row, and the batches.
+An input has a byte of flags, two bytes that choose a bit, and the batches.
 """
 
 from __future__ import annotations
@@ -8,10 +8,8 @@ from __future__ import annotations
 import asyncio
 from contextvars import copy_context
 from functools import cache
-from types import SimpleNamespace
 
 from raftkafka.compiled import COMPILED
-from raftkafka.compiled.append import _appending
 from raftkafka.model.errors import ApiError
 from raftkafka.record.markers import Marker
 from raftkafka.record.produced import check_produced
@@ -19,7 +17,7 @@ from tests.fuzz.compiled.inputs import FITS_LENGTH, NOW_MS, exact, repaired
 from tests.odd_batches import LZ4, batch, record
 from tests.unit.storage.conftest import Logs
 
-MODULES = ("raftkafka.compiled.append._appending", "raftkafka.compiled.records._codec")
+MODULES = ("raftkafka.compiled.append._append", "raftkafka.compiled.records._codec")
 OFFSET, EPOCH, PRODUCER, TRANSACTIONAL = 10, 3, 5, 0x10
 _COMPACTS, _RECENT, _FOLLOWS, _IS_CHECKED, _IN_TRANSACTION = 4, 8, 16, 32, 64
 
@@ -27,7 +25,14 @@ _COMPACTS, _RECENT, _FOLLOWS, _IS_CHECKED, _IN_TRANSACTION = 4, 8, 16, 32, 64
 def seeds():
     def stored(number, **odd):
         section = record(0, headers=[(b"h", b"x")]) + record(1, later_ms=number, value=bytes(40))
-        made = batch(section, 2, first_ms=NOW_MS, largest_ms=NOW_MS + number, base_offset=OFFSET + 2 * number, **odd)
+        made = batch(
+            section,
+            2,
+            first_ms=NOW_MS,
+            largest_ms=NOW_MS + number,
+            base_offset=(OFFSET + 2 * number) * (role == _FOLLOWS),
+            **odd,
+        )
         return made[:12] + EPOCH.to_bytes(4) + made[16:]
 
     def sequence(count, **odd):
@@ -46,7 +51,6 @@ def check(content):
     flags, batches = content[0], repaired(content[3:], content[0])
     in_python, compiled = (copy_context().run(_history, flags, batches, is_compiled=each) for each in (False, True))
     assert compiled == in_python
-    _check_plain_rows(_split(batches), heavy_bytes=int.from_bytes(content[1:3]))
 
 
 @cache
@@ -63,8 +67,8 @@ def _history(flags, batches, *, is_compiled):
     )
     log = _loop().run_until_complete(Logs().open(Logs().disk(), now_ms=NOW_MS, **config))
     marker = Marker(commits=True, coordinator_epoch=1)
-    for _ in range(2):  # the compiled append takes over from a segment's third batch
-        log.append_marker(marker, producer_id=PRODUCER, producer_epoch=0, leader_epoch=EPOCH, now_ms=NOW_MS)
+    for _ in range(2):  # the compiled append takes over from a segment's second batch
+        log.appender.append_marker(marker, producer_id=PRODUCER, producer_epoch=0, leader_epoch=EPOCH, now_ms=NOW_MS)
     if flags & _IN_TRANSACTION:
         log.producers.allow(PRODUCER, 0)
     results = [_append(log, flags, each) for each in ([batches] if flags & _FOLLOWS else _split(batches))]
@@ -97,7 +101,7 @@ def _append(log, flags, sent):
             if flags & _FOLLOWS:
                 return log.append_as_follower(view, now_ms=NOW_MS)
             with check_produced(view, log.config, NOW_MS)[0][:] if flags & _IS_CHECKED else view[:] as records:
-                return log.append_as_leader(records, EPOCH, NOW_MS, bool(flags & _IS_CHECKED)), bytes(records)
+                return log.appender.append_produced(records, EPOCH, NOW_MS, bool(flags & _IS_CHECKED)), bytes(records)
         except ApiError as error:
             return str(error)
 
@@ -110,11 +114,3 @@ def _split(batches):
         parts.append(batches[:size])
         batches = batches[size:]
     return parts
-
-
-def _check_plain_rows(parts, *, heavy_bytes):
-    rows = tuple(SimpleNamespace(records=each) for each in parts)
-    for each in parts[: _appending.plain_rows(rows, ~TRANSACTIONAL, heavy_bytes)]:
-        assert 61 <= len(each) == 12 + int.from_bytes(each[8:12]) < heavy_bytes
-        assert each[:8] == bytes(8)
-        assert each[21:23] in (b"\0\0", bytes([0, TRANSACTIONAL]))

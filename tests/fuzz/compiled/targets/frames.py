@@ -16,11 +16,11 @@ from raftkafka.model.settings.values import FlushPolicy
 from raftkafka.record.build import encode_records
 from tests.fuzz.compiled.inputs import FITS_LENGTH, KEEPS_CHECKSUMS, exact
 from tests.unit.broker.partitions.test_rows import Node, lead
-from tests.unit.listeners.test_plain_frames import Client, frame, plain
+from tests.unit.listeners.test_plain_frames import Client, frame, in_transaction, plain
 from tests.unit.storage.conftest import Logs
-from tests.unit.storage.test_kernels import NOW_MS
+from tests.unit.storage.test_kernels import NOW_MS, compressed
 
-MODULES = ("raftkafka.compiled.append._frames",)
+MODULES = ("raftkafka.compiled.append._append",)
 _SYNCS, _IS_REPLICATED = 4, 8
 _RING_BYTES = 1 << 16
 
@@ -34,6 +34,12 @@ def seeds():
         flags = version % 4 * _SYNCS
         yield bytes([flags | FITS_LENGTH]) + frame(plain(0), plain(1, 2), version=version)
         yield bytes([flags]) + b"".join(frame(numbered(at), version=version, acks=at - 1) for at in range(3))
+        yield bytes([flags]) + frame(
+            [(at, compressed(each, 1 + (at + version) % 4)) for at, each in plain(0, 1)], version=version
+        )
+        yield bytes([flags]) + b"".join(
+            frame([in_transaction(0, at)], version=version, transactional_id="billing") for at in range(2)
+        )
 
 
 def check(content):
@@ -59,6 +65,7 @@ async def _history(flags, frames, takes_frames):
     node = Node(FlushPolicy.GROUP if flags & _SYNCS else FlushPolicy.OS, Logs().disk(), "")
     for _ in range(3):
         await node.add({})
+    node.partitions[0].log.producers.allow(7, 0)
     if flags & _IS_REPLICATED:
         lead(node.partitions[1], replicas=(1, 2), isr=(1, 2))
     for _ in range(2):
@@ -67,7 +74,7 @@ async def _history(flags, frames, takes_frames):
     # The receive buffer is a mapping, in which AddressSanitizer would notice no access beyond a frame or its end.
     if takes_frames:
         exchange, taking = client.connection._exchange, client.connection._exchange._plain
-        exchange._plain = SimpleNamespace(is_plain=_on_copy(taking.is_plain), take=_on_copy(taking.take))
+        exchange._plain = SimpleNamespace(READY=taking.READY, take=_on_copy(taking.take))
     await client.send(frames)
     state = repr(client.state())
     for each in node.partitions:

@@ -31,7 +31,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *input, size_t size)
     ptrdiff_t room_size = (ptrdiff_t)number_at(input + 1, 2) % 4096;
     uint8_t *room = malloc((size_t)room_size);
     Limits limits = {1 << 20, 1700000000000, INT64_MAX, 3600000, input[0] >> 2 & 1};
-    ptrdiff_t accepted = ordinary_packed(batch, (ptrdiff_t)size, room, room_size, -1, &limits);
+    ptrdiff_t accepted = check_ordinary(batch, (ptrdiff_t)size, room, room_size, -1, &limits);
 
     REQUIRE(accepted >= UNFOLD_DECLINED && accepted <= room_size);
     REQUIRE(accepted < 0 || (whole_batch(batch, size) == size && has_checksum(batch, size)));
@@ -39,7 +39,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *input, size_t size)
         const uint8_t *at = batch + HEADER_BYTES, *end = batch + size;
         int codec = batch[22] & CODEC_MASK;
         ptrdiff_t unfolded = unfold_section(codec, at, end, large_room, large_room + LARGE_ROOM_BYTES);
-        REQUIRE(accepted < 0 || accepted == unfolded);
+        REQUIRE(accepted < 0 || accepted == (codec ? unfolded : 0));
         require_same(codec, at, end, unfolded, room_size);
         if (unfolded > 0) {
             require_same(codec, at, end, unfolded, unfolded);

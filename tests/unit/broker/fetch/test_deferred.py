@@ -55,7 +55,7 @@ async def filled(world, name, *replicas, batches=6, size=3_000):
 
 
 def stored(partition, offset=0, end=6):
-    return bytes(partition.log.read(offset, max_bytes=1 << 20, end=end).records)
+    return bytes(partition.log.reads.read(offset, max_bytes=1 << 20, end=end).records)
 
 
 def plain():
@@ -120,7 +120,7 @@ async def test_records_are_dropped_if_the_log_was_truncated_after_the_read(world
 
     def lose_leadership():
         shared.follow(replace(shared.state, leader=NodeId(2), leader_epoch=LeaderEpoch(shared.leader_epoch + 1)))
-        shared.log.truncate_to(1)
+        shared.log.truncation.truncate_to(1)
 
     threads.meanwhile = lose_leadership
     [response] = (await world.ask(shared, 0, context=plain(), **follower)).partitions
@@ -131,7 +131,7 @@ async def test_records_are_dropped_if_the_log_was_truncated_after_the_read(world
 async def test_records_are_served_if_only_the_segments_have_changed(world, threads, change):
     orders = await filled(world, "orders", 1)
     whole, log = stored(orders), orders.log
-    threads.meanwhile = log._segments.active.close if change == "unloaded" else log._reader.forget
+    threads.meanwhile = log._segments.active.close if change == "unloaded" else log.reads._reader.forget
     [response] = (await world.ask(orders, 0, context=plain())).partitions
     assert (bytes(response.records), threads.calls) == (whole, 1 if change == "unloaded" else 2)
 

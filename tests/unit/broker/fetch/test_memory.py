@@ -70,7 +70,7 @@ def fill(world, partition) -> list[Client]:
 @pytest.mark.parametrize("cold", [False, True])
 async def test_every_consumer_is_served_in_turn_within_the_budget(world, backlog, monkeypatch, cold):
     if cold:
-        monkeypatch.setattr(backlog.log, "plan_read", lambda *args, **kwargs: None)
+        monkeypatch.setattr(backlog.log.reads, "plan_read", lambda *args, **kwargs: None)
     clients = [Client(world, backlog).ask() for _ in range(30)]
     sizes = []
     for client in [*clients, *clients]:
@@ -91,7 +91,7 @@ async def test_every_consumer_is_served_in_turn_within_the_budget(world, backlog
 async def test_a_batch_larger_than_the_budget_is_served_one_at_a_time(world, backlog, monkeypatch, cold):
     await world.send(backlog, records=world.batch(bytes(2 * SHARE)))
     if cold:
-        monkeypatch.setattr(backlog.log, "plan_read", lambda *args, **kwargs: None)
+        monkeypatch.setattr(backlog.log.reads, "plan_read", lambda *args, **kwargs: None)
     clients = [Client(world, backlog).ask(BATCHES) for _ in range(3)]
     for _ in range(6):
         await asyncio.sleep(0.05)

@@ -29,6 +29,6 @@ async def test_aborted_records_are_not_served_after_their_segment_is_deleted(wor
     reading = world.ask(partition, 0, isolation_level=READ_COMMITTED)
     await asyncio.sleep(0)
     partition.delete_records_before(3)
-    log.delete_old_segments(now_ms=1_000, high_watermark=4)
+    log.cleanup.delete_old_segments(now_ms=1_000, high_watermark=4)
     [late] = (await reading).partitions
     assert (len(late.records), late.aborted_transactions, late.error_code) == (0, (), ErrorCode.OFFSET_OUT_OF_RANGE)

@@ -110,7 +110,7 @@ async def test_a_log_start_that_moved_is_news(world, topics, follower):
     await world.until(lambda: topics[2].log.flushed_offset == 1)
     follower.ask(follower.row(topics[2], 1, last_fetched_epoch=0))
     follower.ask()
-    topics[2].log.advance_log_start(1)
+    topics[2].log.cleanup.advance_log_start(1)
     await asyncio.sleep(1)
     (news,) = follower.ask().partitions
     assert news.log_start_offset == 1

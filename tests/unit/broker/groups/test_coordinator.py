@@ -142,7 +142,7 @@ class Broker:
 
     def logged(self) -> list[OffsetRecord | GroupRecord]:
         log = self.partition.log
-        raw = bytes(log.read(log.log_start_offset, max_bytes=1 << 20, end=log.log_end_offset).records)
+        raw = bytes(log.reads.read(log.log_start_offset, max_bytes=1 << 20, end=log.log_end_offset).records)
         return [
             decode(key, value) for position, _ in iter_headers(raw) for _, key, value in decode_pairs(raw, position)
         ]
@@ -331,7 +331,7 @@ async def test_damage_found_while_groups_are_read_takes_the_replica_offline(worl
     def damaged(*args, **kwargs):
         raise error
 
-    monkeypatch.setattr(pair.partition.log, "read", damaged)
+    monkeypatch.setattr(pair.partition.log.reads, "read", damaged)
     pair.take_over()
     await world.until(lambda: pair.partition.offline is error)
     assert pair.fetch().error_code is E.NOT_COORDINATOR

@@ -219,7 +219,7 @@ async def test_a_follower_of_another_epoch_acknowledges_nothing(world, shared):
 
 async def test_what_is_not_in_the_page_cache_is_read_off_the_loop(world, orders, monkeypatch):
     await world.send(orders)
-    monkeypatch.setattr(orders.log, "plan_read", lambda *args, **kwargs: None)
+    monkeypatch.setattr(orders.log.reads, "plan_read", lambda *args, **kwargs: None)
     answer = world.ask(orders, 0)
     assert asyncio.isfuture(answer)
     assert len(only(await answer).records) > 0
@@ -237,7 +237,7 @@ async def test_librdkafka_is_paced_from_its_pause_until_it_has_caught_up(
     for _ in range(6):
         await world.send(orders)
     if cold:
-        monkeypatch.setattr(orders.log, "plan_read", lambda *args, **kwargs: None)
+        monkeypatch.setattr(orders.log.reads, "plan_read", lambda *args, **kwargs: None)
     counted = []
     monkeypatch.setattr(world.fetch._probe, "fetch_paced", counted.append)
     context = RequestContext(listener="PLAINTEXT", client_address="test", kafka_version=16, software=(software, "1"))
@@ -255,7 +255,7 @@ async def test_librdkafka_is_paced_from_its_pause_until_it_has_caught_up(
 
 async def test_a_woken_fetch_may_be_cold_too(world, orders, monkeypatch):
     waiting = world.ask(orders, 0, max_wait_ms=10_000)
-    monkeypatch.setattr(orders.log, "plan_read", lambda *args, **kwargs: None)
+    monkeypatch.setattr(orders.log.reads, "plan_read", lambda *args, **kwargs: None)
     await world.send(orders)
     assert len(only(await waiting).records) > 0
 
@@ -263,7 +263,7 @@ async def test_a_woken_fetch_may_be_cold_too(world, orders, monkeypatch):
 @pytest.mark.parametrize("follower", [None, 2])
 async def test_what_was_read_while_the_leadership_went_is_not_served(world, shared, monkeypatch, follower):
     world.send(shared, acks=1)
-    monkeypatch.setattr(shared.log, "plan_read", lambda *args, **kwargs: None)
+    monkeypatch.setattr(shared.log.reads, "plan_read", lambda *args, **kwargs: None)
     answer = world.ask(shared, 0, **({} if follower is None else {"follower": follower}))
     if follower is None:
         assert not asyncio.isfuture(answer)  # nothing is committed
@@ -288,8 +288,8 @@ async def test_damaged_bytes_are_not_served(world, orders, monkeypatch, error, c
     async def damaged_cold(*args, **kwargs):
         raise error
 
-    monkeypatch.setattr(orders.log, "plan_read", (lambda *args, **kwargs: None) if cold else damaged)
-    monkeypatch.setattr(orders.log, "read_cold", damaged_cold)
+    monkeypatch.setattr(orders.log.reads, "plan_read", (lambda *args, **kwargs: None) if cold else damaged)
+    monkeypatch.setattr(orders.log.reads, "read_cold", damaged_cold)
     answer = world.ask(orders, 0)
     response = only(await answer if cold else answer)
     assert (response.error_code, bytes(response.records)) == (ErrorCode.KAFKA_STORAGE_ERROR, b"")
@@ -304,7 +304,7 @@ async def test_a_fault_in_a_woken_fetch_is_heard_by_who_waits(world, orders, mon
     def broken(*args, **kwargs):
         raise fault
 
-    monkeypatch.setattr(orders.log, "plan_read", broken)
+    monkeypatch.setattr(orders.log.reads, "plan_read", broken)
     await world.send(orders)
     with pytest.raises(InvariantViolationError) as raised:
         await waiting

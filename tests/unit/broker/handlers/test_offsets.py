@@ -89,7 +89,7 @@ async def test_damage_found_by_a_search_takes_the_replica_offline(world, shared,
     def damaged(*args, **kwargs):
         raise CorruptionError("bad bytes")
 
-    monkeypatch.setattr(shared.log, "offset_for_timestamp", damaged)
+    monkeypatch.setattr(shared.log.reads, "offset_for_timestamp", damaged)
     assert listed(world, shared, 5).error_code is ErrorCode.KAFKA_STORAGE_ERROR
     assert shared.offline is not None
 

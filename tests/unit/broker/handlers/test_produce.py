@@ -247,7 +247,7 @@ async def test_a_repeated_batch_gets_its_offset_and_appends_nothing(world, order
     (again,) = world.send(orders, records=numbered(0)).partitions
     assert (again.error_code, again.base_offset) == (ErrorCode.NONE, 1)
     assert orders.log.log_end_offset == 2
-    assert orders.counters.records_in == 2
+    assert orders.appender.records_in == 2
 
 
 async def test_a_repeated_batch_waits_for_the_commit_of_the_first(world, shared):

@@ -56,7 +56,7 @@ async def copying(world):
 
 async def test_batches_keep_their_offsets_and_a_cut_one_is_left_out(copying):
     await copying.take(batch(0, b"a", b"b"), batch(7, b"c"), batch(8, b"d")[:-1])
-    stored = await copying.log.read_cold(0, max_bytes=1 << 20, end=8)
+    stored = await copying.log.reads.read_cold(0, max_bytes=1 << 20, end=8)
     assert bytes(stored.records)[16:].endswith(batch(7, b"c")[16:])
     assert [(each.base_offset, each.partition_leader_epoch) for _, each in iter_headers(stored.records)] == [
         (0, 0),

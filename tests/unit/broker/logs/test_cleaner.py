@@ -66,7 +66,7 @@ async def test_retention_that_meets_a_compaction_follows_it(compacting, monkeypa
     log, in_slices = partition.log, LoopWorkers.in_slices
 
     def with_a_check(workers, work):
-        assert log.delete_old_segments(now_ms=1_000, high_watermark=partition.high_watermark) == 0
+        assert log.cleanup.delete_old_segments(now_ms=1_000, high_watermark=partition.high_watermark) == 0
         return in_slices(workers, work)
 
     monkeypatch.setattr(LoopWorkers, "in_slices", with_a_check)
@@ -80,7 +80,7 @@ async def test_the_cleaner_goes_on_when_the_keys_did_not_fit_into_one_pass(compa
     await fill(world, partition)
     settings = dataclasses.replace(world.live.log, cleaner_dedupe_buffer_bytes=1)
     await LogCleaner(logs=world.logs, settings=lambda: settings, clock=world.clock).clean_all()
-    assert partition.log.cleanable(high_watermark=partition.high_watermark, now_ms=1_000) is None
+    assert partition.log.cleanup.cleanable(high_watermark=partition.high_watermark, now_ms=1_000) is None
 
 
 async def test_many_logs_share_one_checkpoint_and_few_scans(compacting, monkeypatch):

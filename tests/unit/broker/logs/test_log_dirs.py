@@ -236,8 +236,8 @@ async def test_retention_of_a_damaged_log_costs_that_log_only(world, orders, mon
     def broken(**_):
         raise error
 
-    monkeypatch.setattr(orders.log, "delete_old_segments", broken)
-    monkeypatch.setattr(other.log, "delete_old_segments", lambda **_: looked_at.append(other) or 0)
+    monkeypatch.setattr(orders.log.cleanup, "delete_old_segments", broken)
+    monkeypatch.setattr(other.log.cleanup, "delete_old_segments", lambda **_: looked_at.append(other) or 0)
     await world.logs.delete_old_segments()
     await world.logs.save_log_starts([orders, other])
     assert orders.offline is error
@@ -531,7 +531,7 @@ async def test_a_log_that_was_moved_to_another_directory_keeps_its_checkpoints(t
     world, moved, _ = two
     for _ in range(3):
         await world.send(moved)
-    moved.log.advance_log_start(2)
+    moved.log.cleanup.advance_log_start(2)
     await stop(world)
     (tmp_path / "a" / "first-0").rename(tmp_path / "b" / "first-0")
     await start(world)

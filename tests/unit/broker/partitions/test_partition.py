@@ -188,7 +188,7 @@ async def test_a_full_disk_refuses_the_append_and_nothing_else(world, three, mon
         raise DiskFullError("no space")
 
     with monkeypatch.context() as patched:
-        patched.setattr(three.log, "append_as_leader", full)
+        patched.setattr(type(three.appender), "append_produced", full)
         with pytest.raises(ApiError) as refused:
             append(world, three)
     assert refused.value.code is ErrorCode.KAFKA_STORAGE_ERROR
@@ -200,7 +200,7 @@ async def test_a_failing_disk_takes_the_partition_offline(world, three, monkeypa
     def failing(*args, **kwargs):
         raise StorageError("EIO")
 
-    monkeypatch.setattr(three.log, "append_as_leader", failing)
+    monkeypatch.setattr(type(three.appender), "append_produced", failing)
     with pytest.raises(ApiError):
         append(world, three)
     assert three.offline is not None
@@ -224,7 +224,7 @@ async def test_a_followers_watermark_reaches_its_log_end_and_never_goes_back(wor
 
 async def test_a_log_that_begins_anew_takes_its_watermark_along(world, three):
     world.set_leader(three.topic_partition, 2)
-    three.log.truncate_fully_and_start_at(100)
+    three.log.truncation.truncate_fully_and_start_at(100)
     three.truncated()
     assert three.high_watermark == 100
 
@@ -278,7 +278,7 @@ async def test_on_a_full_disk_a_leader_steps_back_for_others_in_sync_and_stays_o
 
     assert world.reconciler.offline() == ()
     with monkeypatch.context() as full:
-        full.setattr(three.log, "append_as_leader", refuse)
+        full.setattr(type(three.appender), "append_produced", refuse)
         with pytest.raises(ApiError) as refused:
             append(world, three)
         assert refused.value.code is ErrorCode.KAFKA_STORAGE_ERROR

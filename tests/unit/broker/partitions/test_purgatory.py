@@ -56,7 +56,7 @@ class Heard:
     ],
 )
 def test_followers_hear_of_the_log_end_and_consumers_of_the_watermark(news, heard):
-    waiters = FetchWaiters()
+    waiters = FetchWaiters({}, {})
     both = [Heard(), Heard()]
     waiters.join(both[0], follower=True)
     waiters.join(both[1], follower=False)

@@ -304,7 +304,7 @@ async def test_an_epoch_that_goes_back_stops_that_partition_only(world, logs):
     partition = await world.leading("mine", 1, 2)
     other = await world.leading("other", 1)
     world.set_leader(partition.topic_partition, 2)
-    partition.log.begin_epoch(9)
+    partition.log.appender.begin_epoch(9)
     world.set_leader(partition.topic_partition, 1)
     assert partition.offline is not None
     assert other.is_leader

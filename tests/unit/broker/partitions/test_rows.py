@@ -1,11 +1,10 @@
-"""Produce with the compiled loop over rows does exactly what it does in Python, whatever happens between two requests."""
+"""Produce with the compiled appender does exactly what it does in Python, whatever happens between two requests."""
 
 import asyncio
 import contextvars
 import os
 import resource
-import sys
-from contextlib import ExitStack, asynccontextmanager, chdir, contextmanager, suppress
+from contextlib import ExitStack, asynccontextmanager, chdir, contextmanager
 from dataclasses import replace
 from pathlib import Path
 from random import Random
@@ -21,7 +20,7 @@ from raftkafka.adapters.disk.os_disk import OsDisk
 from raftkafka.broker.handlers.produce import ProduceHandler
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.partitions.replicas import ReplicaTable
-from raftkafka.broker.produce.rows import FASTEST, IN_PYTHON, LARGE_BYTES, CheckedPartition
+from raftkafka.broker.produce.checked_rows import CheckedPartition
 from raftkafka.compiled import COMPILED
 from raftkafka.metadata.image import PartitionState
 from raftkafka.model.api.produce import Produce, ProducePartition
@@ -33,13 +32,15 @@ from raftkafka.model.slices import PAUSE
 from raftkafka.model.topics import OFFSETS_TOPIC
 from raftkafka.record.build import encode_values
 from raftkafka.record.produced import check_produced
-from raftkafka.storage.append.tail import TailMemory
+from raftkafka.replica.append_state import IS_COMPILED
+from raftkafka.replica.uncommitted import Backlog
+from raftkafka.storage.append.appender import Appender
 from tests.example_counts import examples
 from tests.unit.storage.conftest import Logs
 from tests.unit.storage.test_kernels import CONFIGS, NOW_MS, damage, random_batch
 from tests.unit.storage.test_kernels import state as state_of_log
 
-pytestmark = pytest.mark.skipif(FASTEST is IN_PYTHON, reason="no compiler was there")
+pytestmark = pytest.mark.skipif(not IS_COMPILED, reason="no compiler was there")
 
 TOPIC_ID = Logs.KEY.topic_id
 NOT_LEADER, STORAGE_ERROR = ErrorCode.NOT_LEADER_OR_FOLLOWER, ErrorCode.KAFKA_STORAGE_ERROR
@@ -66,7 +67,7 @@ class Node:
 
     def __init__(self, policy, disk=None, directory="."):
         self.policy, self.directory = policy, directory
-        self.replicas, self.tails, self.disk = ReplicaTable(), TailMemory(), disk or UnsyncedDisk()
+        self.replicas, self.backlog, self.disk = ReplicaTable(), Backlog(), disk or UnsyncedDisk()
         self.partitions, self.watchers, self.answers, self.to_flush = [], [], [], {}
         self.has_lease, self.cleanups = True, ExitStack()
         self.handler = ProduceHandler(
@@ -93,7 +94,7 @@ class Node:
             went_offline=lambda: None,
             device_failed=lambda *_: None,
             space=Mock(refusal=None),
-            tail_memory=self.tails,
+            backlog=self.backlog,
         )
         partition.space.refusal = None
         self.partitions.append(partition)
@@ -115,7 +116,7 @@ class Node:
     def state(self):
         answers = [each.done() and each.result() if asyncio.isfuture(each) else each for each in self.answers]
         watchers = [each.heard for each in self.watchers]
-        return answers, watchers, [*self.to_flush], self.tails.free_bytes, [*map(state_of, self.partitions)]
+        return answers, watchers, [*self.to_flush], self.backlog.appends, [*map(state_of, self.partitions)]
 
 
 _ALONE = {"index": 0, "replicas": (1,), "isr": (1,), "leader": 1}
@@ -129,7 +130,7 @@ async def running(count, policy=FlushPolicy.OS, *, is_compiled=True, **config):
     with TemporaryDirectory() as directory, chdir(directory):
         for _ in range(count):
             await node.add(config)
-        for _ in range(2):  # a segment has room from its third batch on
+        for _ in range(2):
             node.produce(node.plain_rows())
         try:
             yield node
@@ -158,10 +159,15 @@ def state_of(partition):
     leader, log = partition.leader, partition.log
     return (
         state_of_log(log),
-        (partition.counters, partition.high_watermark, len(partition.waiting_commits), len(partition.waiting_fetches)),
-        leader and (leader.log_end_offset, leader.counted_offset),
-        log.tail and (log.tail._starts, log.tail._appends),
-        (type(partition.offline), type(log.offline), log.wants_sync, log._segments.active.file.size),
+        (
+            log.appender.bytes_in,
+            log.appender.records_in,
+            partition.high_watermark,
+            len(partition.waiting_commits),
+            len(partition.waiting_fetches),
+        ),
+        leader and (log.appender.replicated_offset, log.flushed_offset),
+        (type(partition.offline), type(log.offline), log.appender.wants_sync, log._segments.active.file.size),
     )
 
 
@@ -252,25 +258,27 @@ async def test_plain_rows_need_no_append_in_python(policy, replicas, monkeypatch
     async with running(70, policy) as node:
         for each in node.partitions:
             lead(each, replicas=replicas, isr=replicas)
-        monkeypatch.delattr(Partition, "append")
-        answer = node.produce(node.plain_rows() + node.plain_rows()[-1:] * 2, acks=-1)
-        assert [each.log.log_end_offset for each in node.partitions] == [3] * 69 + [5]
+        node.produce(node.plain_rows())
+        monkeypatch.delattr(Appender, "_store")
+        answer = node.produce(node.plain_rows() + node.plain_rows()[-1:], acks=-1)
+        assert [each.log.log_end_offset for each in node.partitions] == [4] * 69 + [5]
         assert asyncio.isfuture(answer) == (policy is FlushPolicy.GROUP or len(replicas) > 1)
 
 
 async def test_a_log_that_wants_a_sync_gets_it_under_any_policy():
     async with running(3) as node:
-        node.partitions[1].log.wants_sync = True
+        node.partitions[1].log.appender.wants_sync = True
         node.produce(node.plain_rows())
         assert [*node.to_flush] == [1]
 
 
 def _damage_log(node, partition):
-    partition.log.corruption = CorruptionError("damaged")
+    partition.appender.corruption = CorruptionError("damaged")
 
 
 def _make_internal(node, partition):
-    partition.topic, partition.is_read_only = OFFSETS_TOPIC, True
+    partition.topic = OFFSETS_TOPIC
+    partition.appender.read_only = partition._read_only()
 
 
 REFUSALS = {
@@ -300,7 +308,7 @@ async def test_a_change_during_a_pause_refuses_the_next_row_of_the_partition(nam
     cause, code = REFUSALS[name]
     async with running(1) as node:
         [partition], taken = node.partitions, []
-        rows = [replace(node.plain_rows()[0], leader_epoch=partition.leader_epoch) for _ in range(70)]
+        rows = [replace(node.plain_rows()[0], leader_epoch=partition.leader_epoch) for _ in range(7)]
 
         def at_mark():
             if not taken:
@@ -310,9 +318,9 @@ async def test_a_change_during_a_pause_refuses_the_next_row_of_the_partition(nam
         context = contextvars.copy_context()
         context.run(PAUSE.set, at_mark)
         answer = context.run(node.produce, rows, -1)
-        assert taken == [64]
-        assert [each.error_code for each in answer.partitions] == [ErrorCode.NONE] * 64 + [code] * 6
-        assert partition.log.log_end_offset == 66
+        assert taken == [1]
+        assert [each.error_code for each in answer.partitions] == [ErrorCode.NONE] + [code] * 6
+        assert partition.log.log_end_offset == 3
 
 
 @pytest.mark.parametrize("written_bytes", [0, 10])
@@ -331,29 +339,3 @@ async def test_a_failed_write_refuses_only_its_row(written_bytes):
         assert state_of_log(failing.log) == before
         for each in node.partitions:
             assert os.path.getsize(each.log._segments.active.path) == each.log.size_bytes
-
-
-async def test_one_call_takes_about_a_megabyte_and_no_large_row():
-    async with running(20) as node:
-        for value_bytes, taken in ((100_000, 11), (LARGE_BYTES, 0)):
-            responses = []
-            node.replicas.append_plain(tuple(node.plain_rows(bytes(value_bytes))), responses, [], NOW_MS)
-            assert len(responses) == taken
-
-
-async def test_no_reference_is_kept_or_lost():
-    async with running(40) as node:
-        node.partitions[7].follow(next_state(node.partitions[7]))
-        lead(node.partitions[9], replicas=(1, 2), isr=(1, 2))
-        batch = encode_values([b"v"], timestamp_ms=NOW_MS)
-        rows = (*[row(at, batch) for at in (*range(40), 39, 99, 0)], SimpleNamespace(topic_id=TOPIC_ID, partition=1))
-        parts = [(each, each.log, each.log.producers, each.log._segments.active) for each in node.partitions]
-        counted = [*rows, *[each.records for each in rows[:-1]], *[each for some in parts for each in some]]
-        before = [*map(sys.getrefcount, counted)]
-        for start in range(len(rows)):
-            with suppress(AttributeError):
-                node.replicas.append_plain(rows, [None] * start, [], NOW_MS)
-            assert node.replicas.leads_all(rows[start:]) == (start > 41)
-        assert [*map(sys.getrefcount, counted)] == before
-        for each in rows[:-1]:
-            each.records.release()  # it raises while a buffer is exported

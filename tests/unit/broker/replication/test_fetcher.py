@@ -469,7 +469,7 @@ async def test_every_sync_and_every_log_start_is_reported_in_a_session(world, le
     world.disk.gate.set()
     await world.until(lambda: row().flushed_offset == 1, timeout_s=0.1)
     orders.set_follower_watermark(1)
-    orders.log.advance_log_start(1)
+    orders.log.cleanup.advance_log_start(1)
     await world.until(lambda: row().log_start_offset == 1, timeout_s=2)
 
 

@@ -81,7 +81,7 @@ async def test_busy_producers_share_each_round(cluster):
     assert cluster.latencies_s[-10:] == pytest.approx([ROUND_S] * 10, abs=THINKING_S / 2)
 
 
-@pytest.mark.parametrize(("limit", "value"), [("UNCOMMITTED_MAX_BYTES", 500), ("ROUND_MIN_S", 2 * ROUND_S)])
+@pytest.mark.parametrize(("limit", "value"), [("UNCOMMITTED_MAX_BYTES", 200), ("ROUND_MIN_S", 2 * ROUND_S)])
 async def test_large_or_short_rounds_do_not_wait(cluster, monkeypatch, limit, value):
     monkeypatch.setattr(gathering, limit, value)
     await cluster.run_busy_producers(10)

@@ -25,7 +25,7 @@ def follower(world, orders) -> Asker:
 
 
 def stored(partition, offset: int, end: int) -> bytes:
-    return bytes(partition.log.read(offset, max_bytes=1 << 20, end=end).records)
+    return bytes(partition.log.reads.read(offset, max_bytes=1 << 20, end=end).records)
 
 
 async def test_new_appends_are_served_with_the_watermark(world, orders, follower):

@@ -43,7 +43,7 @@ async def dispatch(world) -> Dispatch:
         shares=SimpleNamespace(table=None, sessions=None, descriptions=None),
         fetch_memory=None,
         copiers=None,
-        verifier=SimpleNamespace(),
+        verifier=SimpleNamespace(queued={}),
         producer_ids=SimpleNamespace(),
         throttles=SimpleNamespace(leader=None),
         broker_epoch=lambda: world.epoch(1),

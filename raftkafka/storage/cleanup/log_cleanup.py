@@ -1,4 +1,4 @@
-"""Removes old records from a log by retention and compaction, as a part of `log.Log`.
+"""Removes old records from a log by retention and compaction.
 
 Layer 2. Invariant: the log start never goes back (I13).
 """
@@ -6,28 +6,48 @@ Layer 2. Invariant: the log start never goes back (I13).
 from __future__ import annotations
 
 from contextlib import suppress
-from functools import partial
 
 from raftkafka.model.errors import ApiError, DiskFullError
 from raftkafka.model.ids import Offset, TimestampMs
+from raftkafka.storage.append.appender import Appender
 from raftkafka.storage.cleanup import retention
 from raftkafka.storage.cleanup.cleanable import Cleanable
 from raftkafka.storage.cleanup.cleaning_reader import Workers
-from raftkafka.storage.cleanup.compaction import Cleaned
-from raftkafka.storage.log_reads import LogChangedError, LogReads
+from raftkafka.storage.cleanup.compaction import Cleaned, Compactor
+from raftkafka.storage.epoch_file import EpochFile
+from raftkafka.storage.producers.state import ProducerState
 from raftkafka.storage.read import lookup
+from raftkafka.storage.read.log_reads import LogChangedError, LogReads
+from raftkafka.storage.segment.segments import Segments
 
 
-class LogCleanup(LogReads):
-    """The methods of a log that free space."""
+class LogCleanup:
+    """The retention and the compaction of one log."""
 
-    __slots__ = ()
+    def __init__(
+        self,
+        state: Appender,
+        *,
+        segments: Segments,
+        reads: LogReads,
+        epoch_file: EpochFile,
+        producers: ProducerState,
+        compactor: Compactor,
+    ) -> None:
+        self._state = state
+        self._segments = segments
+        self._reads = reads
+        self._epoch_file = epoch_file
+        self._producers = producers
+        self._compactor = compactor
+        self.is_retention_put_off = False
+        """A retention check has met a running compaction."""
 
     def cleanable(self, *, high_watermark: Offset, now_ms: TimestampMs) -> Cleanable | None:
         """The range to compact, or None if nothing is dirty or the log must not be changed."""
-        if self.offline is not None or self._is_closed:
+        if self._state.failure or self._state.corruption or self._reads.is_closed:
             return None
-        return self.compactor.cleanable(limit=self._clean_limit(high_watermark), now_ms=now_ms)
+        return self._compactor.cleanable(limit=self._clean_limit(high_watermark), now_ms=now_ms)
 
     async def clean(
         self, *, high_watermark: Offset, now_ms: TimestampMs, workers: Workers, key_map_bytes: int
@@ -37,15 +57,15 @@ class LogCleanup(LogReads):
         Raises:
             CorruptionError, StorageError: as `Compactor.clean`.
         """
-        if self.offline is not None or self._is_closed:
+        if self._state.failure or self._state.corruption or self._reads.is_closed:
             return None
-        return await self.compactor.clean(
+        return await self._compactor.clean(
             limit=self._clean_limit(high_watermark), now_ms=now_ms, workers=workers, key_map_bytes=key_map_bytes
         )
 
     def _clean_limit(self, high_watermark: Offset) -> Offset:
         """A record may supersede an older one only if it is durable and not in an open transaction."""
-        return Offset(min(self.producers.stable_below(high_watermark), self.flushed_offset))
+        return Offset(min(self._state.producers.stable_below(high_watermark), self._state.flushed_offset))
 
     def discard_oldest(self, *, now_ms: TimestampMs, most: int) -> int:
         """Remove `most` segments from the start of a longer log, whatever its retention. Return the number removed.
@@ -55,17 +75,17 @@ class LogCleanup(LogReads):
         """
         if len(self._segments) <= most:
             return 0
-        self.compactor.stop()
+        self._compactor.stop()
         start = Offset(self._segments[most].base_offset)
         self.advance_log_start(start)
         return self.delete_old_segments(now_ms=now_ms, high_watermark=start, most=most)
 
     def advance_log_start(self, offset: Offset) -> bool:
         """Raise the log start to `offset`, at most the log end (I13: it never goes back); True when it moved."""
-        offset = Offset(min(offset, self.log_end_offset))
-        if offset <= self.log_start_offset:
+        offset = Offset(min(offset, self._state.log_end_offset))
+        if offset <= self._state.log_start_offset:
             return False
-        self.log_start_offset = offset
+        self._state.log_start_offset = offset
         self._epoch_file.truncate_from_start(offset)
         return True
 
@@ -73,10 +93,10 @@ class LogCleanup(LogReads):
         """Rebuild, with pauses, the damaged indexes that `delete_old_segments` would have to rebuild without any.
 
         Raises:
-            CorruptionError, StorageError: as `read`.
+            CorruptionError, StorageError: as `LogReads.read`.
         """
-        if timed := retention.to_verify(self._segments, self.config, now_ms=now_ms, most=most):
-            with suppress(LogChangedError, ApiError), lookup.pausing(partial(self._pause_search, self._reader.changes)):
+        if timed := retention.to_verify(self._segments, self._state.config, now_ms=now_ms, most=most):
+            with suppress(LogChangedError, ApiError), self._reads.searching():
                 for segment in timed:
                     lookup.between_reads(segment)
                     lookup.newest_is_true(segment)
@@ -89,8 +109,8 @@ class LogCleanup(LogReads):
         Raises:
             StorageError: a disk operation failed.
         """
-        segments, config = self._segments, self.config
-        self.is_retention_put_off = self.compactor.is_running
+        segments, config = self._segments, self._state.config
+        self.is_retention_put_off = self._compactor.is_running
         if self.is_retention_put_off:
             return 0
         count = retention.removable(
@@ -98,7 +118,7 @@ class LogCleanup(LogReads):
             config,
             now_ms=now_ms,
             high_watermark=high_watermark,
-            log_start_offset=self.log_start_offset,
+            log_start_offset=self._state.log_start_offset,
             most=most,
         )
         if count == len(segments):
@@ -106,7 +126,7 @@ class LogCleanup(LogReads):
             # Retention must work on a full disk. Closed segments can be deleted even if the roll fails.
             with suppress(DiskFullError):
                 segments.roll()
-                self._take_snapshot()
+                self._producers.take_snapshot(segments)
                 count += 1
         elif segments.first.max_timestamp > now_ms:
             # The segment has not expired. Verify its timestamp, so that the next check is correct if the index was
@@ -118,13 +138,13 @@ class LogCleanup(LogReads):
             assert following is not None
             if retention.is_expired(oldest, config, now_ms) and not lookup.newest_is_true(oldest):
                 return removed
-            self._reader.forget()
+            self._reads.forget()
             self.advance_log_start(Offset(following.base_offset))
             segments.remove_first()
             self._producers.drop_below(segments.first.base_offset)
-            self.aborted.drop_below(segments.first.base_offset)
+            self._producers.aborted.drop_below(segments.first.base_offset)
         return count
 
     def expire_producers(self, *, now_ms: TimestampMs, expiration_ms: int) -> int:
         """Remove the idempotent producers that have been idle for `expiration_ms`. Return their number."""
-        return self.producers.expire(now_ms=now_ms, expiration_ms=expiration_ms)
+        return self._state.producers.expire(now_ms=now_ms, expiration_ms=expiration_ms)

@@ -1,7 +1,7 @@
-/* Produce requests. produce.py describes the input. */
+/* Produce requests. frames.py describes the input. */
 
 #include "../inputs.h"
-#include "compiled/append/_produce.h"
+#include "compiled/append/_frame.h"
 
 enum { ELEMENTS_MAX = 300, FRAME_BYTES_MAX = 4000 };
 
@@ -67,7 +67,7 @@ static void answer_plain(Cursor cursor)
         REQUIRE(read_no_tags(&cursor));
         to = put_no_tags(to, cursor.version);
     }
-    REQUIRE(plain.rows == 0 && put_end(start, to, cursor.version, 0) <= start + plain.response_bytes);
+    REQUIRE(plain.rows == 0 && put_end(start, to, cursor.version) <= start + plain.response_bytes);
     free(start);
 }
 

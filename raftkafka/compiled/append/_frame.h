@@ -7,26 +7,16 @@
  * Invariant: untrusted bytes are read only in [at, end), and only by `take`.
  */
 
-#ifndef RAFTKAFKA_PRODUCE_H
-#define RAFTKAFKA_PRODUCE_H
+#ifndef RAFTKAFKA_FRAME_H
+#define RAFTKAFKA_FRAME_H
 
-#include <stddef.h>
-#include <stdint.h>
-#include <string.h>
+#include "_batches.h"
 
-enum {
-    SERVED_FROM = 3,
-    START_FROM = 5,
-    ZSTD_FROM = 7,
-    MESSAGES_FROM = 8,
-    FLEXIBLE = 9,
-    ADDS_PARTITIONS_FROM = 12,
-    BY_ID = 13,
-    HIGH = 13
-};
-enum { UUID_BYTES = 16, ATTRIBUTES_AT = 22, ZSTD = 4, CODEC_OR_TRANSACTION = 0x17 };
+enum { SERVED_FROM = 3, START_FROM = 5, ZSTD_FROM = 7, MESSAGES_FROM = 8, FLEXIBLE = 9, BY_ID = 13, HIGH = 13 };
+enum { UUID_BYTES = 16, ATTRIBUTES_AT = 22, ZSTD = 4 };
 enum { COUNT_BYTES_MAX = 5, HEAD_BYTES_MAX = 9 + COUNT_BYTES_MAX, ROW_BYTES_MAX = 36, TAIL_BYTES_MAX = 5 };
-enum { PLAIN_ELEMENTS_MAX = 256, PLAIN_BYTES_MAX = 2 << 20 };
+/* The shortcut cannot pause. Within these limits, a frame takes it a few milliseconds. */
+enum { PLAIN_ELEMENTS_MAX = 1024, PLAIN_BYTES_MAX = 4 << 20 };
 
 typedef struct {
     const uint8_t *at, *end;
@@ -146,18 +136,9 @@ typedef struct {
     int64_t rows, response_bytes; /* an upper bound of a response without errors */
 } Plain;
 
-static inline int is_ascii(Span text)
-{
-    uint8_t all = 0;
-
-    for (int64_t at = 0; at < text.size; at++)
-        all |= text.start[at];
-    return all < 0x80;
-}
-
 /*
- * Whether the cursor is at a small, complete frame without a transactional id, in which every topic has rows and
- * every batch has offset 0 and is neither compressed nor transactional.
+ * Whether the cursor is at a small, complete frame, in which every topic has rows and every batch has offset 0.
+ * Its batches are transactional just if it has a transactional id.
  *
  * If so, the cursor is left as by read_head, and reading the rest succeeds.
  */
@@ -169,7 +150,7 @@ static inline int read_plain(Cursor *cursor, int64_t size_max, Plain *plain)
 
     cursor->elements_left = PLAIN_ELEMENTS_MAX;
     if (!read_head(cursor, size_max < PLAIN_BYTES_MAX ? size_max : PLAIN_BYTES_MAX, &plain->head) ||
-        plain->head.transactional_id.start != NULL || plain->head.topics == 0 || !is_ascii(plain->head.client_id))
+        plain->head.topics == 0)
         return 0;
     rest = *cursor;
     plain->rows = 0;
@@ -181,7 +162,8 @@ static inline int read_plain(Cursor *cursor, int64_t size_max, Plain *plain)
         plain->response_bytes += key.size + COUNT_BYTES_MAX + rows * ROW_BYTES_MAX + 1;
         for (; rows > 0; rows--)
             if (!read_row(&rest, &index, &records) || records.size <= ATTRIBUTES_AT ||
-                records.start[ATTRIBUTES_AT] & CODEC_OR_TRANSACTION || memcmp(records.start, &(int64_t){0}, 8) != 0)
+                !(records.start[ATTRIBUTES_AT] & TRANSACTIONAL) != !plain->head.transactional_id.start ||
+                memcmp(records.start, &(int64_t){0}, 8) != 0)
                 return 0;
         if (!read_no_tags(&rest))
             return 0;
@@ -190,13 +172,6 @@ static inline int read_plain(Cursor *cursor, int64_t size_max, Plain *plain)
 }
 
 /* ---- The response. Each function returns the end of what it has written; the caller provides the room. ---- */
-
-static inline uint8_t *put_number(uint8_t *to, int size, int64_t number)
-{
-    while (size-- > 0)
-        *to++ = (uint8_t)((uint64_t)number >> 8 * size);
-    return to;
-}
 
 static inline uint8_t *put_count(uint8_t *to, int64_t version, int64_t count)
 {
@@ -237,9 +212,9 @@ static inline uint8_t *put_success(uint8_t *to, int64_t version, int64_t index, 
 }
 
 /* It also writes the size of the frame that begins at `start`. */
-static inline uint8_t *put_end(uint8_t *start, uint8_t *to, int64_t version, int64_t throttle_ms)
+static inline uint8_t *put_end(uint8_t *start, uint8_t *to, int64_t version)
 {
-    to = put_no_tags(put_number(to, 4, throttle_ms), version);
+    to = put_no_tags(put_number(to, 4, 0), version); /* no throttle time */
     put_number(start, 4, to - start - 4);
     return to;
 }

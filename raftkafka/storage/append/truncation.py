@@ -1,4 +1,4 @@
-"""Removes the end of a log, as a part of `log.Log`.
+"""Removes the end of a log.
 
 Layer 2. Invariant: a disk error in the middle of a truncation takes the log offline.
 """
@@ -11,41 +11,71 @@ from functools import partial
 
 from raftkafka.model.errors import CorruptionError, DiskFullError, StorageError
 from raftkafka.model.ids import Offset
+from raftkafka.ports.disk import Disk
 from raftkafka.replica.producers import ProducerTable
-from raftkafka.storage.log_state import LogState
+from raftkafka.storage.append.appender import Appender
+from raftkafka.storage.cleanup.compaction import Compactor
+from raftkafka.storage.epoch_file import EpochFile
 from raftkafka.storage.producers import replay as producer_replay
+from raftkafka.storage.producers.state import ProducerState
 from raftkafka.storage.read import lookup
-from raftkafka.storage.recovery.recover import save_recovery_limit
+from raftkafka.storage.read.log_reads import LogReads
+from raftkafka.storage.recovery.recover import drop_recovery_limit, save_recovery_limit
+from raftkafka.storage.segment.segments import Segments
 
 
-class LogTruncation(LogState):
-    """The methods of a log that move its end back, or start it anew."""
+class LogTruncation:
+    """Moves the end of one log back, or restarts the log at an offset."""
 
-    __slots__ = ()
+    def __init__(
+        self,
+        state: Appender,
+        *,
+        disk: Disk,
+        directory: str,
+        segments: Segments,
+        reads: LogReads,
+        epoch_file: EpochFile,
+        producers: ProducerState,
+        compactor: Compactor,
+        has_recovery_limit: bool,
+    ) -> None:
+        self._state = state
+        self._disk = disk
+        self._directory = directory
+        self._segments = segments
+        self._reads = reads
+        self._epoch_file = epoch_file
+        self._producers = producers
+        self._compactor = compactor
+        self._has_recovery_limit = has_recovery_limit
+        self._half_cut = False
+        self._prepared: tuple[Offset, ProducerTable] | None = None
+        """The offset of the next truncation, and the producers below it."""
 
     def step_towards(self, offset: Offset, *, most: int) -> Offset:
         """`offset`, or a higher offset to truncate at first, which removes only `most` segments."""
         if len(self._segments) <= most:
             return offset
         base = Offset(self._segments[-most].base_offset)
-        return base if max(offset, self.log_start_offset) < base < self.log_end_offset else offset
+        return base if max(offset, self._state.log_start_offset) < base < self._state.log_end_offset else offset
 
     def is_ready_to_truncate(self, offset: Offset) -> bool:
         """Whether `truncate_to` can restore the producer state without reading the log. See `prepare_truncation`."""
-        if not self.log_start_offset < offset < self.log_end_offset:
+        if not self._state.log_start_offset < offset < self._state.log_end_offset:
             return True
-        return self.producers.can_undo(offset) or (self._prepared is not None and self._prepared[0] == offset)
+        return self._state.producers.can_undo(offset) or (self._prepared is not None and self._prepared[0] == offset)
 
     async def prepare_truncation(self, offset: Offset, in_slices: producer_replay.InSlices) -> None:
         """Rebuild the producer state below `offset` for `truncate_to`. Give up if segments change meanwhile.
 
         Raises:
-            CorruptionError, StorageError: as `read`.
+            CorruptionError, StorageError: as `LogReads.read`.
         """
-        changes = self._reader.changes
+        changes = self._reads.changes
 
         def is_stale() -> bool:
-            return self._is_closed or changes != self._reader.changes
+            return self._reads.is_closed or changes != self._reads.changes
 
         if is_stale() or self.is_ready_to_truncate(offset):
             return
@@ -69,14 +99,14 @@ class LogTruncation(LogState):
             DiskFullError: nothing was changed, unless the log is `offline` now.
             StorageError: a disk operation failed, and the log takes no more appends.
         """
-        if offset <= self.log_start_offset and offset < self.log_end_offset:
+        if offset <= self._state.log_start_offset and offset < self._state.log_end_offset:
             self.truncate_fully_and_start_at(offset)
             return
         with self._changing_whole():
-            if offset < self.log_end_offset:
+            if offset < self._state.log_end_offset:
                 self._cut(offset)
             else:
-                self._epoch_file.cut(self.log_end_offset)
+                self._epoch_file.cut(self._state.log_end_offset)
 
     @contextmanager
     def _changing_whole(self) -> Iterator[None]:
@@ -86,12 +116,12 @@ class LogTruncation(LogState):
             yield
         except StorageError as error:
             if self._half_cut or not isinstance(error, DiskFullError):
-                self._failure = error
+                self._state.failure = error
             raise
 
     def _cut(self, offset: int) -> None:
-        self.compactor.stop()
-        self._reader.forget()
+        self._compactor.stop()
+        self._reads.forget()
         prepared, self._prepared = self._prepared, None
         segment = self._segments.covering(offset)
         lookup.require_indexes(segment)
@@ -105,42 +135,48 @@ class LogTruncation(LogState):
         self._half_cut = True
         self._producers.drop_above(end)
         self._segments.cut(segment, position, end)
-        self.log_end_offset = Offset(end)
-        if not self.producers.truncate(end):
+        self._state.log_end_offset = Offset(end)
+        if not self._state.producers.truncate(end):
             self._rebuild_producers(prepared[1] if prepared is not None and prepared[1].end <= end else None)
-        self.aborted.truncate(end)
-        self.flushed_offset = Offset(min(self.flushed_offset, end))
-        self._sync_limit = min(self._sync_limit, end)
-        self.compactor.cut(Offset(end))
-        if end <= self._corrupt_from:
-            self.corruption = None
+        self._producers.aborted.truncate(end)
+        self._state.flushed_offset = Offset(min(self._state.flushed_offset, end))
+        self._state.syncing_offset = Offset(min(self._state.syncing_offset, end))
+        self._compactor.cut(Offset(end))
+        if end <= self._state.corrupt_from:
+            self._state.corruption = None
 
     def _rebuild_producers(self, prepared: ProducerTable | None) -> None:
         """After a deep truncation, replay the headers that `prepare_truncation` has not read. The next append needs them."""
-        table = prepared or self._producers.newest_table(self.log_end_offset)
-        producer_replay.replay(self._segments, table, self.log_end_offset)
-        table.end = self.log_end_offset
-        self.producers.restore(table)
+        table = prepared or self._producers.newest_table(self._state.log_end_offset)
+        producer_replay.replay(self._segments, table, self._state.log_end_offset)
+        table.end = self._state.log_end_offset
+        self._state.producers.restore(table)
 
     def _limit_recovery(self, offset: int) -> None:
-        save_recovery_limit(self._disk, self.directory, Offset(offset))
+        save_recovery_limit(self._disk, self._directory, Offset(offset))
         self._has_recovery_limit = True
+
+    def recovery_point_saved(self) -> None:
+        """Call once a recent `recovery_point` is durable in the checkpoint, so an older, higher one cannot return."""
+        if self._has_recovery_limit:
+            drop_recovery_limit(self._disk, self._directory)
+            self._has_recovery_limit = False
 
     def truncate_fully_and_start_at(self, offset: Offset) -> None:
         """Remove all records; the log then starts and ends at `offset` (a follower behind the leader's log start)."""
-        self.compactor.stop()
-        self._reader.forget()
+        self._compactor.stop()
+        self._reads.forget()
         self._prepared = None
         with self._changing_whole():
-            self._limit_recovery(min(offset, self.log_start_offset))
+            self._limit_recovery(min(offset, self._state.log_start_offset))
             self._epoch_file.clear()
             self._half_cut = True
             self._producers.clear(offset)
             self._segments.begin_anew(offset)
-            self._disk.sync_dir(self.directory)
-            self.log_start_offset = offset
-            self.log_end_offset = offset
-            self.flushed_offset = offset
-            self._sync_limit = offset
-            self.corruption = None
-            self.compactor.cut(Offset(0))
+            self._disk.sync_dir(self._directory)
+            self._state.log_start_offset = offset
+            self._state.log_end_offset = offset
+            self._state.flushed_offset = offset
+            self._state.syncing_offset = offset
+            self._state.corruption = None
+            self._compactor.cut(Offset(0))

@@ -1,26 +1,33 @@
-"""Reads and searches a log, as a part of `log.Log`. Layer 2. Invariant: it never serves damaged bytes (I15)."""
+"""Reads and searches a log. Layer 2. Invariant: it never serves damaged bytes (I15)."""
 
 from __future__ import annotations
 
+from contextlib import AbstractContextManager
 from functools import partial
 
 from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode, StorageError
 from raftkafka.model.ids import Offset, TimestampMs
 from raftkafka.model.slices import pause
-from raftkafka.storage.log_state import LogState
+from raftkafka.storage.append.appender import Appender
 from raftkafka.storage.read import lookup, times
 from raftkafka.storage.read.planned_read import PlannedRead, ReadResult
+from raftkafka.storage.read.reader import LogReader
 from raftkafka.storage.segment.segment import Segment
+from raftkafka.storage.segment.segments import Segments
 
 
 class LogChangedError(Exception):
     """Segments were truncated, replaced or removed while a search had paused. The caller starts again."""
 
 
-class LogReads(LogState):
-    """The methods of a log that change none of its records."""
+class LogReads:
+    """The reads of one log. They stay within its offsets, and notice if it changes while they wait."""
 
-    __slots__ = ()
+    def __init__(self, state: Appender, *, segments: Segments, reader: LogReader) -> None:
+        self._state = state
+        self._segments = segments
+        self._reader = reader
+        self.is_closed = False
 
     def read(self, offset: Offset, *, max_bytes: int, end: Offset, min_one: bool = True) -> ReadResult | None:
         """Read whole batches, starting with the one that contains `offset` and ending below `end`.
@@ -46,8 +53,8 @@ class LogReads(LogState):
     async def read_cold(self, offset: Offset, *, max_bytes: int, end: Offset, min_one: bool = True) -> ReadResult:
         """Like `read`, but wait for the disk off the event loop. Retry if the log is truncated meanwhile."""
         while True:
-            if self._is_closed:
-                raise ApiError(ErrorCode.NOT_LEADER_OR_FOLLOWER, f"{self} is closed")
+            if self.is_closed:
+                raise ApiError(ErrorCode.NOT_LEADER_OR_FOLLOWER, f"{self._state} is closed")
             below = self._check_range(offset, end)
             changes = self._reader.changes
             try:
@@ -61,16 +68,16 @@ class LogReads(LogState):
                 return result
 
     def _check_range(self, offset: Offset, end: Offset) -> Offset:
-        if not self.log_start_offset <= offset <= self.log_end_offset:
+        if not self._state.log_start_offset <= offset <= self._state.log_end_offset:
             raise ApiError(
                 ErrorCode.OFFSET_OUT_OF_RANGE,
-                f"{self}: {offset} is not in [{self.log_start_offset}, {self.log_end_offset}]",
+                f"{self._state}: {offset} is not in [{self._state.log_start_offset}, {self._state.log_end_offset}]",
             )
-        if self.corruption is not None and end > self._corrupt_from:
-            if offset >= self._corrupt_from:
-                raise self.corruption
-            return Offset(self._corrupt_from)
-        return min(end, self.log_end_offset)
+        if self._state.corruption is not None and end > self._state.corrupt_from:
+            if offset >= self._state.corrupt_from:
+                raise self._state.corruption
+            return Offset(self._state.corrupt_from)
+        return min(end, self._state.log_end_offset)
 
     def offset_for_timestamp(self, timestamp_ms: TimestampMs, *, end: Offset) -> lookup.Found | None:
         """The first record below `end` whose timestamp is >= `timestamp_ms`; None when there is none.
@@ -80,20 +87,37 @@ class LogReads(LogState):
             LogChangedError: the search may pause (`model.slices`), and the log has changed meanwhile.
             ApiError: NOT_LEADER_OR_FOLLOWER if it was closed meanwhile.
         """
-        with lookup.pausing(partial(self._pause_search, self._reader.changes)):
+        with self.searching():
             return times.first_since(
-                self._segments, timestamp_ms, start=self.log_start_offset, end=min(end, self.log_end_offset)
+                self._segments,
+                timestamp_ms,
+                start=self._state.log_start_offset,
+                end=min(end, self._state.log_end_offset),
             )
 
     def max_timestamp_offset(self, end: Offset) -> lookup.Found | None:
         """The first record below `end` with the largest timestamp (KIP-734), or None. Raises as `offset_for_timestamp`."""
-        with lookup.pausing(partial(self._pause_search, self._reader.changes)):
-            return times.newest(self._segments, start=self.log_start_offset, end=min(end, self.log_end_offset))
+        with self.searching():
+            return times.newest(
+                self._segments, start=self._state.log_start_offset, end=min(end, self._state.log_end_offset)
+            )
+
+    @property
+    def changes(self) -> int:
+        return self._reader.changes
+
+    def forget(self) -> None:
+        """Invalidate the reads in progress, because segments are truncated or removed."""
+        self._reader.forget()
+
+    def searching(self) -> AbstractContextManager[None]:
+        """Within this block, `lookup` may pause. It then raises as `offset_for_timestamp`."""
+        return lookup.pausing(partial(self._pause_search, self._reader.changes))
 
     def _pause_search(self, changes: int, segment: Segment) -> None:
         pause()
-        if self._is_closed:
-            raise ApiError(ErrorCode.NOT_LEADER_OR_FOLLOWER, f"{self} is closed")
+        if self.is_closed:
+            raise ApiError(ErrorCode.NOT_LEADER_OR_FOLLOWER, f"{self._state} is closed")
         if changes != self._reader.changes:
             raise LogChangedError
         self._segments.touch(segment)

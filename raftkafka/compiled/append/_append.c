@@ -1,0 +1,151 @@
+/*
+ * The compiled append. _append.pyi describes the functions, and storage/append/appender.py is their twin.
+ *
+ * It knows only the structs of _state.h, built-in types, and the functions that it is given.
+ */
+
+#define PY_SSIZE_T_CLEAN
+#include <Python.h>
+
+#include "_shortcut.h"
+
+static int has_arguments(Py_ssize_t given, Py_ssize_t expected)
+{
+    if (given != expected)
+        PyErr_Format(PyExc_TypeError, "expected %zd arguments, got %zd", expected, given);
+    return given == expected;
+}
+
+/* Ends a call. NULL without an exception becomes None. */
+static PyObject *finish(Py_buffer *bytes, PyObject *result)
+{
+    PyBuffer_Release(bytes);
+    return result != NULL || PyErr_Occurred() ? result : Py_NewRef(Py_None);
+}
+
+/* The fields of an `Appended`. */
+static PyObject *appended(long long first_offset, const Fetched *run, long long append_ms, Py_ssize_t size)
+{
+    return Py_BuildValue("LLLLLn", first_offset, (long long)run->next_offset - 1, append_ms, (long long)run->largest_ms,
+                         (long long)run->records, size);
+}
+
+static PyObject *append_produced(PyObject *module, PyObject *const *arguments, Py_ssize_t given)
+{
+    int64_t epoch, now_ms, fields[HEADER_FIELDS];
+    AppendState *state;
+    Py_buffer batch;
+
+    (void)module;
+    if (!has_arguments(given, 5) || (state = expect(arguments[0], &AppendState_type)) == NULL ||
+        !as_number(arguments[2], &epoch) || !as_number(arguments[3], &now_ms) ||
+        PyObject_GetBuffer(arguments[1], &batch, PyBUF_SIMPLE) < 0)
+        return NULL;
+    if (batch.readonly || !admits(state, batch.buf, batch.len, epoch, now_ms, fields) ||
+        (arguments[4] != Py_True &&
+         (fields[ATTRIBUTES] & CODEC_MASK || check_records(state, batch.buf, batch.len, now_ms, NULL, 0, -1) < 0)) ||
+        !store_produced(state, arguments[1], batch.buf, batch.len, epoch, now_ms))
+        return finish(&batch, NULL);
+    Fetched run = {state->log_end_offset, epoch, fields[COUNT],
+                   state->stamps_append_time ? now_ms : Py_MAX(fields[LARGEST_TIME], -1)};
+    return finish(&batch,
+                  appended(run.next_offset - run.records, &run, state->stamps_append_time ? now_ms : -1, batch.len));
+}
+
+static PyObject *append_fetched(PyObject *module, PyObject *const *arguments, Py_ssize_t given)
+{
+    int64_t epoch, now_ms, offset;
+    PyThreadState *unlocked;
+    AppendState *state;
+    Py_buffer bytes;
+    int is_valid;
+
+    (void)module;
+    if (!has_arguments(given, 4) || (state = expect(arguments[0], &AppendState_type)) == NULL ||
+        !as_number(arguments[2], &epoch) || !as_number(arguments[3], &now_ms) ||
+        PyObject_GetBuffer(arguments[1], &bytes, PyBUF_SIMPLE) < 0)
+        return NULL;
+    Fetched run = {offset = state->log_end_offset, epoch, 0, -1};
+    unlocked = unlock_for(bytes.len);
+    is_valid = continues_log(bytes.buf, bytes.len, &run);
+    relock(unlocked);
+    if (is_valid && run.records == run.next_offset - offset &&
+        has_room(state, bytes.len, run.records, run.largest_ms, epoch))
+        store(state, arguments[1], bytes.buf, bytes.len, now_ms);
+    return finish(&bytes, is_valid && !PyErr_Occurred() ? appended(offset, &run, -1, bytes.len) : NULL);
+}
+
+static PyObject *append_frame(PyObject *module, PyObject *const *arguments, Py_ssize_t given)
+{
+    int64_t at, size_max;
+    Py_buffer received;
+    Frame frame = {0};
+
+    (void)module;
+    if (!has_arguments(given, 6) || !expect(arguments[0], &PyTuple_Type) ||
+        !has_arguments(PyTuple_GET_SIZE(arguments[0]), HOOKS) || !as_number(arguments[3], &at) ||
+        !as_number(arguments[4], &size_max) || !as_number(arguments[5], &frame.now_ms) ||
+        PyObject_GetBuffer(frame.view = arguments[2], &received, PyBUF_SIMPLE) < 0)
+        return NULL;
+    if (received.readonly || at < 0 || at >= received.len)
+        return finish(&received, NULL);
+    frame.hooks = PySequence_Fast_ITEMS(arguments[0]);
+    frame.start = received.buf;
+    frame.cursor = (Cursor){.at = frame.start + at, .end = frame.start + received.len};
+    return finish(&received,
+                  read_plain(&frame.cursor, size_max, &frame.plain) ? take_frame(&frame, arguments[1]) : NULL);
+}
+
+static PyObject *index_records(PyObject *module, PyObject *arguments)
+{
+    SegmentEnd *segment;
+    Py_buffer records;
+
+    (void)module;
+    if (!PyArg_ParseTuple(arguments, "O!y*", &SegmentEnd_type, &segment, &records))
+        return NULL;
+    index_batches(segment, records.buf, records.len);
+    return finish(&records, NULL);
+}
+
+static PyObject *note(PyObject *module, PyObject *arguments)
+{
+    Py_buffer records;
+    Sequences *table;
+    int64_t left;
+
+    (void)module;
+    if (!PyArg_ParseTuple(arguments, "O!y*", &Sequences_type, &table, &records))
+        return NULL;
+    left = note_batches(table, records.buf, records.len);
+    return finish(&records, left < 0 ? NULL : PyLong_FromLongLong(left));
+}
+
+static PyMethodDef functions[] = {
+    {"append_produced", (PyCFunction)(void (*)(void))append_produced, METH_FASTCALL, NULL},
+    {"append_fetched", (PyCFunction)(void (*)(void))append_fetched, METH_FASTCALL, NULL},
+    {"append_frame", (PyCFunction)(void (*)(void))append_frame, METH_FASTCALL, NULL},
+    {"index", index_records, METH_VARARGS, NULL},
+    {"note", note, METH_VARARGS, NULL},
+    {NULL, NULL, 0, NULL},
+};
+
+static struct PyModuleDef definition = {
+    .m_base = PyModuleDef_HEAD_INIT,
+    .m_name = "raftkafka.compiled.append._append",
+    .m_doc = "The compiled append.",
+    .m_size = -1,
+    .m_methods = functions,
+};
+
+PyMODINIT_FUNC PyInit__append(void)
+{
+    PyObject *module = PyModule_Create(&definition);
+
+    crc32c_prepare();
+    if (module != NULL &&
+        (PyModule_AddType(module, &SegmentEnd_type) < 0 || PyModule_AddType(module, &Sequences_type) < 0 ||
+         PyModule_AddType(module, &AppendState_type) < 0))
+        Py_CLEAR(module);
+    return module;
+}

@@ -1,0 +1,44 @@
+from collections.abc import Callable
+from typing import Any, Literal
+
+from raftkafka.model.errors import StorageError
+from raftkafka.ports.disk import Bytes
+from raftkafka.replica.append_state import AppendState, SegmentEnd, Sequences
+
+_Appended = tuple[int, int, int, int, int, int]
+_Hooks = tuple[
+    Callable[[str | bytes], dict[int, tuple[AppendState, Any]] | None],  # a topic's partitions, if the client may write
+    Callable[[str], bool],  # whether the client may continue the transaction with this id
+    Callable[[int, memoryview, memoryview], int],  # `packed.unfold_by_library`
+    memoryview,  # the room for all decompressed records of a frame
+    type[StorageError],
+]
+_Unsettled = tuple[int, int, int, list[tuple[Any, int, int | StorageError]]]
+
+def append_produced(
+    state: AppendState, batch: memoryview, leader_epoch: int, now_ms: int, is_checked: bool, /
+) -> _Appended | None:
+    """Append one batch that needs no correction, has room, and is the next of its producer. None changes nothing."""
+
+def append_fetched(state: AppendState, records: Bytes, leader_epoch: int, now_ms: int, /) -> _Appended | None:
+    """None unless the batches are valid, have this epoch and continue the log.
+
+    They are appended only if they have room and no gaps, which the log end shows. The end of the producer table shows
+    how far `note` has come.
+    """
+
+def append_frame(
+    hooks: _Hooks, client_id: str, view: memoryview, at: int, size_max: int, now_ms: int, /
+) -> tuple[int, bytes, int, int, _Unsettled | None] | Literal[False] | None:
+    """Append the frame at `at` if it is plain. Otherwise return None, or False if records were decompressed in vain.
+
+    The result has the frame's end, its response as a success, the bytes of its batches, and its cost in bytes. Unless
+    all rows are committed, it also has the version, acks, the timeout in ms, and the other rows. Such a row has its
+    partition, its position in the response, and the offset after it or the error of its write.
+    """
+
+def index(segment: SegmentEnd, records: Bytes, /) -> None:
+    """Account for whole batches that were written at the end of the segment."""
+
+def note(table: Sequences, records: Bytes, /) -> int:
+    """Apply batches until one needs more than a new `Written`. Return the number of bytes that remain."""

@@ -1,0 +1,120 @@
+"""The append state of a partition: everything that an append reads or changes. Layer 1, pure.
+
+This is the whole interface between the compiled append and the Python code. Where the compiled module exists, its
+structs replace these classes, so a new field also needs its name in `compiled/append/_state.h`.
+
+Invariant (I2): the role and the offsets of a replica are stored only here. Compiled code therefore acts on what Python
+sees, and holds no permission that Python could forget to withdraw.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from typing import TYPE_CHECKING, Any, Final
+
+from raftkafka.compiled import load
+from raftkafka.model.errors import ApiError, CorruptionError, StorageError
+from raftkafka.model.ids import LeaderEpoch, Offset
+
+if TYPE_CHECKING:
+    from raftkafka.replica.leader import LeaderState
+
+
+class AppendState:
+    """The state of one replica. `Appender` is its subclass, and `Partition` and `LeaderState` share that object."""
+
+    # Who may write
+    leader: LeaderState | None
+    """None unless this replica leads."""
+    leader_epoch: LeaderEpoch
+    read_only: ApiError | None
+    """The answer to a client's write, if only a coordinator or a link may write here."""
+    offline: StorageError | CorruptionError | None
+    """Why the replica serves no requests."""
+    failure: StorageError | None
+    """Why the log takes no appends, as does `corruption`."""
+    corruption: CorruptionError | None
+    can_commit: bool
+    """False while this node or the controller considers the committed ISR too small. acks=all is then refused and the
+    high watermark is frozen.
+    """
+
+    # What may be written: the parts of `LogConfig` that compiled code needs
+    needs_keys: bool
+    stamps_append_time: bool
+    message_max_bytes: int
+    before_max_ms: int
+    after_max_ms: int
+    codec: int
+    """The codec that batches must have, or -1."""
+
+    # Where it goes
+    segment: SegmentEnd
+    """The segment of the last append. It has no room if another one is active by now."""
+    producers: Sequences
+
+    # How far the log has come
+    log_start_offset: Offset
+    log_end_offset: Offset
+    flushed_offset: Offset
+    replicated_offset: int
+    """The lowest counted offset of the followers that the high watermark waits for."""
+    high_watermark: Offset
+    counts_flushed: bool
+    """Whether a record counts for the high watermark only once it is synced."""
+
+    # What follows an append
+    wants_sync: bool
+    """True if, as of the last append or sync, the log should be synced even though no request waits for it."""
+    followers: dict[Any, None]
+    """The waiting fetches of `FetchWaiters`, as are `consumers`."""
+    consumers: dict[Any, None]
+    bytes_in: int
+    """What this replica has appended as a leader since the start, as is `records_in`."""
+    records_in: int
+
+
+class SegmentEnd:
+    """The part of a `Segment` that grows with an append."""
+
+    base_offset: int
+    next_offset: int
+    size: int
+    last_append_ms: int
+    """The broker's time at the last append. After a restart it is the file's time, if records have no timestamps."""
+    max_timestamp: int
+    max_timestamp_offset: int
+
+    index_interval_bytes: int
+    until_index_bytes: int
+    """The next batch gets an index entry once this is no longer positive."""
+    indexed_timestamp: int
+    """The last timestamp in the time index."""
+    offset_entries: bytearray | None
+    """The buffer in which the offset index grows. `time_entries` is that of the time index."""
+    time_entries: bytearray | None
+
+    room_size: int
+    """The *room*: batches of `room_epoch` need no roll and no more disk space while the segment stays within this size,
+    `room_timestamp` and `room_offset`. The size is 0 without room.
+    """
+    room_timestamp: int
+    room_offset: int
+    room_epoch: int
+    write: Callable[[Sequence[Any]], None] | None
+    """`File.append` of the segment's file, while there is room."""
+
+
+class Sequences:
+    """The part of a `ProducerTable` that changes with an ordinary batch."""
+
+    packed: dict[int, bytes]
+    note_undo: Callable[[tuple[int, int, bytes | None]], None]
+    end: int
+    until_checkpoint: int
+
+
+TWINS: Final = AppendState, SegmentEnd, Sequences
+IS_COMPILED: Final = load("append._append")
+if IS_COMPILED and not TYPE_CHECKING:
+    from raftkafka.compiled.append._append import AppendState, SegmentEnd, Sequences
