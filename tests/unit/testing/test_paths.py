@@ -15,6 +15,7 @@ from raftkafka.model.errors import ErrorCode
 from raftkafka.record.build import encode_records
 from raftkafka.testing import BlockingCluster
 from raftkafka.testing.faults.injection import Injection
+from raftkafka.testing.interceptor import NodeInterceptor
 from tests.kafka_link import PATIENCE_MS, Link, batch
 
 pytestmark = pytest.mark.skipif(not produce_shortcut.is_available(), reason="plain frames are not compiled")
@@ -23,7 +24,7 @@ pytestmark = pytest.mark.skipif(not produce_shortcut.is_available(), reason="pla
 @pytest.fixture(autouse=True)
 def ways(monkeypatch):
     """How many Produce requests of clients took each way."""
-    counts, dispatch, show = Counter(), Dispatch.__call__, Interceptor.appended
+    counts, dispatch, show = Counter(), Dispatch.__call__, NodeInterceptor.appended
 
     def dispatched(self, context, request):
         counts["dispatch"] += isinstance(request, Produce)
@@ -31,10 +32,10 @@ def ways(monkeypatch):
 
     def shown(*arguments):
         counts["produce_shortcut"] += 1
-        show(*arguments)
+        return show(*arguments)
 
     monkeypatch.setattr(Dispatch, "__call__", dispatched)
-    monkeypatch.setattr(Interceptor, "appended", shown)
+    monkeypatch.setattr(NodeInterceptor, "appended", shown)
     return counts
 
 
