@@ -34,6 +34,7 @@ static PyObject *append_produced(PyObject *module, PyObject *const *arguments, P
 {
     int64_t epoch, now_ms, fields[HEADER_FIELDS];
     AppendState *state;
+    uint8_t no_room = 0; /* so compressed records do not pass */
     Py_buffer batch;
 
     (void)module;
@@ -41,10 +42,12 @@ static PyObject *append_produced(PyObject *module, PyObject *const *arguments, P
         !as_number(arguments[2], &epoch) || !as_number(arguments[3], &now_ms) ||
         PyObject_GetBuffer(arguments[1], &batch, PyBUF_SIMPLE) < 0)
         return NULL;
-    if (batch.readonly || !admits(state, batch.buf, batch.len, epoch, now_ms, fields) ||
-        (arguments[4] != Py_True &&
-         (fields[ATTRIBUTES] & CODEC_MASK || check_records(state, batch.buf, batch.len, now_ms, NULL, 0, -1) < 0)) ||
-        !store_produced(state, arguments[1], batch.buf, batch.len, epoch, now_ms))
+    if (batch.readonly || (arguments[4] != Py_True && (state->codec > 0 || check_records(state, batch.buf, batch.len,
+                                                                                         now_ms, &no_room, 0, 0) < 0)))
+        return finish(&batch, Py_NewRef(Py_False));
+    if (!admits(state, batch.buf, batch.len, epoch, now_ms, fields))
+        return finish(&batch, PyErr_Occurred() ? NULL : Py_NewRef(Py_True));
+    if (!store_produced(state, arguments[1], batch.buf, batch.len, epoch, now_ms))
         return finish(&batch, NULL);
     Fetched run = {state->log_end_offset, epoch, fields[COUNT],
                    state->stamps_append_time ? now_ms : Py_MAX(fields[LARGEST_TIME], -1)};

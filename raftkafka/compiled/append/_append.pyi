@@ -17,8 +17,11 @@ _Unsettled = tuple[int, int, int, list[tuple[Any, int, int | StorageError]]]
 
 def append_produced(
     state: AppendState, batch: memoryview, leader_epoch: int, now_ms: int, is_checked: bool, /
-) -> _Appended | None:
-    """Append one batch that needs no correction, has room, and is the next of its producer. None changes nothing."""
+) -> _Appended | bool:
+    """Append one batch that needs no correction, has room, and is the next of its producer.
+
+    Otherwise change nothing, and return whether the records are known to be sound.
+    """
 
 def append_fetched(state: AppendState, records: Bytes, leader_epoch: int, now_ms: int, /) -> _Appended | None:
     """None unless the batches are valid, have this epoch and continue the log.

@@ -13,7 +13,7 @@ static inline int may_write(const AppendState *state)
     return state->read_only == Py_None && state->offline == Py_None && state->leader != Py_None && state->can_commit;
 }
 
-/* Whether a sound log takes these bytes without a roll, a new epoch or more disk space: rolling.set_room. */
+/* Whether a sound log takes these bytes without a roll, a new epoch or more disk space: rolling.has_room. */
 static inline int has_room(const AppendState *state, int64_t size, int64_t offsets, int64_t largest_ms, int64_t epoch)
 {
     const SegmentEnd *segment = expect(state->segment, &SegmentEnd_type);

@@ -36,8 +36,8 @@ class CompiledAppender(Appender):
         except StorageError as error:
             self.note_failed_write(error)
             raise
-        if fields is None:
-            return super().append_produced(records, leader_epoch, now_ms, is_checked)
+        if isinstance(fields, bool):
+            return super().append_produced(records, leader_epoch, now_ms, is_checked or fields)
         return _new_tuple(Appended, fields)
 
     def append_fetched(self, records: memoryview | bytes, now_ms: TimestampMs) -> Appended:

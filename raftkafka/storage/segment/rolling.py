@@ -22,6 +22,14 @@ def is_due(active: Segment, config: LogConfig, batches: Appended, now_ms: int) -
     )
 
 
+def has_room(active: Segment, batches: Appended) -> bool:
+    return (
+        active.size + batches.bytes <= active.room_size
+        and batches.max_timestamp <= active.room_timestamp
+        and batches.last_offset <= active.room_offset
+    )
+
+
 def set_room(active: Segment, config: LogConfig, reserved_bytes: int) -> None:
     """Note the limits within which `is_due` is false. A segment that ages by the broker's clock gets no room."""
     if active.first_timestamp is not None and active.first_timestamp >= 0:

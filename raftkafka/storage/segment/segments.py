@@ -123,6 +123,10 @@ class Segments:
             DiskFullError, StorageError: nothing was appended.
         """
         active, config = self.active, self._config
+        if rolling.has_room(active, batches) and not self.has_full_abort_index(active):
+            active.opened().append((records,))
+            active.last_append_ms = now_ms
+            return
         active.end_room()
         if active.size and (rolling.is_due(active, config, batches, now_ms) or self.has_full_abort_index(active)):
             active = self.roll()
@@ -139,7 +143,7 @@ class Segments:
         self._list_active()
 
     def _list_active(self) -> None:
-        """List the active segment as unsynced. Compiled code writes to it without doing so."""
+        """List the active segment as unsynced. Appends within its room do not."""
         if not self._dirty or self._dirty[-1] is not self.active:
             self._dirty.append(self.active)
 
