@@ -5,6 +5,7 @@ Invariant: a row becomes a `CheckedPartition` without a verdict only if its reco
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import Final, NamedTuple
 
 from raftkafka.model.api.produce import ProducePartition
@@ -25,6 +26,16 @@ class CheckedPartition(ProducePartition):
     """A row whose `records` are ready to be stored, unless `verdict` is the reason to refuse them."""
 
     verdict: ApiError | None
+
+
+def copied(row: ProducePartition) -> ProducePartition:
+    """The row with bytes of its own. Those of a request are valid only until its handler returns."""
+    records = memoryview(bytearray(row.records))
+    if type(row) is not ProducePartition:
+        return replace(row, records=records)  # slow, but it keeps the verdict
+    return ProducePartition(
+        topic_id=row.topic_id, partition=row.partition, leader_epoch=row.leader_epoch, records=records
+    )
 
 
 class RowChecks(NamedTuple):

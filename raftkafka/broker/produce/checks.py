@@ -14,12 +14,11 @@ import asyncio
 import struct
 from collections import deque
 from collections.abc import Callable, Sequence
-from dataclasses import replace
 from typing import Any, Final
 
 from raftkafka._cores import usable_cores
 from raftkafka.broker.partitions.replicas import ReplicaTable
-from raftkafka.broker.produce.checked_rows import RowChecks
+from raftkafka.broker.produce.checked_rows import RowChecks, copied
 from raftkafka.broker.requests.pending import Outcome, Pending
 from raftkafka.broker.turns import in_slices
 from raftkafka.compiled import COMPILED
@@ -104,8 +103,8 @@ class CheckingProduce:
         else:
             return self._append(context, _with_rows(request, rows))
         # The views of the records are valid only until this returns.
-        left: _Rows = deque([(_copied(row), None) for row in sliced(rows)])
-        left += [(_copied(row), self._rules(row)) for row in sliced(request.partitions[len(rows) :])]
+        left: _Rows = deque([(copied(row), None) for row in sliced(rows)])
+        left += [(copied(row), self._rules(row)) for row in sliced(request.partitions[len(rows) :])]
         appending = asyncio.ensure_future(self._append_in_slices(context, _with_rows(request, ()), checks, left))
         context.appending = appending
         return Pending.of(_answer(appending)) if request.acks else None
@@ -155,15 +154,6 @@ def _run_slice(checks: RowChecks, left: _Rows, workspace: Workspace) -> list[Pro
 async def _answer(appending: asyncio.Future[list[Any]]) -> ProduceResponse:
     responses = [each if isinstance(each, ProduceResponse) else await each for each in await appending]
     return ProduceResponse(partitions=tuple([row for each in responses for row in each.partitions]))
-
-
-def _copied(row: ProducePartition) -> ProducePartition:
-    records = memoryview(bytearray(row.records))
-    if type(row) is not ProducePartition:
-        return replace(row, records=records)  # slow, but it keeps the verdict
-    return ProducePartition(
-        topic_id=row.topic_id, partition=row.partition, leader_epoch=row.leader_epoch, records=records
-    )
 
 
 def _with_rows(request: Produce, rows: Sequence[ProducePartition]) -> Produce:

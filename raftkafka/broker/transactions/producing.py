@@ -16,6 +16,7 @@ from typing import Final
 from raftkafka.broker import background
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.partitions.replicas import ReplicaTable
+from raftkafka.broker.produce.checked_rows import copied
 from raftkafka.broker.requests.pending import Outcome, Pending
 from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.broker.transactions.verifying import Verifier
@@ -23,7 +24,6 @@ from raftkafka.broker.turns import in_slices
 from raftkafka.model.api.produce import Produce, ProducePartitionResponse, ProduceResponse
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import CorruptionError, ErrorCode
-from raftkafka.model.ids import TopicIdPartition
 from raftkafka.model.slices import sliced, sliced_rows, sliced_sparsely
 from raftkafka.record.header import HEADER_BYTES, BatchHeader, read_header
 
@@ -53,11 +53,7 @@ class TransactionalProduce:
         name = request.transactional_id
         if name is None or not (name in self._last or self._needs_verifying(request)):
             return self._append(context, request)
-        # The views of the records are valid only until this returns.
-        kept = tuple(
-            [replace(each, records=memoryview(bytearray(each.records))) for each in sliced(request.partitions)]
-        )
-        request = replace(request, partitions=kept)
+        request = replace(request, partitions=tuple([copied(each) for each in sliced(request.partitions)]))
         # The request takes its place now, because the next one may be dispatched before a task starts.
         before, self._last[name] = self._last.get(name), asyncio.get_running_loop().create_future()
         append = partial(self._in_turn, name, before, self._last[name], lambda: self._appended(context, request, name))
@@ -80,7 +76,7 @@ class TransactionalProduce:
     def _transactional(self, request: Produce) -> Iterator[tuple[int, Partition, BatchHeader]]:
         """The transactional batches for partitions that this broker leads, with their indexes in the request."""
         for at, wanted in enumerate(sliced_rows(request.partitions)):
-            partition = self._replicas.get(TopicIdPartition(wanted.topic_id, wanted.partition))
+            partition = self._replicas.find((wanted.topic_id, wanted.partition))
             try:
                 header = read_header(wanted.records)
             except CorruptionError:
@@ -90,7 +86,8 @@ class TransactionalProduce:
 
     def _is_mixed(self, request: Produce) -> bool:
         """Whether the transactional batches differ in producer id or epoch. Then all batches are refused."""
-        if len(request.partitions) == 1:
+        rows = sliced_sparsely(request.partitions)
+        if len({_producer_of(row.records) for row in rows if len(row.records) >= HEADER_BYTES}) <= 1:
             return False
         return len({(each.producer_id, each.producer_epoch) for _, _, each in self._transactional(request)}) > 1
 
