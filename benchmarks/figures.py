@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from statistics import median
 
@@ -57,6 +57,11 @@ class Figure:
             out["limit_value"] = rounded(self.limit_value)
             out["share_of_limit"] = rounded(self.median / self.limit_value)
         return out | self.remarks
+
+
+def at_most(target: float, name: str, unit: str, value: float, remarks: Mapping[str, object]) -> Figure:
+    """A single reading with an upper limit."""
+    return Figure(name=name, unit=unit, runs=[value], target=target, lower_is_better=True, remarks=dict(remarks))
 
 
 def rounded(value: float) -> float:

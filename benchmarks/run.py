@@ -42,6 +42,7 @@ SCENARIOS: Final = (
     "scrape",
     "stalls",
     "starved",
+    "soak",
     "ceiling",
     "kafka",
     "compression",
@@ -55,6 +56,7 @@ SCENARIOS: Final = (
 ON_DEMAND: Final = (
     "large_cluster",
     "starved",
+    "soak",
     "ceiling",
     "kafka",
     "compression",
@@ -65,7 +67,7 @@ ON_DEMAND: Final = (
     "link",
     "fixture",
 )
-"""The first two take many minutes. The others need Java and the jars from `make conformance`."""
+"""The first three take many minutes. The others need Java and the jars from `make conformance`."""
 
 
 def main() -> int:

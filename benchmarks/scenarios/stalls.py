@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from benchmarks.figures import Figure, rounded
+from benchmarks.figures import Figure, at_most, rounded
 from benchmarks.scenarios.plan import Plan
 from benchmarks.stalls.rows import ROWS
 from benchmarks.stalls.scene import SIZE
@@ -13,7 +13,7 @@ async def run(plan: Plan) -> list[Figure]:
     """Each row runs once, whatever `plan.runs` is."""
     played = [each async for each in results(ROWS, plan.number(SIZE), plan.directory)]
     failures = {each.name: each.failure for each in played if each.failure}
-    figures = [_at_most(0, "rows that failed", "rows", len(failures), failures)]
+    figures = [at_most(0, "rows that failed", "rows", len(failures), failures)]
     for result in played:
         if not result.failure:
             figures += figures_of(result)
@@ -24,15 +24,9 @@ def figures_of(result: Result) -> list[Figure]:
     def readings(name: str) -> dict[str, object]:
         return {f"tenth_{name}": rounded(result.tenth[name]), f"whole_{name}": rounded(result.whole[name])}
 
-    figures = [
-        _at_most(TURN_MAX_MS, f"{result.name}: longest turn", "ms", result.whole["turn_ms"], readings("turn_ms"))
-    ]
+    figures = [at_most(TURN_MAX_MS, f"{result.name}: longest turn", "ms", result.whole["turn_ms"], readings("turn_ms"))]
     for what, name in (("processor time", "total_ms"), ("memory", "memory_mb")):
         figures.append(
-            _at_most(GROWTH_MAX, f"{result.name}: growth of {what}", "times", result.growth(name), readings(name))
+            at_most(GROWTH_MAX, f"{result.name}: growth of {what}", "times", result.growth(name), readings(name))
         )
     return figures
-
-
-def _at_most(target: float, name: str, unit: str, value: float, remarks: dict[str, object]) -> Figure:
-    return Figure(name=name, unit=unit, runs=[value], target=target, lower_is_better=True, remarks=remarks)

@@ -1,0 +1,64 @@
+"""The memory that one node keeps for connections that have each written 1 MB, and then stay idle."""
+
+from __future__ import annotations
+
+import asyncio
+import resource
+import socket
+import time
+from collections.abc import Sequence
+from contextlib import ExitStack
+from pathlib import Path
+from typing import Final
+
+from benchmarks.crowd import connect, tls_context
+from benchmarks.figures import Figure, at_most
+from benchmarks.load.brokers import tls_stores
+from benchmarks.load.control import Control
+from benchmarks.nodes import all_ready, cluster
+from benchmarks.soak.leaks import REST_S
+from benchmarks.soak.visitors import API_VERSIONS, Target, produce, produce_error, response
+
+CONNECTIONS: Final = 10_000
+COST_MAX_KB: Final = 40
+_AT_ONCE: Final = 20
+_PER_TOPIC: Final = 500
+"""Each topic is deleted after so many writes, which bounds the use of the disk."""
+
+
+def measure(directory: Path, count: int, *, tls: bool) -> Figure:
+    _, most = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
+    authority, stores = tls_stores(directory)
+    context = tls_context(authority if tls else None)
+    room = {"max.connections": count + 100, "max.connections.per.ip": count + 100, "connections.max.idle.ms": 3_600_000}
+    with cluster(1, parent=directory, with_tls_port=True, **stores, **room) as nodes, ExitStack() as stack:
+        asyncio.run(all_ready(nodes))
+        node, links = nodes[0], list[socket.socket]()
+        control = stack.enter_context(Control([node.port], None))
+        before_mb = node.resident_mb()
+        while len(links) < count:
+            target = Target(node.tls_port if tls else node.port, context, f"idle-{len(links)}", 0)
+            control.create(target.topic, 1, {})
+            until = min(count, len(links) + _PER_TOPIC)
+            while more := min(_AT_ONCE, until - len(links)):
+                links += [stack.enter_context(connect(target.port, context)) for _ in range(more)]
+                _write(links[-more:], target)
+            control.delete(target.topic)
+        time.sleep(REST_S)
+        after_mb = node.resident_mb()
+        for link in links:  # a connection that the node has closed would cost nothing
+            link.sendall(API_VERSIONS)
+            response(link)
+    name = f"soak: {count:,} idle connections, {'TLS' if tls else 'plaintext'}"
+    remarks = {"before_mb": round(before_mb), "after_mb": round(after_mb)}
+    return at_most(COST_MAX_KB, name, "kB each", (after_mb - before_mb) * 1_000 / count, remarks)
+
+
+def _write(links: Sequence[socket.socket], target: Target) -> None:
+    request = produce(target, 1_000_000)
+    for link in links:
+        link.sendall(request)
+    for link in links:
+        if code := produce_error(link, target):
+            raise RuntimeError(f"a write has failed with error code {code}")
