@@ -28,6 +28,7 @@ from raftkafka.adapters.system.journal import JournalHandler, goes_to_journal
 from raftkafka.adapters.system.log_format import EscapingFormatter, log_uncaught_errors, stderr_handler
 from raftkafka.adapters.system.service_manager import ServiceManager
 from raftkafka.adapters.system.settings_files import load_file
+from raftkafka.adapters.system.thread_pool import ThreadPool
 from raftkafka.broker.access.audit import AUDIT_LOG
 from raftkafka.model.errors import ConfigurationError, RaftKafkaError
 from raftkafka.model.escaping import printable
@@ -161,6 +162,8 @@ def refuse(error: RaftKafkaError) -> int:
 
 async def _run(settings: Settings, disk: OsDisk, supervision: Supervision, alongside: Alongside | None) -> None:
     loop = asyncio.get_running_loop()
+    # As many threads as asyncio's own pool has, which never ends one.
+    loop.set_default_executor(ThreadPool(min(32, (os.cpu_count() or 1) + 4), "work"))
     stop = asyncio.Event()
     for number in (signal.SIGTERM, signal.SIGINT):
         loop.add_signal_handler(number, stop.set)

@@ -17,7 +17,6 @@ import os
 import resource
 import stat
 from collections.abc import Awaitable, Callable, Iterable, Iterator, Sequence
-from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from typing import Final, TypeVar
 
@@ -27,7 +26,7 @@ from raftkafka.adapters.disk.device_sync import sync_fully
 from raftkafka.adapters.disk.open_files import NO_DESCRIPTOR, REMEDY, OpenFiles, SpareDescriptor
 from raftkafka.adapters.disk.run_reading import RunReading, read_cached_run
 from raftkafka.adapters.disk.sync_threads import SyncThreads, ThreadWork, sync_files
-from raftkafka.adapters.system.forks import forget_in_child
+from raftkafka.adapters.system.thread_pool import ThreadPool
 from raftkafka.model.errors import DiskFullError, NoDescriptorError, StartupError, StorageError, SyncFailedError
 from raftkafka.model.slices import sliced
 from raftkafka.ports.disk import Bytes, File, RunRead, Stretch
@@ -310,19 +309,10 @@ class OsDisk:
             files_max = 1 << 20 if soft == resource.RLIM_INFINITY else soft // FILES_SHARE
         self.open_files = OpenFiles(files_max)
         self.spare = SpareDescriptor()
-        self._threads = threads
-        self._pool = self._new_pool()
+        self._pool = ThreadPool(threads, "disk", keeps_one=True)
         self._syncs = SyncThreads(threads)
         self._readers = SyncThreads(threads, compiled=False)
         self._unsynced_directories: set[str] = set()
-        forget_in_child(self)
-
-    def _new_pool(self) -> ThreadPoolExecutor:
-        return ThreadPoolExecutor(max_workers=self._threads, thread_name_prefix="disk")
-
-    def forget(self) -> None:
-        """Replace the parent's thread pool after a fork. `SyncThreads` resets itself."""
-        self._pool = self._new_pool()
 
     def open_descriptor(self, path: str, flags: int) -> int:
         """Open a long-lived descriptor, closing idle files if necessary."""

@@ -16,12 +16,11 @@ import os
 import select
 from collections.abc import Callable, Generator, Sequence
 from functools import partial
-from queue import SimpleQueue
-from threading import Thread
 from typing import Any, Final, Protocol
 
 from raftkafka.adapters.disk.device_sync import sync_content
 from raftkafka.adapters.system.forks import forget_in_child
+from raftkafka.adapters.system.thread_pool import ThreadPool
 from raftkafka.compiled import load
 from raftkafka.model.errors import SyncFailedError
 
@@ -72,7 +71,6 @@ class Syncable(Protocol):
 
 
 Descriptors = Sequence[tuple[int, Syncable]]
-_Job = tuple[asyncio.AbstractEventLoop, Callable[[], None], Callable[[BaseException | None], None]]
 
 
 class SyncThreads:
@@ -81,9 +79,7 @@ class SyncThreads:
     def __init__(self, threads: int, *, compiled: bool = True) -> None:
         """With `compiled=False`, all work runs in Python threads."""
         self._threads_max = threads
-        self._threads: list[Thread] = []
-        self._jobs: SimpleQueue[_Job | None] = SimpleQueue()
-        self._under_way = 0
+        self._pool = ThreadPool(threads, "sync", keeps_one=compiled)
         # Not the loop's workers: these wait for the device, and finish their jobs even if the loop has closed.
         self._syncs = Threads(threads) if IS_COMPILED and compiled else None
         self._syncing = 0
@@ -92,7 +88,6 @@ class SyncThreads:
 
     def forget(self) -> None:
         """Reset after a fork. The reader stays registered with the loop, because the parent shares its epoll instance."""
-        self._threads, self._jobs, self._under_way = [], SimpleQueue(), 0
         self._listening, self._syncing = None, 0
         if self._syncs is not None:
             self._syncs = Threads(self._threads_max)
@@ -136,27 +131,13 @@ class SyncThreads:
         """
         loop = asyncio.get_running_loop()
         work = ThreadWork(loop=loop)
-
-        def finished(failure: BaseException | None) -> None:
-            self._under_way -= 1
-            _finish(work, failure, done, then)
-
-        self._under_way += 1
-        if self._under_way > len(self._threads) and len(self._threads) < self._threads_max:
-            # A daemon thread does not delay the exit. In a clean shutdown, `close` joins it.
-            thread = Thread(target=_work, args=(self._jobs,), name=f"sync_{len(self._threads)}", daemon=True)
-            self._threads.append(thread)
-            thread.start()
-        self._jobs.put((loop, call, finished))
+        self._pool.start(partial(_run, loop, call, lambda failure: _finish(work, failure, done, then)))
         return work
 
     def close(self) -> None:
         """Stop the threads after they finish all submitted work."""
-        threads, self._threads = self._threads, []
-        for _ in threads:
-            self._jobs.put(None)
-        for thread in threads:
-            thread.join()
+        pool, self._pool = self._pool, ThreadPool(self._threads_max, "sync")  # a read may outlive the disk
+        pool.shutdown()
         if self._syncs is not None and self._listening is not None:
             somebody = not self._listening.is_closed()
             self._listen(None)
@@ -211,16 +192,13 @@ def _failed(file: Syncable, why: str) -> SyncFailedError:
     return SyncFailedError(f"cannot sync {file.path}: {why}")
 
 
-def _work(jobs: SimpleQueue[_Job | None]) -> None:
-    while (job := jobs.get()) is not None:
-        loop, call, finished = job
-        failure: BaseException | None = None
-        try:
-            call()
-        except BaseException as error:  # noqa: BLE001 - every exception is passed to the caller
-            failure = error
-        # If the loop has been closed, no caller is waiting.
-        with contextlib.suppress(RuntimeError):
-            loop.call_soon_threadsafe(finished, failure)
-        # An idle thread must not keep files and errors alive.
-        del job, loop, call, finished, failure
+def _run(loop: asyncio.AbstractEventLoop, call: Callable[[], None], finished: Done) -> None:
+    failure: BaseException | None = None
+    try:
+        call()
+    except BaseException as error:  # noqa: BLE001 - every exception is passed to the caller
+        failure = error
+    # If the loop has been closed, no caller is waiting.
+    with contextlib.suppress(RuntimeError):
+        loop.call_soon_threadsafe(finished, failure)
+    del finished, failure  # the traceback refers to this frame

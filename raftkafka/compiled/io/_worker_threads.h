@@ -3,6 +3,7 @@
  *
  * All threads wait in one epoll instance. It holds the descriptors of the jobs that wait, and an eventfd that stands
  * for the queue of ready jobs. A job that waits therefore takes no thread, and epoll serves both kinds in turn.
+ * epoll wakes the thread that began to wait last, so those that a burst has left over stay idle, and end.
  *
  * Invariant: a job is in one place only: in a queue, in the epoll instance, or in a thread.
  */
@@ -26,11 +27,12 @@ typedef struct {
 } Queue;
 
 typedef struct {
-    pthread_mutex_t mutex; /* for `ready`, `done` and `ending` */
+    pthread_mutex_t mutex; /* for `ready`, `done`, `ending` and changes of `threads` */
     Queue ready, done;
     int ending;
     int poller, ready_event, done_event;
-    int threads_count;
+    int idle_ms;
+    _Atomic int threads_count;
     pthread_t threads[POOL_THREADS_MAX];
 } Pool;
 
@@ -74,12 +76,29 @@ static Job *pool_collect(Pool *pool)
     return first;
 }
 
-/* The next job that can run, or NULL. */
+/* Whether the calling thread has left the pool. The last one stays: jobs may wait, and a new thread may be refused. */
+static int pool_leave(Pool *pool)
+{
+    pthread_mutex_lock(&pool->mutex);
+    int leaves = !pool->ending && pool->threads_count > 1, at = 0;
+    if (leaves) {
+        while (!pthread_equal(pool->threads[at], pthread_self()))
+            at++;
+        pool->threads[at] = pool->threads[--pool->threads_count];
+        pthread_detach(pthread_self());
+    }
+    pthread_mutex_unlock(&pool->mutex);
+    return leaves;
+}
+
+/* The next job that can run, or NULL. Sets `ending` if the calling thread must end. */
 static Job *pool_next(Pool *pool, int timeout_ms, int *ending)
 {
     struct epoll_event event;
-    if (epoll_wait(pool->poller, &event, 1, timeout_ms) != 1)
+    if (epoll_wait(pool->poller, &event, 1, timeout_ms) != 1) {
+        *ending = timeout_ms > 0 && pool_leave(pool);
         return NULL;
+    }
     Job *job = event.data.ptr;
     if (job != NULL) {
         epoll_ctl(pool->poller, EPOLL_CTL_DEL, job->descriptor, NULL);
@@ -103,7 +122,7 @@ static void *pool_work(void *argument)
     Job *job = NULL;
     for (int ending = 0; !ending;) {
         if (job == NULL) {
-            job = pool_next(pool, -1, &ending);
+            job = pool_next(pool, pool->idle_ms, &ending);
             continue;
         }
         JobState state = job->run(job);
@@ -148,10 +167,12 @@ static int pool_add_thread(Pool *pool)
     sigset_t all, before;
     sigfillset(&all); /* signals are for Python's main thread */
     pthread_sigmask(SIG_SETMASK, &all, &before);
+    pthread_mutex_lock(&pool->mutex);
     int error = pthread_create(&pool->threads[pool->threads_count], NULL, pool_work, pool);
     pthread_sigmask(SIG_SETMASK, &before, NULL);
     if (!error)
         pool->threads_count++;
+    pthread_mutex_unlock(&pool->mutex);
     return error;
 }
 

@@ -72,9 +72,9 @@ static PyObject *file_number(Threads *self, PyObject *Py_UNUSED(none))
 
 static PyObject *threads_new(PyTypeObject *type, PyObject *arguments, PyObject *keywords)
 {
-    static char *names[] = {"threads", NULL};
-    int threads_max;
-    if (!PyArg_ParseTupleAndKeywords(arguments, keywords, "i", names, &threads_max))
+    static char *names[] = {"threads", "idle_ms", NULL};
+    int threads_max, idle_ms = 10000;
+    if (!PyArg_ParseTupleAndKeywords(arguments, keywords, "i|i", names, &threads_max, &idle_ms))
         return NULL;
     if (threads_max < 1 || threads_max > POOL_THREADS_MAX)
         return PyErr_Format(PyExc_ValueError, "threads is between 1 and %d", POOL_THREADS_MAX);
@@ -84,6 +84,7 @@ static PyObject *threads_new(PyTypeObject *type, PyObject *arguments, PyObject *
     self->threads_max = threads_max;
     self->process = getpid();
     int error = pool_open(&self->pool);
+    self->pool.idle_ms = idle_ms;
     if (error || (self->callbacks = PyDict_New()) == NULL) {
         Py_DECREF(self);
         return error ? raise_errno(error) : NULL;
