@@ -20,11 +20,11 @@ from raftkafka.client import Admin, Producer
 from raftkafka.model.errors import ApiError, ErrorCode
 
 PREFIX: Final = "tenant-"
-LANES: Final = 4
+LANES: Final = 6
 """So many tenants exist at once, which bounds the use of the disk."""
 TENANT_MIN_S: Final = 6.0
 """A lane starts a tenant at most this often, which bounds the use of the processor."""
-VISITORS: Final = 16
+VISITORS: Final = 24
 PATIENCE_S: Final = 180
 _BOTH: Final = (False, True)
 

@@ -23,6 +23,7 @@ SEEDS = {
 }
 _FRESH = "--first $RAFTKAFKA_SEED"
 _HUNT = "python -m tests.simulation.mutation_table"
+_CHURN = "python -m benchmarks.soak --only churn --seed $RAFTKAFKA_SEED"
 _KAFKAS = "jars-kafka-4.4 jars-kafka-2.8 jars-kafka-2.4"
 
 
@@ -81,6 +82,9 @@ PARTS = with_pytest(
         ),
         Part("chart", tests="chart", needs=".tools/kubernetes"),
         Part("chaos", commands=(f"python -m tests.chaos.run {_FRESH} --rounds 1",)),
+        Part("soak", commands=(_CHURN,)),
+        Part("soak-sanitized", commands=(f"python -m tests.sanitized {_CHURN} --minutes 10 --no-memory",)),
+        Part("idle-connections", commands=("python -m benchmarks.soak --only idle idle-tls",)),
         Part("pythons", commands=(f"python -m tests.platforms.pythons {' '.join(PYTHONS)}",)),
         Part("fuzz", commands=("make fuzz SEED=$RAFTKAFKA_SEED",)),
         Part("fuzz-compiled", commands=("make fuzz-compiled SECONDS=120 SEED=$RAFTKAFKA_SEED",)),
