@@ -1,7 +1,11 @@
 """Implements `ports.peer.Peers`: sends this node's requests to other nodes over the native protocol.
 
 Layer 4. Invariants: there is one connection per node and purpose, mutually authenticated before the first request;
-concurrent callers share one connection attempt; the wait for an unresponsive node is bounded.
+concurrent callers share one connection attempt; the wait for an unresponsive node is bounded; a request with effects is
+never sent twice.
+
+A connection to a host that has restarted, or through a firewall that has forgotten it, fails only when it is used. An idle
+connection must therefore answer ApiVersions first, and a read gets a second try if its connection closes.
 """
 
 from __future__ import annotations
@@ -15,6 +19,7 @@ from typing import Final
 from raftkafka.adapters.peers.connection import PeerConnection
 from raftkafka.adapters.peers.patient_timeout import EXTENSION_MAX_S, PatientTimeout
 from raftkafka.adapters.peers.sliced_connection import SlicedConnection
+from raftkafka.broker.requests.dispatch import READS
 from raftkafka.client.connection.connection import (
     Connection,
     ConnectionClosedError,
@@ -23,6 +28,7 @@ from raftkafka.client.connection.connection import (
     RequestTimedOutError,
 )
 from raftkafka.model.api import Request, Response
+from raftkafka.model.api.broker_lifecycle import BrokerHeartbeat
 from raftkafka.model.api.cluster import ApiVersions
 from raftkafka.model.errors import ApiError
 from raftkafka.model.ids import NodeId
@@ -32,6 +38,8 @@ from raftkafka.wire.busy_poll import BusyPoll
 
 BACKOFF_MIN_S: Final = 0.02
 BACKOFF_MAX_S: Final = 0.5
+IDLE_S: Final = 1.0
+"""A connection that has been silent for longer is checked, which costs its request one more round trip."""
 
 
 class _PeerConnection:
@@ -87,22 +95,32 @@ class NodePeers:
         self, node_id: NodeId, request: Request, *, timeout_s: float, purpose: str = "control"
     ) -> Response:
         """See `ports.peer.Peers.request`. An error in place of a response is raised as ApiError."""
+        # Their senders repeat these anyway, and a check would only delay them.
+        is_periodic = purpose.startswith(FETCH) or type(request) is BrokerHeartbeat
         try:
             async with self._timeout(node_id, timeout_s):
-                connection = await self._connection(node_id, purpose)
-                sent_at = asyncio.get_running_loop().time()
+                connection = await self._connection(node_id, purpose, checks=not is_periodic)
                 try:
-                    return await connection.request(request, timeout_s=timeout_s + EXTENSION_MAX_S)
-                except (asyncio.CancelledError, RequestTimedOutError):
-                    # uvloop's clock counts whole milliseconds, so the previous response often has the same time.
-                    if connection.last_received_at <= sent_at and self._overdue(sent_at, timeout_s):
-                        # No byte has arrived since the request, so the node may be suspended. Reconnect to find out.
-                        connection.abort()
-                    raise
+                    return await self._send(connection, request, timeout_s)
+                except ConnectionClosedError:
+                    if type(request).__name__ not in READS or is_periodic:
+                        raise
+                return await self._send(await self._connection(node_id, purpose), request, timeout_s)
         except TimeoutError as error:
             raise PeerUnavailableError(f"node {node_id} did not answer within {timeout_s:g} s") from error
         except (ConnectionFailedError, ConnectionClosedError, RequestTimedOutError) as error:
             raise PeerUnavailableError(f"node {node_id}: {error}") from error
+
+    async def _send(self, connection: Connection, request: Request, timeout_s: float) -> Response:
+        sent_at = asyncio.get_running_loop().time()
+        try:
+            return await connection.request(request, timeout_s=timeout_s + EXTENSION_MAX_S)
+        except (asyncio.CancelledError, RequestTimedOutError):
+            # uvloop's clock counts whole milliseconds, so the previous response often has the same time.
+            if connection.last_received_at <= sent_at and self._overdue(sent_at, timeout_s):
+                # No byte has arrived since the request, so the node may be suspended. Reconnect to find out.
+                connection.abort()
+            raise
 
     def _timeout(self, node_id: NodeId, base_s: float) -> PatientTimeout:
         return PatientTimeout(base_s, lambda: self._slack_s(node_id))
@@ -152,7 +170,7 @@ class NodePeers:
             if peer.connection is not None:
                 peer.connection.abort()
 
-    async def _connection(self, node_id: NodeId, name: str) -> Connection:
+    async def _connection(self, node_id: NodeId, name: str, *, checks: bool = False) -> Connection:
         if self._closed:
             raise ConnectionClosedError("this node is stopping")
         address = self._resolve(node_id)
@@ -162,8 +180,10 @@ class NodePeers:
             raise ConnectionFailedError("it has another history of the cluster")
         peer = self._connections.setdefault((node_id, name), _PeerConnection())
         connection = peer.connection
-        if connection is not None and not connection.closed and peer.address == address:
-            return connection
+        if connection is not None and not connection.closed and peer.address == address and peer.opening is None:
+            silent_s = asyncio.get_running_loop().time() - connection.last_received_at
+            if silent_s < IDLE_S or connection.in_flight or not checks:
+                return connection
         if name.startswith(FETCH) and not self._vouches_for(node_id):
             raise ConnectionFailedError("its history is not known yet")
         if peer.opening is None:
@@ -186,6 +206,12 @@ class NodePeers:
     ) -> Connection:
         loop = asyncio.get_running_loop()
         try:
+            if (
+                peer.connection is not None
+                and peer.address == address
+                and await self._answers(peer.connection, node_id)
+            ):
+                return peer.connection
             await sleep(max(0.0, peer.not_before - loop.time()))
             if peer.connection is not None:
                 peer.connection.abort()
@@ -201,6 +227,15 @@ class NodePeers:
             return connection
         finally:
             peer.opening = None
+
+    async def _answers(self, connection: Connection, node_id: NodeId) -> bool:
+        timeout_s = self._connect_timeout_s
+        try:
+            async with self._timeout(node_id, timeout_s):
+                await connection.request(ApiVersions(), timeout_s=timeout_s + EXTENSION_MAX_S)
+        except (TimeoutError, ConnectionClosedError, RequestTimedOutError, ApiError):
+            return False
+        return True
 
     async def _log_in(self, kind: type[Connection], node_id: NodeId, host: str, port: int) -> Connection:
         try:

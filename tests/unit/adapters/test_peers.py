@@ -11,6 +11,7 @@ from raftkafka.broker.requests.pending import adapted
 from raftkafka.listeners.clients.server import BrokerServer
 from raftkafka.model.api.cluster import DescribeCluster, DescribeClusterResponse, DescribeQuorum, DescribeQuorumResponse
 from raftkafka.model.api.fetch import Fetch, FetchPartitionResponse, FetchResponse
+from raftkafka.model.api.groups import DeleteGroups
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import NodeId
 from raftkafka.model.settings.values import Listener, NetworkSettings
@@ -31,6 +32,7 @@ class Node:
         self.port = 0
         self.release = asyncio.Event()
         self.opened = 0
+        self.seen = []
 
     def connection_opened(self, listener):
         self.opened += 1
@@ -40,8 +42,11 @@ class Node:
         return DescribeQuorumResponse()
 
     def dispatch(self, context, request):
+        self.seen.append(type(request))
         if isinstance(request, DescribeQuorum):
             return self.quorum()
+        if isinstance(request, DeleteGroups):
+            raise ApiError(ErrorCode.NOT_COORDINATOR, "it has arrived")
         if isinstance(request, Fetch):
             records = bytes([request.min_bytes]) * request.max_bytes
             return FetchResponse(partitions=(FetchPartitionResponse(topic_id=bytes(16), partition=0, records=records),))
@@ -117,6 +122,35 @@ async def test_after_a_restart_of_the_other_node_requests_arrive_again(node, con
         await peers.request(OTHER, DescribeCluster(), timeout_s=PATIENCE_S)
     await node.start()
     await peers.request(OTHER, DescribeCluster(), timeout_s=PATIENCE_S)
+
+
+async def with_dead_connection(node, connect):
+    """The other end is gone, and the loop has not told this end yet."""
+    peers = connect(node.port)
+    await peers.request(OTHER, DescribeCluster(), timeout_s=PATIENCE_S)
+    for each in node.server._socket:
+        each.abort()
+    node.seen.clear()
+    return peers
+
+
+async def test_a_dead_idle_connection_is_replaced_before_a_write(node, connect, monkeypatch):
+    monkeypatch.setattr("raftkafka.adapters.peers.pool.IDLE_S", 0)
+    peers = await with_dead_connection(node, connect)
+    for _ in range(2):
+        with pytest.raises(ApiError, match="has arrived"):
+            await peers.request(OTHER, DeleteGroups(groups_names=("g",)), timeout_s=PATIENCE_S)
+    assert (node.seen, node.opened) == ([DeleteGroups] * 2, 2)
+
+
+async def test_a_read_is_repeated_after_a_lost_connection_but_a_write_is_not(node, connect, monkeypatch):
+    monkeypatch.setattr("raftkafka.adapters.peers.pool.IDLE_S", 3_600)
+    peers = await with_dead_connection(node, connect)
+    assert (await peers.request(OTHER, DescribeCluster(), timeout_s=PATIENCE_S)).controller_id == 1
+    peers = await with_dead_connection(node, connect)
+    with pytest.raises(PeerUnavailableError):
+        await peers.request(OTHER, DeleteGroups(groups_names=("g",)), timeout_s=PATIENCE_S)
+    assert not node.seen
 
 
 async def test_an_unknown_node_and_the_wrong_node_are_unavailable(node, connect):
