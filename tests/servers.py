@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 
-from raftkafka._accepting import stop_accepting
+from raftkafka.testing.accepting import stop_accepting
 
 PATIENCE_S = 30
 

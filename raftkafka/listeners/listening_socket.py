@@ -1,7 +1,6 @@
 """One listening socket: admits, tracks and closes its connections.
 
-Layer 4. Invariant: connections never exceed the total or per-address limit; an excess connection is closed before it is
-read. The servers of the native protocol and of the ZooKeeper port both use this class.
+Layer 4. The listeners for clients and the ZooKeeper port both use this class.
 """
 
 from __future__ import annotations
@@ -9,68 +8,42 @@ from __future__ import annotations
 import asyncio
 import errno
 import logging
-import socket
-from collections import Counter
-from collections.abc import Callable, Iterator, Sequence
-from ipaddress import IPv4Address, IPv6Address
-from typing import Final, Generic, Protocol, TypeVar
+from collections.abc import Callable, Iterator
+from contextlib import suppress
+from typing import Final, Generic, TypeVar
 
-from raftkafka._accepting import stop_accepting
 from raftkafka.broker.access.audit import Refusals
 from raftkafka.broker.access.audit import visitor as context_of
+from raftkafka.listeners.admission import Admission, Closable
 from raftkafka.listeners.log_limit import LimitedLog
 from raftkafka.model.errors import StartupError
-from raftkafka.model.hosts import address_of
-from raftkafka.model.settings.address_limits import AddressLimit
 from raftkafka.model.settings.values import Listener
 from raftkafka.ports.tls import Tls
+from raftkafka.sockets.handshakes import Handshakes
+from raftkafka.sockets.server import Server, listen
+from raftkafka.sockets.transport import SocketTransport
 
-BACKLOG: Final = 1_024
 STOP_TIMEOUT_S: Final = 1.0
-EVERY_IPV4: Final = "0.0.0.0"
 
 
-class Visitor(Protocol):
-    """The methods that the socket needs to close a connection."""
-
-    def close(self) -> None: ...
-    def abort(self) -> None: ...
-
-
-class Limits(Protocol):
-    @property
-    def connections_max(self) -> int: ...
-    @property
-    def connections_per_ip_max(self) -> int: ...
-
-
-V = TypeVar("V", bound=Visitor)
+V = TypeVar("V", bound=Closable)
 
 
 class ListeningSocket(Generic[V]):
-    """`log` gets one line per burst of refused connections. `setting` is named in the error if listening fails."""
+    """A port and its connections. `log` gets one line per burst of refused connections. `setting` is named in the error
+    if listening fails.
+    """
 
-    def __init__(
-        self,
-        *,
-        listener: Listener,
-        limits: Limits,
-        log: logging.Logger,
-        setting: str = "",
-        overrides: Sequence[AddressLimit] = (),
-    ) -> None:
+    def __init__(self, *, listener: Listener, admission: Admission, log: logging.Logger, setting: str = "") -> None:
         self._listener = listener
-        self._limits = limits
-        self._overrides = overrides
-        self._limit_of: dict[IPv4Address | IPv6Address, int] = {}
+        self._admission = admission
         self._log = log
         self._complaints = LimitedLog(log)
         self._refusals = Refusals()
         self._said_first = f"{setting}: " if setting else ""
         self._inside: dict[V, None] = {}
-        self._per_address: Counter[str] = Counter()
         self._full_logged = False
-        self._server: asyncio.Server | None = None
+        self._server: Server | None = None
         self._empty = asyncio.Event()
         self._closing = False
 
@@ -89,25 +62,13 @@ class ListeningSocket(Generic[V]):
             StartupError: the port is in use, the address is not local, or the host of an override is unknown.
         """
         self._closing = False
-        self._limit_of = {ip: each.connections_max for each in self._overrides for ip in await _resolved(each.host)}
-        port = self._listener.port
-        # An empty host means all IPv4 and IPv6 interfaces. With port 0 they would get different ports, so use only
-        # IPv4.
-        host = self._listener.host or (None if port else EVERY_IPV4)
-        loop = asyncio.get_running_loop()
+        await self._admission.resolve_overrides()
+        host, port = self._listener.host, self._listener.port
+        handshakes = (
+            Handshakes(tls, timeout_s=handshake_timeout_s, refused=self._refused, delay_s=delay_s) if tls else None
+        )
         try:
-            if tls is None:
-                self._server = await loop.create_server(make, host, port, backlog=BACKLOG)
-            else:
-                self._server = await tls.serve(
-                    make,
-                    host,
-                    port,
-                    backlog=BACKLOG,
-                    timeout_s=handshake_timeout_s,
-                    refused=self._refused,
-                    delay_s=delay_s,
-                )
+            self._server = await listen(make, host, port, handshakes=handshakes, budget=self._admission.sockets)
         except OSError as error:
             if error.errno == errno.EADDRINUSE:
                 why = f"port {port} on {self._listener.host} is in use by another program"
@@ -138,59 +99,55 @@ class ListeningSocket(Generic[V]):
         if self._server is None:
             return
         self._closing = True
-        await stop_accepting(self._server)
-        for visitor in self:
-            visitor.close()
-        self._empty.clear()
-        if self._inside:
-            try:
-                async with asyncio.timeout(STOP_TIMEOUT_S):
-                    await self._empty.wait()
-            except TimeoutError:
-                for visitor in self:
-                    visitor.abort()
+        server = self._server
+        server.close()
+        for connection in self:
+            connection.close()
+        await self._wait_until_empty()
+        for connection in self:
+            connection.abort()
+        await self._wait_until_empty()
+        await server.wait_closed()
         self._server = None
 
-    def admit(self, visitor: V, address: str) -> bool:
-        """Whether the connection from `address` is admitted. If so, the caller must call `left` when it closes."""
+    async def _wait_until_empty(self) -> None:
+        self._empty.clear()
+        if self._inside:
+            with suppress(TimeoutError):
+                async with asyncio.timeout(STOP_TIMEOUT_S):
+                    await self._empty.wait()
+
+    def admit(self, connection: V, address: str, transport: object, *, is_node: bool = False) -> bool:
+        """Whether the connection from `address` is admitted. If so, the caller must call `remove` when it ends."""
         if self._closing:
             return False  # accepted before `close`, but set up after it
-        total, mine = len(self._inside), self._per_address[address]
-        if total >= self._limits.connections_max or mine >= self._most_from(address):
+        if not is_node and not self._admission.make_room(address):
             # A flood of connections must not flood the log.
             if not self._full_logged:
-                self._full_logged = True
+                self._full_logged, census = True, self._admission.census
                 self._log.warning(
-                    "refusing a connection of %s on %s: %d are open, %d of them from there",
-                    *(address, self._listener, total, mine),
+                    "refusing a connection of %s on %s: %d are open, %d of them from there%s",
+                    *(address, self._listener, len(census.addresses), census.per_address[address]),
+                    "" if self._admission.sockets.room else "; the node has no more descriptors (see ulimit -n)",
                 )
             return False
-        self._inside[visitor] = None
-        self._per_address[address] += 1
+        if not is_node:
+            self._full_logged = False
+        self._inside[connection] = None
+        self._admission.add(connection, address)
+        if isinstance(transport, SocketTransport):
+            transport.accepted.admit()
         return True
 
-    def _most_from(self, host: str) -> int:
-        usual = self._limits.connections_per_ip_max
-        address = address_of(host) if self._limit_of else None
-        return usual if address is None else self._limit_of.get(address.ip, usual)
+    def admit_candidate(self, connection: V, address: str) -> bool:
+        """Whether a connection that `admit` has refused may stay to prove that it comes from a node."""
+        if self._closing or not self._admission.add_candidate(connection, address):
+            return False
+        self._inside[connection] = None
+        return True
 
-    def left(self, visitor: V, address: str) -> None:
-        self._inside.pop(visitor, None)
-        self._per_address[address] -= 1
-        if not self._per_address[address]:
-            del self._per_address[address]
-        self._full_logged = False
+    def remove(self, connection: V) -> None:
+        self._inside.pop(connection, None)
+        self._admission.remove(connection)
         if not self._inside:
             self._empty.set()
-
-
-async def _resolved(host: str) -> list[IPv4Address | IPv6Address]:
-    if (address := address_of(host)) is not None:
-        return [address.ip]
-    try:
-        found = await asyncio.to_thread(socket.getaddrinfo, host, None)
-    except OSError as error:
-        raise StartupError(
-            f"max.connections.per.ip.overrides: the host name {host} cannot be resolved; correct it or give its address"
-        ) from error
-    return [each.ip for *_, peer in found if (each := address_of(str(peer[0]))) is not None]

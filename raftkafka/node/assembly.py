@@ -48,7 +48,7 @@ from raftkafka.node.parts.given import Given
 from raftkafka.node.parts.housekeeping import build_housekeeping
 from raftkafka.node.parts.http import http_port
 from raftkafka.node.parts.interceptor import Interceptor
-from raftkafka.node.parts.listeners import build_listeners
+from raftkafka.node.parts.listeners import build_budgets, build_listeners
 from raftkafka.node.parts.member import Member, build_member
 from raftkafka.node.parts.security import Security, build_security
 from raftkafka.node.parts.zookeeper import build_zookeeper_port
@@ -131,6 +131,7 @@ def assemble(
         probe=PrometheusProbe(),
         store=MetadataStore(features=features),
         busy_poll=busy_poll(settings.network.busy_poll_us),
+        budgets=build_budgets(settings),
         on_fatal=on_fatal,
     )
     # Before the log directories, too: certificates that cannot be read are reported before any file is touched.

@@ -1,8 +1,8 @@
 """Divides the descriptor limit, so that clients cannot take the descriptors that logs and replication need.
 
-Layer 5. Half are for incoming connections and three eighths for log files, which open on demand (closed segments take
-at most two of those three). The rest is for Raft, connections to other nodes, HTTP and the interpreter. A setting that
-exceeds its share is lowered.
+Layer 5. Half are for the clients of all ports (`sockets/budget.py`), and three eighths for log files, which open on demand
+(closed segments take at most two of those three). The rest is for Raft, connections between nodes, the reserve for
+handshakes and HTTP, and the interpreter. A setting that exceeds its share is lowered.
 """
 
 from __future__ import annotations
@@ -13,6 +13,7 @@ from dataclasses import replace
 from typing import Final
 
 from raftkafka.model.settings.values import Settings
+from raftkafka.sockets.budget import connections_within
 
 _log = logging.getLogger("raftkafka.node")
 
@@ -42,7 +43,7 @@ def files_within(descriptors: int) -> int:
 def within_limit(settings: Settings, descriptors: int) -> Settings:
     """Return `settings` with connections and open segments capped to their share of `descriptors`."""
     network, log = settings.network, settings.log
-    connections = min(network.connections_max, max(1, descriptors // 2))
+    connections = min(network.connections_max, connections_within(descriptors))
     segments = min(log.open_segments_max, max(1, descriptors // 4))
     if connections < network.connections_max:
         _log.warning(

@@ -56,7 +56,7 @@ def within_memory(settings: Settings, limit_bytes: int | None) -> Settings:
 
 
 def held_max_bytes(settings: Settings, limit_bytes: int | None) -> int:
-    """What the connections of one listener may hold. It has room for the fetches and one request of the largest size,
+    """What the connections of all listeners may hold. It has room for the fetches and one request of the largest size,
     because a connection is closed when it is exceeded.
     """
     needed = settings.fetch_memory_max_bytes + settings.network.request_max_bytes

@@ -2,32 +2,41 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from typing import Any, Protocol
+
+
+class Stream(Protocol):
+    """The plain bytes of a socket. It never blocks. `adapters.tls.stream.PythonStream` describes the members."""
+
+    @property
+    def tls(self) -> Any: ...
+    @property
+    def cipher(self) -> object: ...
+    @property
+    def has_more(self) -> bool: ...
+    @property
+    def has_ended(self) -> bool: ...
+    def receive(self, buffer: memoryview, /) -> int: ...
+    def send(self, plain: bytes | bytearray | memoryview, /) -> int: ...
+    def flush(self) -> bool: ...
+    def say_goodbye(self) -> None: ...
+    def detach(self) -> None: ...
+
+
+class TlsStream(Stream, Protocol):
+    def shake_hands(self) -> None: ...
 
 
 class Tls(Protocol):
     """Types of asyncio and ssl appear as `Any`, because this layer may not import I/O modules."""
 
-    async def serve(
-        self,
-        factory: Callable[[], Any],
-        host: str | None,
-        port: int,
-        *,
-        backlog: int,
-        timeout_s: float,
-        refused: Callable[[str, str], None],
-        delay_s: Callable[[str], float] = ...,
-    ) -> Any:
-        """Return a listening `asyncio.Server`. `refused` is called with the address and cause of each failed handshake.
-        `delay_s` returns how long an address must wait for its handshake.
-        """
+    def open_stream(self, connection: Any) -> TlsStream:
+        """The server's end of an accepted socket, with the current certificates."""
         ...
 
     @property
     def suits_workers(self) -> bool:
-        """Whether the jobs of `ports.sender` and `ports.receiver` can encrypt and decrypt for its connections."""
+        """Whether `ports.sender` can encrypt for its connections."""
         ...
 
     def client_context(self) -> Any:

@@ -20,6 +20,8 @@ from raftkafka.client.connection.tls import client_context, in_use
 from raftkafka.model.errors import ConfigurationError
 from raftkafka.model.settings import cipher_suites
 from raftkafka.model.settings.tls import KEYS, ClientAuth, TlsSettings, tls_of
+from raftkafka.sockets.handshakes import Handshakes
+from raftkafka.sockets.server import listen
 from tests.certificates import certify
 from tests.conformance.apache_kafka import JAVA
 from tests.conformance.java_judge import Thrown, needs_java, verdicts
@@ -200,7 +202,7 @@ async def test_a_java_client_with_several_keys_presents_the_one_that_the_listene
             transport.write(tls.principal_of(transport).encode())
             transport.close()
 
-    server = await tls.serve(Greeter, "127.0.0.1", 0, backlog=8, timeout_s=300, refused=lambda address, cause: None)
+    server = await listen(Greeter, "127.0.0.1", 0, handshakes=Handshakes(tls, timeout_s=300, refused=lambda *_: None))
     asked = []
     for first, second in ("ab", "ba"):
         store = Made(

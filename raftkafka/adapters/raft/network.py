@@ -21,7 +21,6 @@ from random import Random
 from ssl import SSLContext, SSLError
 from typing import Final, cast
 
-from raftkafka._accepting import stop_accepting
 from raftkafka.adapters.raft.address_check import answers
 from raftkafka.adapters.raft.link import Link
 from raftkafka.adapters.raft.log_limit import LimitedLog
@@ -37,6 +36,8 @@ from raftkafka.model.ids import NodeId
 from raftkafka.model.settings.values import Listener
 from raftkafka.ports.consensus import RaftVoter
 from raftkafka.ports.tls import Tls
+from raftkafka.sockets.handshakes import Handshakes
+from raftkafka.sockets.server import Server, listen
 from raftkafka.wire.node_auth import (
     NONCE_BYTES,
     NodeAuthClient,
@@ -54,7 +55,6 @@ BACKOFF_MAX_S: Final = 0.2
 PATIENCE_S: Final = 1.0
 """The minimum time to wait for a peer that is expected to dial."""
 KEEPALIVE_S: Final = 0.5
-BACKLOG: Final = 100
 TLS_TIMEOUT_S: Final = 3.0
 LISTENER: Final = "CONTROLLER"
 STRANGERS_MAX: Final = 64
@@ -95,7 +95,7 @@ class Network:
         self._strangers: set[Link] = set()
         self._dialling: dict[NodeId, tuple[_Target, asyncio.Task[None]]] = {}
         self._ending: set[asyncio.Task[None]] = set()
-        self._server: asyncio.Server | None = None
+        self._server: Server | None = None
         self._keepalive: asyncio.TimerHandle | None = None
         self._open = False
         self._complaints = LimitedLog(_log)
@@ -108,19 +108,9 @@ class Network:
             StartupError: the port is in use, or the address is not local.
         """
         host, port = listener.host, listener.port
-        loop = asyncio.get_running_loop()
+        handshakes = Handshakes(self._tls, timeout_s=TLS_TIMEOUT_S, refused=self._refused_tls) if self._tls else None
         try:
-            if self._tls is None:
-                self._server = await loop.create_server(self._accept, host or None, port)
-            else:
-                self._server = await self._tls.serve(
-                    self._accept,
-                    host or None,
-                    port,
-                    backlog=BACKLOG,
-                    timeout_s=TLS_TIMEOUT_S,
-                    refused=self._refused_tls,
-                )
+            self._server = await listen(self._accept, host, port, handshakes=handshakes)
         except OSError as error:
             if error.errno == errno.EADDRINUSE:
                 raise StartupError(f"controller port {port} on {host or '*'} is in use by another program") from error
@@ -178,7 +168,8 @@ class Network:
         self._dialling = {}
         server, self._server = self._server, None
         if server is not None:
-            await stop_accepting(server)
+            server.close()
+            await server.wait_closed()
 
     def send(self, node_id: NodeId, message: Message) -> bool:
         """Return False if there is no link. True does not guarantee delivery."""

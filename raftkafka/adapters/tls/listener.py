@@ -11,21 +11,22 @@ from __future__ import annotations
 
 import asyncio
 import logging
+import socket
 import ssl
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
 
 from cryptography import x509
 
 from raftkafka.adapters.tls import stream as tls_stream
-from raftkafka.adapters.tls.server import TlsServer, bound_sockets
 from raftkafka.client.connection import openssl
 from raftkafka.client.connection.stores import anchors_of, keys_of
 from raftkafka.client.connection.tls import client_context_of, in_use, present, restrict, trust
 from raftkafka.model.context import ANONYMOUS
 from raftkafka.model.errors import ConfigurationError, CorruptionError
 from raftkafka.model.settings.tls import ClientAuth, StoreSettings, TlsSettings
+from raftkafka.ports.tls import TlsStream
 from raftkafka.security.certificate_users import user_of
 from raftkafka.security.principals import parse_rules
 from raftkafka.security.store_entries import certificate_of, without_warnings
@@ -101,26 +102,8 @@ class ListenerTls:
         self._server = _server_context(settings, self._keys, self._anchors)
         self._client: ssl.SSLContext | None = None
 
-    async def serve(
-        self,
-        factory: Callable[[], asyncio.BaseProtocol],
-        host: str | None,
-        port: int,
-        *,
-        backlog: int,
-        timeout_s: float,
-        refused: Callable[[str, str], None],
-        delay_s: Callable[[str], float] = lambda address: 0.0,
-    ) -> TlsServer:
-        """Listen, and call `factory` after each handshake, or `refused` with the address and cause. Raises OSError."""
-        return TlsServer(
-            bound_sockets(host, port, backlog),
-            factory,
-            context=self.server_context,
-            timeout_s=timeout_s,
-            refused=refused,
-            delay_s=delay_s,
-        )
+    def open_stream(self, connection: socket.socket) -> TlsStream:
+        return tls_stream.open_stream(connection, self.server_context())
 
     @property
     def suits_workers(self) -> bool:

@@ -11,16 +11,16 @@ import os
 import socket
 import ssl
 from contextlib import suppress
-from typing import Final, TypeAlias
+from typing import Final
 
 from raftkafka.compiled import load
+from raftkafka.ports.tls import TlsStream
 
 IS_COMPILED: Final = load("io._tls")
 if IS_COMPILED:
     from raftkafka.compiled.io import _tls
 
 Buffer = bytes | bytearray | memoryview
-TlsStream: TypeAlias = "PythonStream | _tls.Stream"
 
 PIECE_BYTES: Final = 64 << 10
 """The size of one read from the socket, and of one write. OpenSSL's buffers for them never shrink."""

@@ -1,5 +1,5 @@
 /*
- * The compiled twin of `tls_stream.PythonStream` (_tls_channel.h). tls_stream.py uses it, and describes the methods.
+ * The compiled twin of `PythonStream` (_tls_channel.h). adapters/tls/stream.py uses it, and describes the methods.
  *
  * Layer 4, optional, Linux only. Python's ssl module creates and configures each connection and runs its handshake.
  * OpenSSL reports each connection that it creates, so this module need not look into Python's objects.
@@ -207,7 +207,7 @@ static PyType_Spec stream_spec = {.name = "raftkafka.compiled.io._tls.Stream",
 static struct PyModuleDef definition = {
     PyModuleDef_HEAD_INIT,
     .m_name = "raftkafka.compiled.io._tls",
-    .m_doc = "TLS connections that any thread can use without the GIL; see tls_stream.py.",
+    .m_doc = "TLS connections that any thread can use without the GIL; see adapters/tls/stream.py.",
     .m_size = -1,
 };
 
@@ -225,7 +225,9 @@ static int find_library(PyObject *ssl)
     Py_XDECREF(path);
     Py_XDECREF(version);
     if (!is_found)
-        PyErr_SetString(PyExc_ImportError, "this Python does not expose the functions of OpenSSL 3");
+        PyErr_SetString(
+            PyExc_ImportError,
+            "this Python does not expose the functions of OpenSSL 3; install a Python that links it dynamically, such as the distribution's");
     return is_found;
 }
 

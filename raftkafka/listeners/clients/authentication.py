@@ -43,16 +43,24 @@ REFUSED: Final = "Authentication failed: invalid credentials"
 SASL_APIS: Final = frozenset({SaslHandshake.api_key, SaslAuthenticate.api_key})
 
 
+def may_precede_node_login(incoming: Incoming) -> bool:
+    """Whether a node sends such a request before it has proved itself."""
+    request = incoming.request
+    if isinstance(request, SaslHandshake) and request.mechanism != CLUSTER_SECRET:
+        return False
+    return incoming.kafka_version < 0 and isinstance(request, ApiVersions | SaslHandshake | SaslAuthenticate)
+
+
 class ConnectionAuthentication:
-    """One per connection. `complain` logs why the connection closes."""
+    """The login of one connection. `complain` logs why the connection closes."""
 
     def __init__(
-        self, around: ConnectionSurroundings, context: RequestContext, complain: Callable[[int, object], None]
+        self, shared: ConnectionSurroundings, context: RequestContext, complain: Callable[[int, object], None]
     ) -> None:
-        self.state = LoginState(required=around.authentication_required)
+        self.state = LoginState(required=shared.authentication_required)
         self.must_close = False
         """Set with an answer that is the connection's last."""
-        self._around = around
+        self._shared = shared
         self._context = context
         self._complain = complain
         self._now = asyncio.get_running_loop().time
@@ -79,16 +87,24 @@ class ConnectionAuthentication:
             level, why = logging.WARNING, f"{api} {'before' if state.phase is Phase.OUT else 'during'} a login"
         state.fail(why)
         self._complain(level, why)
-        self._around.refusals.note(self._context, self._now(), api=api, reason=why)
+        self._shared.refusals.note(self._context, self._now(), api=api, reason=why)
         # Kafka's protocol has no such answer: Apache Kafka closes the connection, too.
         if incoming.kafka_version >= 0 or state.user is not None:
             return None
         return ApiError(ErrorCode.ILLEGAL_SASL_STATE, "this listener demands authentication")
 
-    def refuse_certificate(self, why: str) -> None:
+    def accepts_certificate(self, transport: asyncio.Transport) -> bool:
+        """With TLS, take the user from the client's certificate."""
+        if self._shared.principal_of is None:
+            return True
+        if (principal := self._shared.principal_of(transport)) is not None:
+            self._context.principal = principal
+            return True
+        why = "no rule of ssl.principal.mapping.rules fits its certificate"
         self.state.fail(why)
         self._complain(logging.WARNING, why)
-        self._around.refusals.login(self._context, self._now(), user="", mechanism="TLS", reason=why)
+        self._shared.refusals.login(self._context, self._now(), user="", mechanism="TLS", reason=why)
+        return False
 
     # SASL
 
@@ -99,14 +115,14 @@ class ConnectionAuthentication:
         if isinstance(request, SaslHandshake):
             response = self._handshake(request.mechanism, is_kafka=incoming.kafka_version >= 0)
             if response.error_code is ErrorCode.NONE and incoming.kafka_version >= 0:
-                session.request_max_bytes = self._around.first_request_max_bytes
+                session.request_max_bytes = self._shared.first_request_max_bytes
                 # Up to Kafka 1.0 the messages of the login follow without headers.
                 session.bare_tokens = incoming.kafka_version == 0
         else:
             assert isinstance(request, SaslAuthenticate)
             response = await self._authenticate(request.auth_bytes, is_kafka=incoming.kafka_version >= 0)
         if state.phase is Phase.IN:
-            session.request_max_bytes, session.bare_tokens = self._around.settings.request_max_bytes, False
+            session.request_max_bytes, session.bare_tokens = self._shared.settings.request_max_bytes, False
             if self._context.is_node:
                 session.rows_max = sys.maxsize  # a node asks for every partition that it follows
         elif state.phase is Phase.FAILED:
@@ -115,13 +131,13 @@ class ConnectionAuthentication:
             # A mechanism may explain its refusal in a challenge, and then the client's reply gets the error.
             if response.error_code is not ErrorCode.NONE:
                 self.must_close = True
-                await sleep(self._around.settings.failed_authentication_delay_ms / 1000)  # slows down guessing
+                await sleep(self._shared.settings.failed_authentication_delay_ms / 1000)  # slows down guessing
         return response
 
     def _handshake(self, mechanism: str, *, is_kafka: bool) -> SaslHandshakeResponse:
-        around, state = self._around, self.state
-        offered = () if around.logins is None else around.logins.settings.mechanisms
-        if around.cluster_secret and not is_kafka:
+        shared, state = self._shared, self.state
+        offered = () if shared.logins is None else shared.logins.settings.mechanisms
+        if shared.cluster_secret and not is_kafka:
             offered = (*offered, CLUSTER_SECRET)
         code = ErrorCode.NONE
         if is_kafka and state.serves(self._now()) and not state.expires:
@@ -145,9 +161,9 @@ class ConnectionAuthentication:
 
     def _begin(self, mechanism: str) -> Login:
         if mechanism == CLUSTER_SECRET:
-            return _NodeLogin(self._around)
-        assert self._around.logins is not None
-        return self._around.logins.begin(mechanism)
+            return _NodeLogin(self._shared)
+        assert self._shared.logins is not None
+        return self._shared.logins.begin(mechanism)
 
     async def _authenticate(self, message: bytes, *, is_kafka: bool) -> SaslAuthenticateResponse:
         state, login = self.state, self._login
@@ -172,7 +188,7 @@ class ConnectionAuthentication:
         elif step.user is None:
             state.challenge()
         else:
-            state.complete(step.user, now, step.lifetime_s, self._around.session_max_s(state.mechanism))
+            state.complete(step.user, now, step.lifetime_s, self._shared.session_max_s(state.mechanism))
             self._login = None
             if isinstance(login, _NodeLogin):
                 login.identify(self._context)
@@ -182,11 +198,11 @@ class ConnectionAuthentication:
         return SaslAuthenticateResponse(auth_bytes=step.answer)
 
     def _report_failure(self) -> None:
-        around, state = self._around, self.state
+        shared, state = self._shared, self.state
         self._complain(logging.WARNING, f"authentication failed: {state.why}")
-        around.probe.login_refused(around.listener)
+        shared.probe.login_refused(shared.listener)
         claimed = "" if self._login is None else self._login.user
-        around.refusals.login(self._context, self._now(), user=claimed, mechanism=state.mechanism, reason=state.why)
+        shared.refusals.login(self._context, self._now(), user=claimed, mechanism=state.mechanism, reason=state.why)
 
 
 class _NodeLogin:
@@ -194,12 +210,12 @@ class _NodeLogin:
 
     user = ""
 
-    def __init__(self, around: ConnectionSurroundings) -> None:
+    def __init__(self, shared: ConnectionSurroundings) -> None:
         self._server = NodeAuthServer(
-            secret=around.cluster_secret,
-            node_id=around.node_id,
+            secret=shared.cluster_secret,
+            node_id=shared.node_id,
             nonce=secrets.token_bytes(NONCE_BYTES),
-            identity=NodeIdentity(cluster_id=around.cluster_id()),
+            identity=NodeIdentity(cluster_id=shared.cluster_id()),
             for_users=True,
         )
         self._challenged = False

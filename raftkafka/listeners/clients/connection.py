@@ -1,86 +1,173 @@
-"""One client connection: its life from admission to close, its reading, and its job in the scheduler.
+"""One client connection: its life from admission to release, its reading, and its job in the scheduler.
 
-Layer 4. Invariants: a fault affects only its own connection. Received bytes are bounded. All work of a connection is one
-job of `broker.turns`, so it does one thing at a time: while a request is paused, no other request is decoded and no
-response is encoded. A read only wakes the job, so the requests of one loop iteration are served together.
+Layer 4. Invariants: a fault affects only its own connection. Received bytes are bounded. All work that may pause is one
+job of `broker.turns`, so a connection does one thing at a time: while a request is paused, no other request is decoded and
+no response is encoded. A read serves the shortcut for Produce at once, and wakes the job for everything else.
+
+Every connection ends in the same steps, which `_change` takes (ADR 42):
+
+1. The input ends. If the client ended it, by a close or a reset, the requests that have arrived are still dispatched.
+2. The responses are sent, unless the socket has failed, and the transport closes.
+3. `_release` returns what the connection holds, and breaks its reference cycles.
 """
 
 from __future__ import annotations
 
 import asyncio
 import logging
+from collections.abc import Callable
 from typing import Final, cast
 
 from raftkafka.broker.turns import turns
+from raftkafka.listeners.clients.complaints import Complaints
 from raftkafka.listeners.clients.exchange import APPENDING, CLOSING, MUTED, Exchange
 from raftkafka.listeners.clients.outlet import Outlet
 from raftkafka.listeners.clients.read_budget import READ_MIN_BYTES
-from raftkafka.listeners.clients.receive_ring import ReceiveRing
+from raftkafka.listeners.clients.request_order import WRITES
 from raftkafka.listeners.clients.responses import ResponseQueue
 from raftkafka.listeners.clients.surroundings import ConnectionSurroundings
 from raftkafka.listeners.held_bytes import LIGHT_BYTES
+from raftkafka.listeners.receive_buffers import ReceiveBuffer
+from raftkafka.model.api.produce import Produce
 from raftkafka.model.context import RequestContext
 from raftkafka.model.hosts import host_of
 
 _LOG: Final = logging.getLogger("raftkafka.network")
 
+CANDIDATE_S: Final = 3.0
+"""The time in which a connection above the limits must prove that it comes from a node."""
+HALF_CLOSED_S: Final = 5.0
+"""How long a half-closed connection waits for responses other than those to writes. The client has probably left."""
+_AWAITED: Final = WRITES | {Produce.api_key}
+
 
 class ServerConnection(asyncio.BufferedProtocol):
-    """Implements `exchange.Owner` and `held_bytes.Holder`."""
+    """The owner of all that a client's connection holds. Implements `exchange.Owner` and `held_bytes.Holder`."""
 
     __slots__ = (
-        "_admitted", "_around", "_busy_poll", "_complaint", "_context", "_exchange", "_has_ended",
-        "_is_changing", "_is_lost", "_job", "_loop", "_muted", "_muted_until", "_outlet", "_read_ahead_bytes",
-        "_reads", "_responses", "_ring", "_stalled", "_timer", "_transport", "_turns", "_waits",
+        "_admitted",
+        "_buffer",
+        "_busy_poll",
+        "_complaints",
+        "_context",
+        "_exchange",
+        "_has_ended",
+        "_is_changing",
+        "_is_half_closed",
+        "_is_released",
+        "_job",
+        "_loop",
+        "_muted",
+        "_muted_until",
+        "_outlet",
+        "_read_ahead_bytes",
+        "_reads",
+        "_responses",
+        "_shared",
+        "_stalled",
+        "_timer",
+        "_transport",
+        "_turns",
+        "_waits",
     )  # fmt: skip
 
     def __init__(self, surroundings: ConnectionSurroundings) -> None:
         settings = surroundings.settings
-        self._around = surroundings
+        self._shared = surroundings
         self._loop = asyncio.get_running_loop()
         self._busy_poll = surroundings.busy_poll
-        self._reads = surroundings.reads
+        self._reads = surroundings.budgets.reads
         self._read_ahead_bytes = min(LIGHT_BYTES, settings.receive_ring_bytes // 2)
         self._context = RequestContext(listener=surroundings.listener, client_address="", cut=self.cut)
-        self._ring = ReceiveRing(settings.receive_ring_bytes, surroundings.spare)
+        self._complaints = Complaints(surroundings.complaints, self._context)
+        self._buffer = ReceiveBuffer(surroundings.budgets.buffers)
         self._responses = ResponseQueue()
         self._outlet = Outlet(
-            self._responses,
-            is_tls=surroundings.principal_of is not None,
-            unsent_max_bytes=settings.unsent_max_bytes,
-            wake=self.wake,
-            sender=surroundings.sender,
+            self._responses, unsent_max_bytes=settings.unsent_max_bytes, wake=self.wake, sender=surroundings.sender
         )
         self._exchange = Exchange(
-            self, surroundings, self._context, ring=self._ring, responses=self._responses, outlet=self._outlet
+            self,
+            surroundings,
+            self._context,
+            buffer=self._buffer,
+            responses=self._responses,
+            outlet=self._outlet,
+            complain=self._complaints.say,
         )
         self._waits = self._exchange.waits
         self._turns = turns()
         self._job = self._turns.job()
-        self._transport: asyncio.Transport | None = None
-        self._complaint = ""
+        self._transport: asyncio.Transport | None = None  # None again once the socket is lost
         self._admitted = False
         self._stalled = False  # reading is paused
-        self._has_ended = False  # the client sends no more
-        self._is_lost = False  # the client has left, but its last requests are not dispatched or appended yet
+        self._has_ended = False  # no more bytes arrive
+        self._is_half_closed = False  # all requests are dispatched too, and only responses are missing
+        self._is_released = False
         self._is_changing = False  # the job must end with `_change`
         self._muted: asyncio.TimerHandle | None = None  # reading resumes when it fires (KIP-219)
         self._muted_until = 0.0
         self._timer: asyncio.TimerHandle | None = None
 
+    # Opening
+
+    def connection_made(self, transport: asyncio.BaseTransport) -> None:
+        shared, context = self._shared, self._context
+        self._transport = transport = cast(asyncio.Transport, transport)
+        self._outlet.attach(transport)
+        peer = transport.get_extra_info("peername")
+        context.client_host = host_of(peer)
+        context.client_address = f"{peer[0]}:{peer[1]}" if isinstance(peer, tuple) else ""
+        timeout_s = shared.settings.handshake_timeout_ms / 1000
+        if not self._exchange.authentication.accepts_certificate(transport):
+            self.abort()
+        elif self._admit(timeout_s):
+            if shared.arrivals is not None and (delay_s := shared.arrivals.delay_s(context.client_host)):
+                context.throttled_s = delay_s
+                self.mute()
+        elif shared.socket.admit_candidate(self, context.client_host):
+            self._exchange.serve_only_nodes()
+            self._set_timer(min(CANDIDATE_S, timeout_s), self.abort)
+        else:
+            self.abort()
+
+    def _admit(self, timeout_s: float) -> bool:
+        shared, context = self._shared, self._context
+        self._admitted = shared.socket.admit(self, context.client_host, self._transport, is_node=context.is_node)
+        if self._admitted:
+            shared.probe.connection_opened(shared.listener)
+            self._set_timer(timeout_s, self._on_timer)
+        return self._admitted
+
+    def on_login_step(self) -> None:
+        if self._context.is_node and not self._admitted and CLOSING not in self._waits:
+            self._admit(0.0)
+        self._is_changing = True
+        self.wake()
+
     # Reading
 
     def get_buffer(self, sizehint: int) -> memoryview:
-        return self._ring.writable(self._reads.read_max_bytes, self._job.worker is not None)
+        return self._buffer.writable(self._reads.read_max_bytes, self._job.worker is not None)
 
     def buffer_updated(self, nbytes: int) -> None:
-        if self._busy_poll is not None:
-            self._busy_poll.woke()
-        ring = self._ring
-        ring.written(nbytes)
-        if (nbytes >= READ_MIN_BYTES and not self._reads.spend(nbytes)) or ring.unread_bytes >= self._read_ahead_bytes:
+        buffer, busy_poll = self._buffer, self._busy_poll
+        if busy_poll is not None:
+            busy_poll.woke()
+        buffer.written(nbytes)
+        may_read_on = nbytes < READ_MIN_BYTES or self._reads.spend(nbytes)
+        if self._exchange.expects_produce and self._job.function is None:
+            try:
+                self._turns.run_if_time_left(self._exchange.take_shortcut)
+            except Exception:  # noqa: BLE001 - a bug is logged and closes only this connection
+                self._on_bug()
+            if not buffer.unread_bytes and not self._responses.sendable_bytes:
+                if busy_poll is not None and not self._responses.slots:
+                    busy_poll.rest()
+                return
+        buffer.keep()
+        if not may_read_on or buffer.unread_bytes >= self._read_ahead_bytes:
             self._set_stalled(True)
-            if ring.unread_bytes >= LIGHT_BYTES:
+            if buffer.unread_bytes >= LIGHT_BYTES:
                 self.report_held()
         self._turns.wake(self._job, self._serve)
 
@@ -88,7 +175,7 @@ class ServerConnection(asyncio.BufferedProtocol):
         if stalled == self._stalled or CLOSING in self._waits:
             return
         self._stalled = stalled
-        if self._transport is None or self._has_ended or self._transport.is_closing():
+        if self._transport is None or self._has_ended:
             return
         if stalled:
             self._transport.pause_reading()
@@ -121,34 +208,31 @@ class ServerConnection(asyncio.BufferedProtocol):
     # The job
 
     def wake(self) -> None:
-        self._turns.wake(self._job, self._serve)
+        if not self._is_released:
+            self._turns.wake(self._job, self._serve)
 
     def is_slice_over(self) -> bool:
         return self._turns.is_due()
-
-    def on_login_step(self) -> None:
-        self._is_changing = True
-        self.wake()
 
     def _serve(self) -> None:
         exchange, responses = self._exchange, self._responses
         try:
             if exchange.answered:
                 exchange.encode_answers()
-            has_requests_left = self._ring.unread_bytes and exchange.take()
+            has_requests_left = self._buffer.unread_bytes and exchange.take()
             if responses.bytes >= LIGHT_BYTES:
                 self._outlet.send()
                 self.report_held()
             elif responses.sendable_bytes:
                 self._outlet.send()
         except Exception:  # noqa: BLE001 - a bug is logged and closes only this connection
-            self.on_bug()
+            self._on_bug()
             has_requests_left = False
         if has_requests_left:
-            if exchange.is_full():
-                self._set_stalled(True)  # the end of each wait wakes the job
-            else:
+            if not exchange.is_full():  # otherwise the end of each wait wakes the job
                 self.wake()
+            else:
+                self._set_stalled(True)
         elif self._stalled and not self._job.is_woken:
             self._set_stalled(False)
             self.report_held()
@@ -157,153 +241,121 @@ class ServerConnection(asyncio.BufferedProtocol):
         if self._busy_poll is not None and not self._turns.new and not responses.slots:
             self._busy_poll.rest()
 
-    def on_bug(self) -> None:
+    def _on_bug(self) -> None:
         _LOG.exception("closing %s: its request failed by a fault of this node", self._context.client_address)
         self.abort()
 
-    def _change(self, has_requests_left: bool) -> None:
-        """Take the steps that wait until the job has done all that it can."""
-        if self._has_ended and not has_requests_left:
-            self._waits.add(CLOSING)
-        if CLOSING in self._waits and not self._responses.sendable_bytes:
-            self._outlet.close()
-        if self._is_lost:
-            self._let_go()
-        elif self._context.is_node and self._turns is turns():
-            # Replication and heartbeats must not queue behind the work of clients.
-            self._turns = self._turns.reserved
-            self._job = self._turns.job()
-        self._is_changing = self._has_ended or self._is_lost or CLOSING in self._waits
-
-    # Opening and closing
-
-    def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        # uvloop's transports have the interface of asyncio.Transport but do not inherit from it.
-        transport = cast(asyncio.Transport, transport)
-        around, context = self._around, self._context
-        self._transport = transport
-        peer = transport.get_extra_info("peername")
-        context.client_host = host_of(peer)
-        context.client_address = f"{peer[0]}:{peer[1]}" if isinstance(peer, tuple) else ""
-        self._admitted = self._is_identified(transport) and around.admit(self, context.client_host)
-        if not self._admitted:
-            self._waits.add(CLOSING)
-            transport.abort()
-            return
-        around.probe.connection_opened(around.listener)
-        self._outlet.attach(transport)
-        self._timer = self._loop.call_later(around.settings.handshake_timeout_ms / 1000, self._on_timer)
-        if around.arrivals is not None:
-            context.throttled_s = around.arrivals.delay_s(context.client_host)
-            if context.throttled_s:
-                self.mute()
-
-    def _is_identified(self, transport: asyncio.Transport) -> bool:
-        """With TLS, take the user from the client's certificate."""
-        if self._around.principal_of is None:
-            return True
-        principal = self._around.principal_of(transport)
-        if principal is None:
-            reason = "no rule of ssl.principal.mapping.rules fits its certificate"
-            self._exchange.authentication.refuse_certificate(reason)
-            return False
-        self._context.principal = principal
-        return True
+    # Ending
 
     def eof_received(self) -> bool:
-        """A client that has only finished sending still gets the responses that are ready. TLS has no such state."""
-        if self._around.principal_of is not None:
-            return False
         self._has_ended = self._is_changing = True
-        self.wake()
+        self.wake()  # in the scheduler, because thousands of clients may leave at once, each with a waiting fetch
         return True
-
-    def close(self) -> None:
-        """Send the responses that are ready, then close."""
-        if CLOSING in self._waits:
-            return
-        self._set_stalled(True)
-        self._waits.add(CLOSING)
-        self._is_changing = True
-        if self._job.function is None and not self._responses.sendable_bytes:
-            self._outlet.close()
-        else:
-            self.wake()
-
-    def abort(self) -> None:
-        self._waits.add(CLOSING)
-        self._exchange.cancel_append()
-        self._outlet.abort()
-
-    def cut(self, reason: str) -> None:
-        self.complain(logging.WARNING, reason)
-        self.abort()
-        self._exchange.drop_responses()
 
     def connection_lost(self, exc: Exception | None) -> None:
         self._outlet.detach()
         self._transport = None
-        self._is_lost = self._is_changing = True
-        self._let_go()
+        self.eof_received()
 
-    def _let_go(self) -> None:
-        """In the scheduler, because thousands of clients may leave at once, each with a waiting fetch."""
-        self._turns.start(self._on_last_request)
+    def close(self) -> None:
+        """Dispatch no more requests, send the responses that are ready, then close."""
+        self._set_stalled(True)
+        self._waits.add(CLOSING)
+        self._is_changing = True
+        self.wake()
 
-    def _on_last_request(self) -> None:
-        """A producer with acks=0 may close right after its last request. Until that is appended, the connection keeps
+    def abort(self) -> None:
+        self._exchange.cancel_append()
+        self._outlet.abort()
+        self.close()
+
+    def cut(self, reason: str) -> None:
+        self._complaints.say(logging.WARNING, reason)
+        self.abort()
+        self._exchange.drop_responses()
+
+    def _change(self, has_requests_left: bool) -> None:
+        """Take the steps that wait until the job has done all that it can.
+
+        A producer with acks=0 may leave right after its last request. Until that is appended, the connection keeps
         counting against the limits, so that connecting again cannot queue more work.
         """
-        if not self._is_lost or self._job.function is not None or APPENDING in self._waits:
-            return
-        around, context = self._around, self._context
-        self._is_lost = False
-        self._waits.add(CLOSING)
+        waits = self._waits
+        if self._has_ended and not has_requests_left and APPENDING not in waits:
+            self._shared.budgets.clients.note_half_closed(self)
+            if self._transport is None or not self._responses.slots or self._context.is_node:
+                waits.add(CLOSING)
+            elif not self._is_half_closed:
+                self._is_half_closed = True
+                self._set_timer(HALF_CLOSED_S, self._on_half_closed_timer)
+                self._end_sessions()
+        if CLOSING in waits:
+            if self._transport is None and APPENDING not in waits and not self._outlet.is_lent:
+                self._release()
+            elif not self._responses.sendable_bytes:
+                self._outlet.close()
+        elif not self._has_ended:
+            self._is_changing = False
+            if self._context.is_node and self._turns is turns():
+                # Replication and heartbeats must not queue behind the work of clients.
+                self._turns = self._turns.reserved
+                self._job = self._turns.job()
+
+    def _end_sessions(self) -> None:
+        """A client that sends no more cannot acknowledge records, so it must not keep or get their locks."""
+        while self._context.on_close:
+            self._context.on_close.popitem()[1]()
+
+    def _release(self) -> None:
+        shared, context = self._shared, self._context
+        self._is_released = True
         for timer in (self._timer, self._muted):
             if timer is not None:
                 timer.cancel()
-        self._exchange.cancel_hold()
-        self._exchange.drop_responses()
+        self._exchange.release()
+        self._outlet.release()
+        self._buffer.clear()
         if context.fetch_account is not None:
             context.fetch_account.close()
-        while context.on_close:
-            context.on_close.popitem()[1]()
-        around.held.forget(self)
-        if around.on_closed is not None:
-            around.on_closed(context, self._complaint)
+        self._timer = self._muted = context.cut = context.fetch_account = None
+        self._end_sessions()
+        shared.budgets.held.forget(self)
+        shared.socket.remove(self)
         if self._admitted:
             self._admitted = False
-            around.probe.connection_closed(around.listener)
-            if self._exchange.speaks_kafka:
-                around.probe.kafka_connections(around.listener, -1)
-            around.gone(self, context.client_host)
+            shared.probe.connection_closed(shared.listener)
+        if shared.on_closed is not None:
+            shared.on_closed(context, self._complaints.last)
 
-    def complain(self, level: int, reason: object) -> None:
-        self._complaint = str(reason)
-        context = self._context
-        names = (context.client_id, *context.software) if self._exchange.speaks_kafka else ()
-        client = " ".join([each for each in names if each])
-        who = f"{context.client_address} ({client[:255]!r})" if client else context.client_address
-        message = f"closing {who} on {self._around.listener}: {reason}"
-        self._around.complaints.say(level, message, now=self._loop.time())
+    # Deadlines, which share one coarse timer
+
+    def _set_timer(self, delay_s: float, callback: Callable[[], None]) -> None:
+        if self._timer is not None:
+            self._timer.cancel()
+        self._timer = self._loop.call_later(delay_s, callback)
 
     def _on_timer(self) -> None:
-        """One coarse timer serves the deadlines for the handshake and for idleness."""
-        self._timer = None
         exchange = self._exchange
-        has_request = exchange.has_request and not self._around.authentication_required
+        has_request = exchange.has_request and not self._shared.authentication_required
         if not has_request and exchange.authentication.state.user is None:
-            self.complain(logging.INFO, "no request within the time for a handshake")
+            self._complaints.say(logging.INFO, "no request within the time for a handshake")
             self.abort()
             return
-        left_s = idle_s = self._around.settings.idle_timeout_ms / 1000
-        if not self._responses.slots and self._muted is None:
+        left_s = idle_s = self._shared.settings.idle_timeout_ms / 1000
+        if CLOSING in self._waits or (not self._responses.slots and self._muted is None):
             left_s += exchange.active_at - self._loop.time()
         if left_s <= 0:
             _LOG.info("closing %s: idle for %g s", self._context.client_address, idle_s)
             self.abort()
-            return
-        self._timer = self._loop.call_later(left_s, self._on_timer)
+        else:
+            self._set_timer(left_s, self._on_timer)
+
+    def _on_half_closed_timer(self) -> None:
+        if (slots := self._responses.slots) and slots[0].incoming.api_key in _AWAITED:
+            self._set_timer(HALF_CLOSED_S, self._on_half_closed_timer)  # a write has a timeout of its own
+        else:
+            self.close()
+            self._on_timer()
 
     # Memory
 
@@ -312,8 +364,8 @@ class ServerConnection(asyncio.BufferedProtocol):
         # Fetched records have a budget of their own.
         reserved = 0 if self._context.fetch_account is None else self._context.fetch_account.held_bytes
         unsent = max(0, self._responses.bytes + self._outlet.unsent_bytes - reserved)
-        return self._ring.unread_bytes + self._exchange.appending_bytes + unsent
+        return self._buffer.unread_bytes + self._exchange.appending_bytes + unsent
 
     def report_held(self) -> None:
-        if self._admitted:
-            self._around.held.report(self, self.held_bytes)
+        if not self._is_released:
+            self._shared.budgets.held.report(self, self.held_bytes)

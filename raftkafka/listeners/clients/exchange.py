@@ -1,4 +1,4 @@
-"""Turns the received bytes of one connection into responses: it decodes, dispatches and encodes. It does no I/O.
+"""Turns the received bytes of one connection into responses: it decodes, dispatches and encodes.
 
 Layer 4. Invariants: requests are dispatched in the order of their arrival, and only while the requests in flight and
 the unsent bytes are within their limits. `take` and `encode_answers` run in the job of the connection, so they may pause.
@@ -9,21 +9,23 @@ from __future__ import annotations
 import asyncio
 import logging
 from collections import deque
+from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, Protocol, cast
 
 from raftkafka.broker.requests.pending import Pending
-from raftkafka.listeners.clients.authentication import SASL_APIS, ConnectionAuthentication
+from raftkafka.listeners.clients.authentication import SASL_APIS, ConnectionAuthentication, may_precede_node_login
 from raftkafka.listeners.clients.hold import Hold
 from raftkafka.listeners.clients.outlet import Outlet
-from raftkafka.listeners.clients.receive_ring import ReceiveRing
 from raftkafka.listeners.clients.request_order import WRITES, is_same_api
 from raftkafka.listeners.clients.responses import ResponseQueue, Slot
 from raftkafka.listeners.clients.surroundings import ConnectionSurroundings
 from raftkafka.listeners.held_bytes import LIGHT_BYTES
+from raftkafka.listeners.receive_buffers import ReceiveBuffer
 from raftkafka.model.api import Request, Response
 from raftkafka.model.api.cluster import ApiVersions
 from raftkafka.model.api.fetch import FetchResponse
+from raftkafka.model.api.produce import Produce
 from raftkafka.model.api.share_fetch import ShareFetchResponse
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode, ProtocolError
@@ -67,45 +69,71 @@ class Owner(Protocol):
 
     def report_held(self) -> None: ...
 
-    def complain(self, level: int, reason: object) -> None: ...
-
     def close(self) -> None: ...
 
 
 class Exchange:
-    """The owner adds `CLOSING` and `MUTED` to `waits`, and may move `active_at`. The other attributes are read-only."""
+    """The requests and responses of one connection.
+
+    The owner adds `CLOSING` and `MUTED` to `waits`, and may move `active_at`. The other attributes are read-only.
+    """
 
     __slots__ = (
-        "_appending", "_around", "_context", "_dispatch", "_gate", "_hold", "_login", "_now", "_outlet",
-        "_owner", "_plain", "_responses", "_ring", "_session", "_settings", "active_at", "answered", "appending_bytes",
-        "authentication", "has_request", "speaks_kafka", "waits",
+        "_appending",
+        "_buffer",
+        "_complain",
+        "_context",
+        "_dispatch",
+        "_gate",
+        "_hold",
+        "_login",
+        "_now",
+        "_only_nodes",
+        "_outlet",
+        "_owner",
+        "_responses",
+        "_session",
+        "_settings",
+        "_shared",
+        "_shortcut",
+        "active_at",
+        "answered",
+        "appending_bytes",
+        "authentication",
+        "expects_produce",
+        "has_request",
+        "speaks_kafka",
+        "waits",
     )  # fmt: skip
 
     def __init__(
         self,
         owner: Owner,
-        around: ConnectionSurroundings,
+        shared: ConnectionSurroundings,
         context: RequestContext,
         *,
-        ring: ReceiveRing,
+        buffer: ReceiveBuffer,
         responses: ResponseQueue,
         outlet: Outlet,
+        complain: Callable[[int, object], None],
     ) -> None:
+        self._complain = complain
         self._owner = owner
-        self._around = around
-        self._settings = around.settings
-        self._dispatch = around.dispatch.__call__  # CPython calls a bound method faster than a callable object
-        self._gate = around.gate
+        self._shared = shared
+        self._settings = shared.settings
+        self._dispatch = shared.dispatch.__call__  # CPython calls a bound method faster than a callable object
+        self._gate = shared.gate
         self._context = context
-        self._ring = ring
+        self._buffer = buffer
         self._responses = responses
         self._outlet = outlet
         self._now = asyncio.get_running_loop().time
-        self._session: ServerSession | KafkaSession = ServerSession(request_max_bytes=around.first_request_max_bytes)
-        self._plain: ProduceShortcut | None = None
-        self._hold = Hold(context, resume=partial(self.resume, HELD), give_up=owner.close)
+        self._session: ServerSession | KafkaSession = ServerSession(request_max_bytes=shared.first_request_max_bytes)
+        self._shortcut: ProduceShortcut | None = None
+        self._hold = Hold(context)
+        self._only_nodes = False
         self._appending: asyncio.Future[object] | None = None  # see `RequestContext.appending`
-        self.authentication = ConnectionAuthentication(around, context, owner.complain)
+        self.authentication = ConnectionAuthentication(shared, context, complain)
         self._login = self.authentication.state
         self.waits: set[str] = set()
         self.answered: deque[Slot] = deque()
@@ -113,6 +141,8 @@ class Exchange:
         self.appending_bytes = 0
         self.speaks_kafka = False
         self.has_request = False
+        self.expects_produce = False
+        """The shortcut has taken the last request, so it is worth a try when the next one arrives."""
         self.active_at = self._now()
 
     def is_full(self) -> bool:
@@ -125,7 +155,7 @@ class Exchange:
         if len(responses.slots) >= self._settings.in_flight_max or responses.parts >= PARTS_WAITING_MAX:
             return True
         pending = responses.slots[-1].incoming.api_key
-        return pending in WRITES and self.speaks_kafka and not is_same_api(self._ring.unread(), pending)
+        return pending in WRITES and self.speaks_kafka and not is_same_api(self._buffer.unread(), pending)
 
     def resume(self, wait: str) -> None:
         self.waits.discard(wait)
@@ -135,47 +165,63 @@ class Exchange:
         if self._appending is not None:
             self._appending.cancel()
 
-    def cancel_hold(self) -> None:
+    def serve_only_nodes(self) -> None:
+        """The connection is above the limits, so any request of a client closes it."""
+        self._only_nodes, session = True, self._session
+        session.request_max_bytes = min(session.request_max_bytes, self._settings.unauthenticated_request_max_bytes)
+
+    def release(self) -> None:
+        """The connection has ended, and no append is running. Nothing calls the owner afterwards."""
         self._hold.cancel()
+        self.drop_responses()
+        if self.speaks_kafka:
+            self._shared.probe.kafka_connections(self._shared.listener, -1)
+        del self._owner
 
     def drop_responses(self) -> None:
         self.answered.clear()
         self._responses.drop()
-        plain, self._plain = self._plain, None
-        if plain is not None:
-            plain.detach()
+        shortcut, self._shortcut = self._shortcut, None
+        if shortcut is not None:
+            shortcut.detach()
 
     # Requests
 
     def take(self) -> bool:
         """Dispatch the received requests within the limits and the slice. True if requests may be left."""
-        ring = self._ring
+        buffer = self._buffer
         if not self.has_request and not self._session.opened:
             self._choose_protocol()
-        plain = self._plain
         while not self.is_full():
-            view = ring.unread()
-            if plain is not None and (consumed := self._take_plain(plain, view)):
-                ring.consume(consumed)
-            elif (is_left := self._take_one(view)) is not None:
+            if not self.take_shortcut(in_job=True) and (is_left := self._take_one(buffer.unread())) is not None:
                 return is_left
-            if not ring.unread_bytes:
+            if not buffer.unread_bytes:
                 return False
             if self._owner.is_slice_over():
                 break
         return True
 
-    def _take_plain(self, plain: ProduceShortcut, view: memoryview) -> int:
-        """The first request and one after a hold go to the dispatch, which notes the client and ends the hold."""
-        session: KafkaSession = self._session  # type: ignore[assignment]
-        self.active_at = now = self._now()
-        if now >= self._login.served_until or session.bare_tokens or not self.has_request or self._hold.passed:
-            return 0
-        frames_max = self._settings.in_flight_max - len(self._responses.slots)
-        consumed, ready = plain.take(view, session.request_max_bytes, frames_max, now)
-        if ready:
-            self._responses.add(plain.READY, (ready,))
-        return consumed
+    def take_shortcut(self, in_job: bool = False) -> bool:
+        """Serve the leading requests if they are for the shortcut. It does not pause.
+
+        The first request and one after a hold go to the dispatch, which notes the client and ends the hold. The job sends
+        the responses of all its steps together. Outside of it, they are written at once.
+        """
+        shortcut, session, responses = self._shortcut, self._session, self._responses
+        if shortcut is None or session.bare_tokens or not self.has_request or self._hold.passed:
+            return False
+        now = self._now()
+        if now >= self._login.served_until or (not in_job and self.is_full()):
+            return False
+        frames_max = self._settings.in_flight_max - len(responses.slots)
+        consumed, ready = shortcut.take(self._buffer.unread(), session.request_max_bytes, frames_max, now)
+        if not consumed:
+            return False
+        self._buffer.consume(consumed)
+        self.active_at, self.expects_produce = now, True
+        if ready and (in_job or responses.slots or responses.bytes or not self._outlet.write(ready)):
+            responses.add(shortcut.READY, (ready,))
+        return True
 
     def _take_one(self, view: memoryview) -> bool | None:
         """None if bytes were consumed. Otherwise the result of `take`."""
@@ -185,12 +231,15 @@ class Exchange:
             self._refuse(error)
             return False
         if not consumed:
-            self._ring.reserve(needed)
+            self._buffer.expect(needed)
             return False
         if requests and not self._answer(requests[0]):
             return True
         # Only now: a Produce request holds views of the bytes.
-        self._ring.consume(consumed)
+        if requests and type(request := requests[0].request) is Produce:
+            _release_records(request)
+        self._buffer.consume(consumed)
+        self.expects_produce = False
         if self._context.appending is not None:
             self._await_append(requests[0], consumed)
         return None
@@ -198,6 +247,9 @@ class Exchange:
     def _answer(self, incoming: Incoming) -> bool:
         """False if the request must stay in the receive buffer."""
         context, request = self._context, incoming.request
+        if self._only_nodes and not context.is_node and not may_precede_node_login(incoming):
+            self._owner.close()
+            return False
         # First the session: even the wait of a held request would tell a stranger which topics exist.
         self.active_at = now = self._now()
         if now >= self._login.served_until and not self._admits_without_session(incoming):
@@ -207,7 +259,7 @@ class Exchange:
             wait = self._gate(context, request, self.speaks_kafka, incoming.names_unknown, hold.passed)
             if wait is not None:
                 self.waits.add(HELD)
-                hold.begin(wait)
+                hold.begin(wait, resume=partial(self.resume, HELD), give_up=self._owner.close)
                 return False
             hold.passed = 0
         self.has_request = True
@@ -259,8 +311,8 @@ class Exchange:
         self.resume(APPENDING)
 
     def _choose_protocol(self) -> None:
-        around = self._around
-        if around.names is None or not speaks_kafka(self._ring.unread()):
+        shared = self._shared
+        if shared.names is None or not speaks_kafka(self._buffer.unread()):
             return
         # Loaded with the first Kafka client.
         from raftkafka.listeners.clients import produce_shortcut
@@ -268,25 +320,25 @@ class Exchange:
 
         self._session = KafkaSession(
             request_max_bytes=self._session.request_max_bytes,
-            names=around.names if around.names_for is None else around.names_for(self._context),
-            listener=around.listener,
+            names=shared.names if shared.names_for is None else shared.names_for(self._context),
+            listener=shared.listener,
         )
-        if around.plain_writes is not None and produce_shortcut.is_available():
-            self._plain = produce_shortcut.ProduceShortcut(
-                around.plain_writes,
+        if shared.plain_writes is not None and produce_shortcut.is_available():
+            self._shortcut = produce_shortcut.ProduceShortcut(
+                shared.plain_writes,
                 self._context,
                 responses=self._responses,
-                probe=around.probe,
+                probe=shared.probe,
                 wake=self._owner.wake,
                 close=self._owner.close,
             )
         self._context.software = ("", "")
         self.speaks_kafka = True
-        around.probe.kafka_connections(around.listener, 1)
+        shared.probe.kafka_connections(shared.listener, 1)
 
     def _refuse(self, error: ProtocolError) -> None:
-        self._around.probe.malformed_frame(self._around.listener)
-        self._owner.complain(logging.WARNING, error)
+        self._shared.probe.malformed_frame(self._shared.listener)
+        self._complain(logging.WARNING, error)
         self._owner.close()
 
     def _admits_without_session(self, incoming: Incoming) -> bool:
@@ -341,7 +393,7 @@ class Exchange:
             try:
                 response = slot.pending.result()
             except ApiError as error:
-                response = error
+                response = error.with_traceback(None)  # the traceback and this frame would be a cycle
             except Exception as error:  # noqa: BLE001 - a bug in a handler is logged and closes only this connection
                 self._on_bug(slot.incoming, error)
                 continue
@@ -360,12 +412,13 @@ class Exchange:
         except Exception as error:  # noqa: BLE001 - a response that cannot be written is a handler's bug like any other
             self._on_bug(incoming, error)
             return
-        if type(response) is FetchResponse or type(response) is ShareFetchResponse:
-            self._outlet.add_fetched(incoming, frame, response.reserved, slot)
-        elif slot is None:
-            self._responses.add(incoming, frame)
+        reserved = (
+            response.reserved if type(response) is FetchResponse or type(response) is ShareFetchResponse else None
+        )
+        if slot is None:
+            self._responses.add(incoming, frame, reserved)
         else:
-            self._responses.fill(slot, frame)
+            self._responses.fill(slot, frame, reserved)
 
     def _on_bug(self, incoming: Incoming, error: BaseException) -> None:
         _LOG.error(
@@ -375,3 +428,10 @@ class Exchange:
             exc_info=error,
         )
         self._owner.close()
+
+
+def _release_records(request: Produce) -> None:
+    """A request that waits for its response must not keep the receive buffer from being reused."""
+    for row in request.partitions:
+        if type(records := row.records) is memoryview:
+            records.release()

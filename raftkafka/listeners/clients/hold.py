@@ -9,6 +9,7 @@ from __future__ import annotations
 import asyncio
 import logging
 from collections.abc import Callable, Coroutine
+from functools import partial
 from typing import Any, Protocol
 
 from raftkafka.model.api import Request
@@ -32,37 +33,37 @@ class Gate(Protocol):
 
 
 class Hold:
-    """One per connection. `resume` is called after each wait, and `give_up` if the request cannot be served."""
+    """The wait of one connection's next request."""
 
-    __slots__ = ("_context", "_give_up", "_resume", "_waiting", "passed")
+    __slots__ = ("_context", "_waiting", "passed")
 
-    def __init__(self, context: RequestContext, *, resume: Callable[[], None], give_up: Callable[[], None]) -> None:
+    def __init__(self, context: RequestContext) -> None:
         self._context = context
-        self._resume = resume
-        self._give_up = give_up
         self._waiting: asyncio.Task[int] | None = None
         self.passed = 0
         """The argument for the gate. The connection resets it when a request has passed."""
 
-    def begin(self, wait: Coroutine[Any, Any, int]) -> None:
+    def begin(self, wait: Coroutine[Any, Any, int], *, resume: Callable[[], None], give_up: Callable[[], None]) -> None:
+        """Call `resume` after the wait, or `give_up` if the request cannot be served."""
         self._waiting = asyncio.ensure_future(wait)
-        self._waiting.add_done_callback(self._on_done)
+        self._waiting.add_done_callback(partial(self._on_done, resume, give_up))
 
     def cancel(self) -> None:
         if self._waiting is not None:
             self._waiting.cancel()
+            self._waiting = None
 
-    def _on_done(self, done: asyncio.Task[int]) -> None:
-        self._waiting = None
+    def _on_done(self, resume: Callable[[], None], give_up: Callable[[], None], done: asyncio.Task[int]) -> None:
+        is_wanted, self._waiting = self._waiting is done, None
         if done.cancelled():
             return
-        try:
+        address = self._context.client_address
+        if isinstance(error := done.exception(), ApiError):
+            _LOG.debug("closing %s: %s", address, error)
+            give_up()
+        elif error is not None:
+            _LOG.error("closing %s: its request failed by a fault of this node", address, exc_info=error)
+            give_up()
+        elif is_wanted:
             self.passed = done.result()
-        except ApiError as error:
-            _LOG.debug("closing %s: %s", self._context.client_address, error)
-            self._give_up()
-        except Exception:  # noqa: BLE001 - a bug in the gate is logged and closes only this connection
-            _LOG.exception("closing %s: its request failed by a fault of this node", self._context.client_address)
-            self._give_up()
-        else:
-            self._resume()
+            resume()

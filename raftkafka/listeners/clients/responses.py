@@ -12,7 +12,6 @@ from typing import Any
 from raftkafka.broker.requests.pending import Pending
 from raftkafka.model.fetch_memory import Reserved
 from raftkafka.ports.sender import FramePart
-from raftkafka.wire.native.codec import Buffer
 from raftkafka.wire.session import Incoming
 
 
@@ -127,19 +126,6 @@ class ResponseQueue:
         for slot in slots:
             if slot.pending is not None:
                 slot.pending.cancel()
-
-
-def copy_tail(frame: list[Buffer], tail_bytes: int) -> None:
-    """Replace the end of the frame by a copy. A view that waits in the transport would keep its whole buffer alive."""
-    tail: list[Buffer] = []
-    while frame and len(frame[-1]) <= tail_bytes:
-        tail_bytes -= len(frame[-1])
-        tail.append(frame.pop())
-    if frame and tail_bytes:
-        last = memoryview(frame[-1])
-        frame[-1] = last[:-tail_bytes]
-        tail.append(last[-tail_bytes:])
-    frame.append(b"".join(reversed(tail)))
 
 
 def _size(frame: Sequence[FramePart]) -> int:

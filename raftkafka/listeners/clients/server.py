@@ -1,7 +1,4 @@
-"""One client listener and its connections.
-
-Layer 4. Invariant: the connection limits hold, in total and per address. A connection above a limit is closed unread.
-"""
+"""One client listener and its connections. Layer 4."""
 
 from __future__ import annotations
 
@@ -11,13 +8,12 @@ from typing import Final
 
 from raftkafka.broker.access.audit import Refusals
 from raftkafka.broker.produce.plain_writes import PlainWrites
+from raftkafka.listeners.admission import Admission
+from raftkafka.listeners.budgets import ConnectionBudgets
 from raftkafka.listeners.clients.arrivals import Arrivals
 from raftkafka.listeners.clients.connection import ServerConnection
 from raftkafka.listeners.clients.hold import Gate
-from raftkafka.listeners.clients.read_budget import ReadBudget
-from raftkafka.listeners.clients.receive_ring import SpareBuffers
 from raftkafka.listeners.clients.surroundings import ConnectionSurroundings, Dispatch
-from raftkafka.listeners.held_bytes import HELD_MAX_BYTES, HeldBytes
 from raftkafka.listeners.listening_socket import ListeningSocket
 from raftkafka.listeners.log_limit import LimitedLog
 from raftkafka.model.context import RequestContext
@@ -34,7 +30,10 @@ _LOG: Final = logging.getLogger("raftkafka.network")
 
 
 class BrokerServer:
-    """`authentication_required`: before a node has proved itself, only ApiVersions and SASL are answered."""
+    """A listener for Kafka's protocol and the native one. Other nodes connect to the one that `serves_nodes`.
+
+    `authentication_required`: before a node has proved itself, only ApiVersions and SASL are answered.
+    """
 
     def __init__(
         self,
@@ -47,7 +46,8 @@ class BrokerServer:
         probe: Probe,
         cluster_id: Callable[[], str] = lambda: "",
         authentication_required: bool = False,
-        held_max_bytes: int = HELD_MAX_BYTES,
+        serves_nodes: bool = False,
+        budgets: ConnectionBudgets | None = None,
         busy_poll: BusyPoll | None = None,
         names: TopicNames | None = None,
         tls: Tls | None = None,
@@ -65,9 +65,12 @@ class BrokerServer:
         self._arrivals = arrivals
         self._tls = tls
         self._handshake_timeout_s = settings.handshake_timeout_ms / 1000
-        self._socket: ListeningSocket[ServerConnection] = ListeningSocket(
-            listener=listener, limits=settings, overrides=settings.connections_per_ip_overrides, log=_LOG
+        budgets = budgets or ConnectionBudgets(buffer_bytes=settings.receive_ring_bytes)
+        overrides = settings.connections_per_ip_overrides
+        admission = Admission(
+            settings, budgets.clients, budgets.sockets, overrides=overrides, serves_nodes=serves_nodes
         )
+        self._socket = ListeningSocket[ServerConnection](listener=listener, admission=admission, log=_LOG)
         self._surroundings = ConnectionSurroundings(
             listener=listener.name,
             dispatch=dispatch,
@@ -77,12 +80,9 @@ class BrokerServer:
             cluster_id=cluster_id,
             probe=probe,
             authentication_required=authentication_required or logins is not None,
-            admit=self._socket.admit,
-            gone=self._socket.left,
+            socket=self._socket,
             names=names,
-            held=HeldBytes(held_max_bytes),
-            reads=ReadBudget(),
-            spare=SpareBuffers(),
+            budgets=budgets,
             complaints=LimitedLog(_LOG),
             busy_poll=busy_poll,
             principal_of=None if tls is None else tls.principal_of,
@@ -122,7 +122,7 @@ class BrokerServer:
     @property
     def held_bytes(self) -> int:
         """The total that connections with large buffers have reported; see `held_bytes.HeldBytes`."""
-        return self._surroundings.held.total
+        return self._surroundings.budgets.held.total
 
     async def stop(self) -> None:
         """Stop listening, send what is ready, close all connections; returns within about a second."""

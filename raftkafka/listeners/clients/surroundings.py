@@ -9,11 +9,10 @@ from typing import Any, Protocol
 from raftkafka.broker.access.audit import Refusals
 from raftkafka.broker.produce.plain_writes import PlainWrites
 from raftkafka.broker.requests.pending import Outcome
+from raftkafka.listeners.budgets import ConnectionBudgets
 from raftkafka.listeners.clients.arrivals import Arrivals
 from raftkafka.listeners.clients.hold import Gate
-from raftkafka.listeners.clients.read_budget import ReadBudget
-from raftkafka.listeners.clients.receive_ring import SpareBuffers
-from raftkafka.listeners.held_bytes import HeldBytes
+from raftkafka.listeners.listening_socket import ListeningSocket
 from raftkafka.listeners.log_limit import LimitedLog
 from raftkafka.model.api import Request
 from raftkafka.model.context import RequestContext
@@ -48,13 +47,10 @@ class ConnectionSurroundings:
     cluster_id: Callable[[], str]
     probe: Probe
     authentication_required: bool
-    admit: Callable[[Any, str], bool]
-    gone: Callable[[Any, str], None]
+    socket: ListeningSocket[Any]
     names: TopicNames | None
     """For Kafka's protocol, which names topics; None where only the native protocol is spoken."""
-    held: HeldBytes
-    reads: ReadBudget
-    spare: SpareBuffers
+    budgets: ConnectionBudgets
     complaints: LimitedLog
     busy_poll: BusyPoll | None
     principal_of: Callable[[asyncio.Transport], str | None] | None

@@ -43,7 +43,6 @@ class HttpConnection(H11Protocol):
         self._discarded = 0
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        # Cast without a check: uvloop's transports are not subclasses of asyncio's.
         super().connection_made(cast(asyncio.Transport, transport))
         self._cut_after(self._limits.head_s)
 
@@ -53,6 +52,9 @@ class HttpConnection(H11Protocol):
         self._unset_keepalive_if_required()
         if self.task is not None:
             self.task.cancel()
+        # These refer back to this connection.
+        self.app_state = {}
+        self.cycle = self.scope = None  # type: ignore[assignment]
 
     def data_received(self, data: bytes) -> None:
         if self.cycle is not None and self.cycle.response_complete and self.conn.their_state is h11.SEND_BODY:

@@ -8,14 +8,14 @@ from __future__ import annotations
 import asyncio
 import errno
 import logging
+from asyncio.tasks import sleep
 from collections.abc import Awaitable, Callable
-from typing import Final, Protocol
+from typing import Final, Protocol, cast
 
 from starlette.types import Message, Receive, Scope, Send
 from uvicorn.config import Config
 from uvicorn.server import ServerState
 
-from raftkafka._accepting import stop_accepting
 from raftkafka.listeners.http.connection import HttpConnection, Refusal, error_body, plain_headers
 from raftkafka.listeners.http.limits import HttpLimits
 from raftkafka.listeners.log_limit import LimitedLog
@@ -23,9 +23,11 @@ from raftkafka.model.errors import StartupError
 from raftkafka.model.settings.values import Listener
 from raftkafka.ports.access import CONNECTION
 from raftkafka.ports.tls import Tls
+from raftkafka.sockets.budget import SocketBudget
+from raftkafka.sockets.handshakes import Handshakes
+from raftkafka.sockets.server import Server, listen
 
 _LOG: Final = logging.getLogger("raftkafka.http")
-BACKLOG: Final = 100
 _EVENT_STREAM = b"text/event-stream"
 _App = Callable[[Scope, Receive, Send], Awaitable[None]]
 
@@ -49,14 +51,17 @@ class HttpServer:
         limits: HttpLimits | None = None,
         tls: Tls | None = None,
         on_refused_handshake: Callable[[str, str], None] = lambda address, why: None,
+        sockets: SocketBudget | None = None,
     ) -> None:
+        self._sockets = sockets
+        self._complaints = LimitedLog(_LOG)
         self._on_refused_handshake = on_refused_handshake
         self._tls = tls
         self._listener = listener
         self._limits = limits or HttpLimits()
         self._state = ServerState()
         self._refusals: set[Refusal] = set()
-        self._server: asyncio.Server | None = None
+        self._server: Server | None = None
         self._stopping = False
         self._app = app
         self._config = Config(
@@ -84,31 +89,18 @@ class HttpServer:
             StartupError: the port is in use or may not be bound.
         """
         self._stopping = False
-        loop = asyncio.get_running_loop()
-        # An empty host means all IPv4 and IPv6 interfaces. With port 0 they would get different ports, so use only
-        # IPv4.
-        host = self._listener.host or (None if self._listener.port else "0.0.0.0")
+        tls, host, port = self._tls, self._listener.host, self._listener.port
+        handshakes = Handshakes(tls, timeout_s=self._limits.idle_s, refused=self._refused) if tls else None
         try:
-            if self._tls is None:
-                self._server = await loop.create_server(self._accept, host, self._listener.port)
-            else:
-                complaints = LimitedLog(_LOG)
-
-                def refused(address: str, why: str) -> None:
-                    complaints.say(logging.WARNING, f"refusing {address} on {self._listener}: {why}", now=loop.time())
-                    self._on_refused_handshake(address, why)
-
-                self._server = await self._tls.serve(
-                    self._accept,
-                    host,
-                    self._listener.port,
-                    backlog=BACKLOG,
-                    timeout_s=self._limits.idle_s,
-                    refused=refused,
-                )
+            self._server = await listen(self._accept, host, port, handshakes=handshakes, budget=self._sockets)
         except OSError as error:
             why = "the port is in use" if error.errno == errno.EADDRINUSE else (error.strerror or str(error))
             raise StartupError(f"http.listener: cannot listen on {self._listener}: {why}") from error
+
+    def _refused(self, address: str, why: str) -> None:
+        now = asyncio.get_running_loop().time()
+        self._complaints.say(logging.WARNING, f"refusing {address} on {self._listener}: {why}", now=now)
+        self._on_refused_handshake(address, why)
 
     async def stop(self) -> None:
         """Stop listening and abort open connections. Does nothing if the server has not started."""
@@ -116,11 +108,12 @@ class HttpServer:
         if server is None:
             return
         self._stopping = True
-        await stop_accepting(server)
+        server.close()
         for connection in [*self._state.connections, *self._refusals]:
             assert isinstance(connection, HttpConnection | Refusal)
             connection.cut()
         await server.wait_closed()
+        await sleep(0)
         # Each task is cancelled when its connection is lost, which the loop reports in its next turn.
         await asyncio.gather(*self._state.tasks, return_exceptions=True)
         await self._app.stop()
@@ -212,4 +205,4 @@ class _Closed(asyncio.Protocol):
     """Closes a connection that exceeds all limits, or that was accepted just before `stop`."""
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        transport.close()
+        cast(asyncio.Transport, transport).abort()

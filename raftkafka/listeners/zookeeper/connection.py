@@ -20,9 +20,11 @@ from typing import Final, cast
 
 from raftkafka.broker.access.audit import Refusals, visitor
 from raftkafka.broker.turns import turns
-from raftkafka.listeners.clients.receive_ring import ReceiveRing
-from raftkafka.listeners.held_bytes import LIGHT_BYTES, HeldBytes
+from raftkafka.listeners.budgets import ConnectionBudgets
+from raftkafka.listeners.held_bytes import LIGHT_BYTES
+from raftkafka.listeners.listening_socket import ListeningSocket
 from raftkafka.listeners.log_limit import LimitedLog
+from raftkafka.listeners.receive_buffers import ReceiveBuffer
 from raftkafka.listeners.zookeeper.traffic import Traffic
 from raftkafka.model.context import ANONYMOUS
 from raftkafka.model.errors import LoginRefusedError, ProtocolError
@@ -46,8 +48,8 @@ from raftkafka.wire.zookeeper.session import Incoming, ServerSession
 _LOG: Final = logging.getLogger("raftkafka.zookeeper")
 
 LISTENER: Final = "ZOOKEEPER"
-RING_BYTES: Final = 64 << 10
-"""A larger frame gets a temporary buffer of its own."""
+READ_BYTES: Final = 64 << 10
+"""The size of a read. With this many unread bytes, the next read waits for the job."""
 OUTSTANDING_MAX: Final = 256
 OUTSTANDING_MAX_BYTES: Final = 4 << 20
 """Limits on unanswered writes and their size. Above them, the connection accepts no further request."""
@@ -69,11 +71,10 @@ class ConnectionSurroundings:
     writable: bool
     handshake_timeout_s: float
     probe: Probe
-    admit: Callable[[ZooKeeperConnection, str], bool]
-    gone: Callable[[ZooKeeperConnection, str], None]
+    socket: ListeningSocket[ZooKeeperConnection]
     words: Callable[[Word], str]
     clock: Clock
-    held: HeldBytes
+    budgets: ConnectionBudgets
     complaints: LimitedLog
     traffic: Traffic
     guard: Guard | None
@@ -98,9 +99,9 @@ class ZooKeeperConnection(asyncio.BufferedProtocol):
     """Implements `ports.zookeeper.ZooKeeperLink`."""
 
     def __init__(self, surroundings: ConnectionSurroundings) -> None:
-        self._around = surroundings
+        self._shared = surroundings
         self._loop = asyncio.get_running_loop()
-        self._ring = ReceiveRing(RING_BYTES)
+        self._buffer = ReceiveBuffer(surroundings.budgets.buffers)
         self._session = ServerSession()
         self._transport: asyncio.Transport | None = None
         self._host = self._address = ""
@@ -115,7 +116,7 @@ class ZooKeeperConnection(asyncio.BufferedProtocol):
         self._out_bytes = 0
         self._admitted = False
         self._known_to_service = False
-        self._stalled = False  # reading is paused, and unread requests may wait in the ring
+        self._stalled = False  # reading is paused, and unread requests may wait in the buffer
         self._writing_paused = False
         self._closing = False
         self._ending = False  # closes at the end of the turn and accepts no more requests
@@ -137,58 +138,54 @@ class ZooKeeperConnection(asyncio.BufferedProtocol):
     # Called by the transport
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        # uvloop's transports have the interface of asyncio.Transport, but are not subclasses of it.
         self._transport = stream = cast(asyncio.Transport, transport)
         peer = stream.get_extra_info("peername")
         if isinstance(peer, tuple):
             self._host, self._address = host_of(peer), f"{peer[0]}:{peer[1]}"
-        if not self._around.admit(self, self._host):
+        if not self._shared.socket.admit(self, self._host, stream):
             self._closing = True
             stream.abort()
             return
-        if self._around.principal_of is not None:
-            self._user = self._around.principal_of(stream) or ANONYMOUS
+        if self._shared.principal_of is not None:
+            self._user = self._shared.principal_of(stream) or ANONYMOUS
         self._admitted = True
-        self._around.probe.connection_opened(LISTENER)
+        self._shared.probe.connection_opened(LISTENER)
         stream.set_write_buffer_limits(high=UNSENT_HIGH_BYTES)
-        self._timer = self._loop.call_later(self._around.handshake_timeout_s, self._on_timer)
+        self._timer = self._loop.call_later(self._shared.handshake_timeout_s, self._on_timer)
 
     def connection_lost(self, exc: Exception | None) -> None:
         self._closing = True
         if self._timer is not None:
             self._timer.cancel()
+        self._timer = self._logging_in = None
+        self._buffer.clear()
         self._forget()
-        self._around.held.forget(self)
+        self._shared.budgets.held.forget(self)
         if self._known_to_service:
             self._known_to_service = False
-            self._around.service.gone(self)
+            self._shared.service.gone(self)
         if self._admitted:
             self._admitted = False
-            self._around.probe.connection_closed(LISTENER)
-            self._around.gone(self, self._host)
+            self._shared.probe.connection_closed(LISTENER)
+            self._shared.socket.remove(self)
 
     def get_buffer(self, sizehint: int) -> memoryview:
-        return self._ring.writable()
+        return self._buffer.writable(READ_BYTES)
 
     def buffer_updated(self, nbytes: int) -> None:
-        self._ring.written(nbytes)
+        self._buffer.written(nbytes)
+        self._buffer.keep()
         self._heard_s = self._loop.time()
         if self._session_id:
-            self._around.service.heard(self)
-        if not self._ring.writable():
+            self._shared.service.heard(self)
+        if self._buffer.unread_bytes >= READ_BYTES:
             self._set_stalled(True)
         self._wake()
-        if self._ring.unread_bytes >= LIGHT_BYTES:
+        if self._buffer.unread_bytes >= LIGHT_BYTES:
             self._report_held()
 
     def eof_received(self) -> bool:
         """Stay open until the job has seen what came before, as `echo ruok | nc` expects."""
-        if self._around.principal_of is not None:
-            # TLS closes when this returns, so a four-letter word cannot wait for the job.
-            if not self._session.opened:
-                self._serve()
-            self._flush()
-            return False
         self._has_ended = True
         self._wake()
         return True
@@ -262,7 +259,7 @@ class ZooKeeperConnection(asyncio.BufferedProtocol):
     @property
     def held_bytes(self) -> int:
         unsent = 0 if self._transport is None else self._transport.get_write_buffer_size()
-        return self._ring.unread_bytes + self._outstanding_bytes + self._out_bytes + unsent
+        return self._buffer.unread_bytes + self._outstanding_bytes + self._out_bytes + unsent
 
     def cut(self, reason: str) -> None:
         self._complain(logging.WARNING, reason)
@@ -276,10 +273,10 @@ class ZooKeeperConnection(asyncio.BufferedProtocol):
         self._out_bytes = self._outstanding_bytes = 0
 
     def _report_held(self) -> None:
-        self._around.held.report(self, self.held_bytes)
+        self._shared.budgets.held.report(self, self.held_bytes)
 
     def _complain(self, level: int, reason: object) -> None:
-        self._around.complaints.say(level, f"closing {self._address} on {LISTENER}: {reason}", now=self._loop.time())
+        self._shared.complaints.say(level, f"closing {self._address} on {LISTENER}: {reason}", now=self._loop.time())
 
     # Requests
 
@@ -306,29 +303,28 @@ class ZooKeeperConnection(asyncio.BufferedProtocol):
             self._refuse(error)
         except Exception:  # noqa: BLE001 - log a bug and close only this connection
             self._on_bug("request")
-        self._set_stalled(self._ring.unread_bytes > 0 and self._full())
+        self._set_stalled(self._buffer.unread_bytes > 0 and self._full())
         # Pending writes do not keep the connection of a client that has left.
         if self._has_ended and not self._stalled and (self._changes_only or not self._slots):
             self._end()
 
     def _take(self) -> None:
         """Dispatch received requests within the limits."""
-        ring = self._ring
-        while ring.unread_bytes and not self._is_over() and not self._full():
-            received = self._session.receive(ring.unread(), limit=1)  # copies the frame before it may pause
+        buffer = self._buffer
+        while buffer.unread_bytes and not self._is_over() and not self._full():
+            received = self._session.receive(buffer.unread(), limit=1)  # copies the frame before it may pause
             if self._is_over():
                 return
             if not received.consumed:
-                if received.needed:
-                    ring.reserve(received.needed)
+                buffer.expect(received.needed)
                 return
-            ring.consume(received.consumed)
+            buffer.consume(received.consumed)
             if received.opening is not None:
                 self._open(received.opening)
             for incoming in received.requests:
                 self._received()
                 self._begin(incoming)
-            if ring.unread_bytes:
+            if buffer.unread_bytes:
                 pause()
 
     def _set_stalled(self, stalled: bool) -> None:
@@ -362,19 +358,19 @@ class ZooKeeperConnection(asyncio.BufferedProtocol):
         self._schedule_turn()
 
     def _refuse(self, error: ProtocolError) -> None:
-        self._around.probe.malformed_frame(LISTENER)
+        self._shared.probe.malformed_frame(LISTENER)
         self._complain(logging.WARNING, error)
         self.close()
 
     def _open(self, opening: Word | ConnectRequest) -> None:
         if isinstance(opening, Word):
-            self._send(self._around.words(opening).encode())
+            self._send(self._shared.words(opening).encode())
             self._end()
             return
         self._received()
         self._connecting = self._known_to_service = True
         try:
-            self._around.service.connect(self, opening, self._connected)
+            self._shared.service.connect(self, opening, self._connected)
         except Exception:  # noqa: BLE001 - log a bug in the service and close only this connection
             self._on_bug("connect request")
 
@@ -409,32 +405,32 @@ class ZooKeeperConnection(asyncio.BufferedProtocol):
         if incoming.request is None:
             assert incoming.error is not None
             self._answered(slot, _refusal(incoming.error))
-        elif changes and not self._around.writable:
-            context, reason = visitor(self._around.listener, self._host, self._user), "the port is read-only"
-            self._around.refusals.note(context, self._loop.time(), api="ZOOKEEPER", reason=reason)
+        elif changes and not self._shared.writable:
+            context, reason = visitor(self._shared.listener, self._host, self._user), "the port is read-only"
+            self._shared.refusals.note(context, self._loop.time(), api="ZOOKEEPER", reason=reason)
             self._answered(slot, _refusal(ZkErrorCode.NOAUTH))
         elif not self._may(incoming.request, change=changes):
             self._answered(slot, _refusal(ZkErrorCode.NOAUTH))
-        elif isinstance(incoming.request, Auth) and self._around.guard is not None:
-            self._logging_in = self._loop.create_task(self._log_in(self._around.guard, slot, incoming.request))
+        elif isinstance(incoming.request, Auth) and self._shared.guard is not None:
+            self._logging_in = self._loop.create_task(self._log_in(self._shared.guard, slot, incoming.request))
         else:
             self._handle(slot, incoming.request)
 
     def _handle(self, slot: _Slot, request: Request) -> None:
         try:
-            self._around.service.handle(self, request, partial(self._answered, slot))
+            self._shared.service.handle(self, request, partial(self._answered, slot))
         except Exception:  # noqa: BLE001 - log a bug in the service and close only this connection
             self._on_bug(self._last_operation)
 
     def _may(self, request: Request, *, change: bool) -> bool:
-        guard = self._around.guard
+        guard = self._shared.guard
         if guard is None or isinstance(request, _FREE):
             return True
         return self._login.serves(self._loop.time()) and guard.may(self._user, self._host, change=change)
 
     async def _log_in(self, guard: Guard, slot: _Slot, request: Auth) -> None:
         """`addauth digest NAME:PASSWORD`. A client may repeat it, but only for the same user."""
-        around, login, mechanism = self._around, self._login, f"zookeeper {request.scheme}"
+        shared, login, mechanism = self._shared, self._login, f"zookeeper {request.scheme}"
         # The credentials of another scheme may be a secret as a whole, and so may those without a colon.
         user, colon, password = request.auth.decode("utf-8", "replace").partition(":")
         user = user if colon and request.scheme == "digest" else ""
@@ -446,9 +442,9 @@ class ZooKeeperConnection(asyncio.BufferedProtocol):
             login.complete(user, self._loop.time())
         except LoginRefusedError as error:
             login.fail(str(error))
-            around.probe.login_refused(LISTENER)
-            context = visitor(around.listener, self._host, self._user)
-            around.refusals.login(context, self._loop.time(), user=user, mechanism=mechanism, reason=login.why)
+            shared.probe.login_refused(LISTENER)
+            context = visitor(shared.listener, self._host, self._user)
+            shared.refusals.login(context, self._loop.time(), user=user, mechanism=mechanism, reason=login.why)
             self._answered(slot, _refusal(ZkErrorCode.AUTHFAILED))
             return
         except Exception:  # noqa: BLE001 - log a bug in the guard and close only this connection
@@ -473,8 +469,8 @@ class ZooKeeperConnection(asyncio.BufferedProtocol):
         self._answered_s = now = self._loop.time()
         seconds = now - slot.begun_s
         self._traffic.answered(seconds)
-        self._around.traffic.answered(seconds)
-        self._around.probe.zookeeper_request(name_of(slot.incoming.op_code), _error_of(reply.answer), seconds)
+        self._shared.traffic.answered(seconds)
+        self._shared.probe.zookeeper_request(name_of(slot.incoming.op_code), _error_of(reply.answer), seconds)
         self._last_zxid = reply.zxid or self._last_zxid
         slots = self._slots
         while slots and (frame := slots[0].frame) is not None:
@@ -491,7 +487,7 @@ class ZooKeeperConnection(asyncio.BufferedProtocol):
 
     def _received(self) -> None:
         self._traffic.received += 1
-        self._around.traffic.received += 1
+        self._shared.traffic.received += 1
 
     def _on_bug(self, what: str) -> None:
         _LOG.error("closing %s: its %s failed by a fault of this node", self._address, what, exc_info=True)
@@ -502,7 +498,7 @@ class ZooKeeperConnection(asyncio.BufferedProtocol):
         self._out.append(frame)
         self._out_bytes += len(frame)
         self._traffic.sent += 1
-        self._around.traffic.sent += 1
+        self._shared.traffic.sent += 1
         self._schedule_turn()
 
     def _flush(self) -> None:

@@ -12,7 +12,8 @@ from collections.abc import Callable
 from typing import Final
 
 from raftkafka.broker.access.audit import Refusals
-from raftkafka.listeners.held_bytes import HELD_MAX_BYTES, HeldBytes
+from raftkafka.listeners.admission import Admission, Census
+from raftkafka.listeners.budgets import ConnectionBudgets
 from raftkafka.listeners.listening_socket import ListeningSocket
 from raftkafka.listeners.log_limit import LimitedLog
 from raftkafka.listeners.zookeeper.connection import ConnectionSurroundings, ZooKeeperConnection
@@ -39,7 +40,6 @@ class ZooKeeperLimits:
     connections_max: int = 1_000
     connections_per_ip_max: int = 1_000
     handshake_timeout_ms: int = 10_000
-    held_max_bytes: int = HELD_MAX_BYTES
 
 
 class ZooKeeperServer:
@@ -59,7 +59,9 @@ class ZooKeeperServer:
         conf: Callable[[], tuple[tuple[str, object], ...]] = lambda: (),
         tls: Tls | None = None,
         guard: Guard | None = None,
+        budgets: ConnectionBudgets | None = None,
     ) -> None:
+        budgets = budgets or ConnectionBudgets()
         self._tls = tls
         self._service = service
         self._limits = limits
@@ -69,18 +71,20 @@ class ZooKeeperServer:
         self._traffic = Traffic()
         self._started_s = 0.0
         self._socket: ListeningSocket[ZooKeeperConnection] = ListeningSocket(
-            listener=listener, limits=limits, log=_LOG, setting="zookeeper.listener"
+            listener=listener,
+            admission=Admission(limits, Census(), budgets.sockets),
+            log=_LOG,
+            setting="zookeeper.listener",
         )
         self._surroundings = ConnectionSurroundings(
             service=service,
             writable=self.writable,
             handshake_timeout_s=limits.handshake_timeout_ms / 1000,
             probe=probe,
-            admit=self._socket.admit,
-            gone=self._socket.left,
+            socket=self._socket,
             words=self._word,
             clock=clock,
-            held=HeldBytes(limits.held_max_bytes),
+            budgets=budgets,
             complaints=LimitedLog(_LOG),
             traffic=self._traffic,
             guard=guard,

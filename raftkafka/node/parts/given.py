@@ -8,6 +8,7 @@ from uuid import UUID
 
 from raftkafka.adapters.metrics.prometheus import PrometheusProbe
 from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.listeners.budgets import ConnectionBudgets
 from raftkafka.model.features import FeatureRange
 from raftkafka.model.frozen import frozen
 from raftkafka.model.settings.values import Settings
@@ -30,6 +31,7 @@ class Given:
     probe: PrometheusProbe
     store: MetadataStore
     busy_poll: BusyPoll | None
+    budgets: ConnectionBudgets
     on_fatal: Callable[[BaseException], None]
 
     @property

@@ -129,6 +129,7 @@ def http_port(
         listener=listener,
         app=app,
         tls=security.tls.get(listener.name),
+        sockets=given.budgets.sockets,
         on_refused_handshake=lambda host, why: access.refusals.login(host, user="", mechanism="SSL", reason=why),
     )
 

@@ -15,13 +15,14 @@ from raftkafka.broker.produce.plain_writes import PlainWrites
 from raftkafka.broker.requests.client_quotas import ClientQuotas
 from raftkafka.broker.requests.dispatch import Dispatch
 from raftkafka.broker.requests.services import Services
+from raftkafka.listeners.budgets import ConnectionBudgets
 from raftkafka.listeners.clients.arrivals import Arrivals
 from raftkafka.listeners.clients.hold import Gate
 from raftkafka.listeners.clients.server import BrokerServer
 from raftkafka.listeners.clients.surroundings import Dispatch as AnyDispatch
 from raftkafka.metadata.ip_rates import Rates
 from raftkafka.model.ids import TopicId
-from raftkafka.model.settings.values import Listener
+from raftkafka.model.settings.values import Listener, Settings
 from raftkafka.node.memory import held_max_bytes
 from raftkafka.node.parts.given import Given
 from raftkafka.node.parts.interceptor import Interceptor
@@ -29,6 +30,11 @@ from raftkafka.node.parts.security import Security
 
 if TYPE_CHECKING:
     from raftkafka.broker.requests.tracing import TracedDispatch
+
+
+def build_budgets(settings: Settings) -> ConnectionBudgets:
+    held = held_max_bytes(settings, memory_limit_bytes())
+    return ConnectionBudgets(buffer_bytes=settings.network.receive_ring_bytes, held_max_bytes=held)
 
 
 def build_listeners(
@@ -86,7 +92,8 @@ def build_listeners(
                 cluster_secret=given.cluster_secret,
                 cluster_id=cluster_id,
                 probe=given.probe,
-                held_max_bytes=held_max_bytes(settings, memory_limit_bytes()),
+                budgets=given.budgets,
+                serves_nodes=bool(settings.cluster_secret) and listener == settings.listeners[0],
                 busy_poll=given.busy_poll,
                 names=given.store,
                 tls=security.tls.get(listener.name),

@@ -6,11 +6,9 @@ import hmac
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
-from raftkafka._cgroups import memory_limit_bytes
 from raftkafka.broker.zookeeper.service import ZooKeeperService
 from raftkafka.listeners.zookeeper.server import ZooKeeperLimits, ZooKeeperServer
 from raftkafka.model.zookeeper.sessions import PASSWORD_BYTES
-from raftkafka.node.memory import held_max_bytes
 from raftkafka.node.parts.given import Given
 from raftkafka.node.parts.raft import Raft
 from raftkafka.node.parts.security import Security
@@ -61,13 +59,13 @@ def build_zookeeper_port(
             connections_max=wanted.connections_max,
             connections_per_ip_max=min(wanted.connections_max, settings.network.connections_per_ip_max),
             handshake_timeout_ms=settings.network.handshake_timeout_ms,
-            held_max_bytes=held_max_bytes(settings, memory_limit_bytes()),
         ),
         probe=given.probe,
         clock=given.clock,
         writable=wanted.writable,
         tls=security.tls.get(wanted.listener.name),
         guard=guard,
+        budgets=given.budgets,
         conf=lambda: (
             ("clientPort", server.port),
             ("maxClientCnxns", wanted.connections_max),

@@ -61,6 +61,8 @@ class _Server:
         """The server acts as its own only socket."""
         return [self]
 
+    async def wait_closed(self) -> None: ...
+
     def getsockname(self) -> tuple[str, int]:
         return self.address
 

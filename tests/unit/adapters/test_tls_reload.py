@@ -9,11 +9,12 @@ from dataclasses import replace
 
 import pytest
 
-from raftkafka.adapters.tls import server as tls_server
 from raftkafka.adapters.tls.listener import ListenerTls
 from raftkafka.client.connection.tls import client_context
 from raftkafka.model.errors import ConfigurationError
 from raftkafka.model.settings.tls import ClientAuth, StoreSettings, TlsSettings
+from raftkafka.sockets.handshakes import Handshakes
+from raftkafka.sockets.server import listen
 from tests.certificates import certify, peer_of, shake
 
 KEPT, REMOVED = certify("kept"), certify("removed")
@@ -44,9 +45,8 @@ class Greeter(asyncio.Protocol):
 @pytest.fixture
 async def visit(settings):
     """A function that connects to a listener. It returns the session and whether it is resumed, or None if refused."""
-    server = await ListenerTls("SSL", settings).serve(
-        Greeter, "127.0.0.1", 0, backlog=8, timeout_s=60, refused=lambda address, cause: None
-    )
+    handshakes = Handshakes(ListenerTls("SSL", settings), timeout_s=60, refused=lambda address, cause: None)
+    server = await listen(Greeter, "127.0.0.1", 0, handshakes=handshakes)
 
     def connect(context, session):
         with socket.create_connection(server.sockets[0].getsockname(), 60) as plain:
@@ -78,7 +78,9 @@ async def test_a_session_does_not_outlive_the_truststore(settings, visit, versio
 async def test_a_session_does_not_outlive_its_certificate(visit, monkeypatch):
     context = client_context(CLIENT)
     session, _ = await visit(context)
-    monkeypatch.setattr(tls_server, "time", lambda: ALICE.certificate.not_valid_after_utc.timestamp() + 1)
+    monkeypatch.setattr(
+        "raftkafka.sockets.handshakes.time", lambda: ALICE.certificate.not_valid_after_utc.timestamp() + 1
+    )
     assert await visit(context, session) is None
 
 

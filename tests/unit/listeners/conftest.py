@@ -10,6 +10,7 @@ import uvloop
 
 from raftkafka.adapters.workers.sender import SENDER
 from raftkafka.broker.requests.pending import adapted
+from raftkafka.listeners.budgets import ConnectionBudgets
 from raftkafka.listeners.clients.server import BrokerServer
 from raftkafka.model.ids import NodeId
 from raftkafka.model.settings.values import Listener, NetworkSettings
@@ -69,6 +70,9 @@ async def serve(probe) -> AsyncIterator[Callable[..., Awaitable[BrokerServer]]]:
         names=None,
         gate=None,
         sender=SENDER,
+        tls=None,
+        budgets=None,
+        serves_nodes=False,
         **settings: int,
     ):
         server = BrokerServer(
@@ -79,7 +83,12 @@ async def serve(probe) -> AsyncIterator[Callable[..., Awaitable[BrokerServer]]]:
             cluster_secret=secret,
             probe=probe,
             authentication_required=authentication_required,
-            held_max_bytes=held_max_bytes,
+            tls=tls,
+            serves_nodes=serves_nodes,
+            budgets=budgets
+            or ConnectionBudgets(
+                buffer_bytes=NetworkSettings(**settings).receive_ring_bytes, held_max_bytes=held_max_bytes
+            ),
             busy_poll=busy_poll,
             names=names,
             gate=gate,

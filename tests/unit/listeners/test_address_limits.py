@@ -8,17 +8,20 @@ import socket
 
 import pytest
 
+from raftkafka.listeners.admission import Admission, Census
 from raftkafka.listeners.listening_socket import ListeningSocket
 from raftkafka.model.errors import StartupError
 from raftkafka.model.settings.address_limits import address_limits
 from raftkafka.model.settings.values import Listener, NetworkSettings
+from raftkafka.sockets.budget import SocketBudget
 
 
 def listening_socket(overrides):
     return ListeningSocket(
         listener=Listener(name="PLAINTEXT", host="127.0.0.1", port=0),
-        limits=NetworkSettings(connections_per_ip_max=2),
-        overrides=address_limits(overrides),
+        admission=Admission(
+            NetworkSettings(connections_per_ip_max=2), Census(), SocketBudget(), overrides=address_limits(overrides)
+        ),
         log=logging.getLogger("tests"),
     )
 
@@ -29,9 +32,9 @@ async def test_an_override_raises_or_lowers_the_limit():
     expected = {"127.0.0.1": 4, "10.0.0.1": 0, "::ffff:10.0.0.1": 0, "2001:db8::7": 1, "fe80::1%2": 3, "10.0.0.2": 2}
     try:
         for address, count in expected.items():
-            admitted = [each for each in range(9) if listening.admit(each, address)]
+            admitted = [each for each in range(9) if listening.admit(each, address, None)]
             for each in admitted:
-                listening.left(each, address)
+                listening.remove(each)
             assert len(admitted) == count, address
     finally:
         await listening.close()

@@ -26,15 +26,14 @@ async def sent(serve, until, *records):
         client.send(produce(each, acks=0))
     await until(lambda: dispatch.seen)
     (connection,) = server._socket
-    await until(lambda: bytes(connection._ring.unread()).endswith(records[-1]))
+    await until(lambda: bytes(connection._buffer.unread()).endswith(records[-1]))
     return dispatch, server, client, connection
 
 
 async def test_requests_that_arrived_before_the_client_left_are_appended_in_order(serve, until):
-    """TLS reports the end of a connection together with its last bytes, even if reading is paused."""
     dispatch, server, client, connection = await sent(serve, until, b"one", b"two", b"three")
     connection._transport.abort()
-    await until(lambda: connection._is_lost)
+    await until(lambda: connection._has_ended)
     for count in (1, 2, 3):
         await until(lambda count=count: len(dispatch.seen) == count)
         assert server.connections == 1

@@ -7,7 +7,6 @@ import asyncio
 import pytest
 
 from raftkafka.broker.fetch.memory import FetchMemory
-from raftkafka.listeners.clients.responses import copy_tail
 from raftkafka.model.api.fetch import Fetch, FetchPartitionResponse, FetchResponse
 from raftkafka.wire.session import PREFACE, ClientSession
 
@@ -36,11 +35,3 @@ async def test_memory_is_held_until_the_response_has_left(serve, until, reads):
         writer.close()
     await until(lambda: memory.statistics()[0].used_bytes == 0)
     writer.close()
-
-
-@pytest.mark.parametrize("tail_bytes", range(1, 11))
-def test_the_tail_of_a_frame_is_a_copy(tail_bytes):
-    frame = [b"ab", memoryview(b"cdefg"), b"h"]
-    copy_tail(frame, tail_bytes)
-    assert b"".join(frame) == b"abcdefgh"
-    assert (type(frame[-1]), len(frame[-1])) == (bytes, min(8, tail_bytes))

@@ -1,4 +1,4 @@
-"""What the outlet tells the memory of fetches about a slow TLS client."""
+"""What the outlet tells the memory of fetches about a slow client."""
 
 from __future__ import annotations
 
@@ -10,10 +10,10 @@ from raftkafka.listeners.clients.outlet import Outlet
 from raftkafka.listeners.clients.responses import ResponseQueue
 
 
-async def test_a_tls_client_that_reads_a_part_of_a_write_has_not_stalled(monkeypatch):
+async def test_a_client_that_reads_a_part_of_a_write_has_not_stalled(monkeypatch):
     monkeypatch.setattr(outlet_module, "PROGRESS_EVERY_S", 0)
     responses, reserved = ResponseQueue(), Mock()
-    outlet = Outlet(responses, is_tls=True, unsent_max_bytes=1 << 26, wake=Mock(), sender=None)
+    outlet = Outlet(responses, unsent_max_bytes=1 << 26, wake=Mock(), sender=None)
     transport = Mock(spec=asyncio.Transport)
     transport.is_closing.return_value = False
     transport.write.side_effect = lambda _: outlet.pause_writing()
@@ -26,7 +26,7 @@ async def test_a_tls_client_that_reads_a_part_of_a_write_has_not_stalled(monkeyp
         return reserved.moved.call_count
 
     transport.get_write_buffer_size.return_value = 900_000
-    outlet.add_fetched(Mock(), [bytes(900_000)], reserved, None)
+    responses.add(Mock(), [bytes(900_000)], reserved)
     outlet.send()
     assert await reports_at(900_000) == 0
     assert await reports_at(800_000) == 1

@@ -223,19 +223,19 @@ async def test_a_stalled_partition_delays_no_earlier_response():
 
 @pytest.mark.long
 @pytest.mark.parametrize("takes_frames", [True, False])
-async def test_a_batch_that_waits_does_not_keep_the_buffer_of_a_lost_connection(takes_frames):
+async def test_a_batch_that_waits_does_not_keep_a_lost_connection(takes_frames):
     async with running(1, FlushPolicy.GROUP) as node:
         [partition] = node.partitions
         client = await Client.connect(node, takes_frames=takes_frames, may_write=lambda context, kind, topic: True)
         await client.send(frame(plain(0)))
-        buffer = weakref.ref(client.connection.get_buffer(-1).obj)
+        login = weakref.ref(client.connection._exchange.authentication)
         client.connection.connection_lost(None)
         await client.settle()
         client.connection = None
         await asyncio.sleep(0)  # the loop drops the cancelled timer
         gc.collect()
         assert partition.waiting_commits
-        assert buffer() is None
+        assert login() is None
         files, end = partition.files_to_sync()
         partition.on_flushed(end, files)
         assert not partition.waiting_commits
@@ -324,7 +324,7 @@ async def test_no_reference_is_kept_or_lost():
         before = [*map(sys.getrefcount, counted)]
         for rows in (plain(0), plain(0, 1, 2, 3), plain(0, 99), plain(0, 0), plain(0, 1, 5)):
             with memoryview(bytearray(frame(rows, acks=1))) as view:  # its end raises while a buffer is exported
-                client.connection._exchange._plain.take(view, 1 << 20, 10, 0.0)
+                client.connection._exchange._shortcut.take(view, 1 << 20, 10, 0.0)
         assert [*map(sys.getrefcount, counted)] == before
         assert [each.log.log_end_offset for each in node.partitions] == [5, 4, 4, 4, 3, 3]
 

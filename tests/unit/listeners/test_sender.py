@@ -181,6 +181,7 @@ async def test_a_slow_reader_keeps_its_memory_and_counts_as_moving(serve, scene,
 async def test_an_end_in_the_middle_of_a_region_releases_everything(serve, scene, until, end):
     server = await serve(scene.dispatch)
     workers()
+    (await asyncio.get_running_loop().create_server(asyncio.Protocol, "127.0.0.1", 0)).close()  # libuv keeps a spare
     gc.collect()  # the garbage of earlier tests may hold descriptors
     before = descriptors()
     reader, writer = await scene.ask(server, scene.regions(), scene.regions())
@@ -192,8 +193,9 @@ async def test_an_end_in_the_middle_of_a_region_releases_everything(serve, scene
         scene.connections[0].abort()
     else:
         await server.stop()
-    # The file is closed now. So is either the client's socket or the listening one, except after an abort.
-    await until(lambda: descriptors() == before - (end != "abort") and scene.used_bytes == server.connections == 0)
+    # The file is closed now. So is either the client's socket or the listening one and its poller.
+    closed = {"abort": 0, "reset": 1, "stop": 2}[end]
+    await until(lambda: descriptors() == before - closed and scene.used_bytes == server.connections == 0)
 
 
 @both_ways

@@ -241,4 +241,4 @@ async def test_the_bytes_that_one_iteration_reads_are_limited(clock):
             read += size
     assert read <= TURN_BYTES + READ_MAX_BYTES + len(clients) * READ_MIN_BYTES
     await longest_turn(clock, lambda: not any(each.is_paused for each in clients))
-    assert len(clients[-1].connection.get_buffer(-1)) == READ_MAX_BYTES
+    assert len(clients[-1].connection.get_buffer(-1)) == READ_MAX_BYTES - clients[-1].connection.held_bytes

@@ -73,8 +73,8 @@ async def _history(flags, frames, takes_frames):
     client = await Client.connect(node, takes_frames=takes_frames, receive_ring_bytes=_RING_BYTES)
     # The receive buffer is a mapping, in which AddressSanitizer would notice no access beyond a frame or its end.
     if takes_frames:
-        exchange, taking = client.connection._exchange, client.connection._exchange._plain
-        exchange._plain = SimpleNamespace(READY=taking.READY, take=_on_copy(taking.take))
+        exchange, taking = client.connection._exchange, client.connection._exchange._shortcut
+        exchange._shortcut = SimpleNamespace(READY=taking.READY, take=_on_copy(taking.take), detach=taking.detach)
     await client.send(frames)
     state = repr(client.state())
     for each in node.partitions:

@@ -6,7 +6,6 @@ import pytest
 
 from raftkafka.broker.configs.view import ConfigView, TopicConfigs
 from raftkafka.broker.fetch.request import RESPONSE_MAX_BYTES
-from raftkafka.listeners.listening_socket import BACKLOG
 from raftkafka.metadata.commands import AlterBrokerConfigs, AlterTopicConfigs
 from raftkafka.metadata.image import ALL_BROKERS, Image
 from raftkafka.metadata.topic_configs import TOPIC_CONFIGS, why_invalid
@@ -17,6 +16,7 @@ from raftkafka.model.settings.dynamic import DYNAMIC
 from raftkafka.model.settings.keys import BY_NAME
 from raftkafka.model.settings.load import load
 from raftkafka.model.settings.values import Settings
+from raftkafka.sockets.server import BACKLOG
 from raftkafka.wire.kafka.topics import PARTITIONS_MAX
 
 FILE = """\

@@ -355,7 +355,7 @@ async def test_a_multi_that_is_being_decoded_is_overtaken_only_by_other_connecti
     costly, other = await port.connect(), await port.connect()
     service.answers[Multi] = lambda request: Reply(answer=ErrorResult(code=ZkErrorCode.NONODE))
     multi = Multi(operations=tuple(create(f"/{number}") for number in range(500)))
-    behind = create("/behind", bytes(2 * module.RING_BYTES))  # fills the ring during the pauses
+    behind = create("/behind", bytes(2 * module.READ_BYTES))  # fills the buffer during the pauses
     costly.send(multi, behind)
     await until(lambda: service.heard_count)
     other.send(Ping())

@@ -1,4 +1,4 @@
-"""Closes a server without leaking the connections that it has just accepted. Listeners and adapters share it."""
+"""Closes a server without leaking the connections that it has just accepted. Layer 6."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ async def stop_accepting(server: asyncio.Server) -> None:
     """Close `server`. On return, every accepted connection has reached its protocol, which must close it.
 
     asyncio's own loop fails to create the transport if the server closes right after `accept`, and leaves the socket
-    open until the next garbage collection. The servers of uvloop and TLS do not have this fault and close at once.
+    open until the next garbage collection. uvloop's server does not have this fault and closes at once.
     """
     try:
         if isinstance(server, asyncio.Server):

@@ -5,7 +5,7 @@ import socket
 
 import pytest
 
-from raftkafka._accepting import stop_accepting
+from raftkafka.testing.accepting import stop_accepting
 
 
 class Aborting(asyncio.Protocol):

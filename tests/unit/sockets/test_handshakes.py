@@ -10,10 +10,13 @@ import ssl
 
 import pytest
 
-from raftkafka.adapters.tls import server as tls_server
 from raftkafka.adapters.tls.listener import ListenerTls
 from raftkafka.client.connection.tls import client_context
 from raftkafka.model.settings.tls import TlsSettings
+from raftkafka.sockets import handshakes
+from raftkafka.sockets.budget import SocketBudget
+from raftkafka.sockets.handshakes import Handshakes
+from raftkafka.sockets.server import listen
 from tests.certificates import certify
 
 
@@ -25,14 +28,9 @@ def test_both_ends_require_tls_1_2():
 
 @contextlib.asynccontextmanager
 async def listening(refusals, timeout_s=600):
-    server = await ListenerTls("SSL", TlsSettings(keystore=certify("kafka-1").keystore)).serve(
-        asyncio.Protocol,
-        "127.0.0.1",
-        0,
-        backlog=64,
-        timeout_s=timeout_s,
-        refused=lambda _, why: refusals.put_nowait(why),
-    )
+    tls = ListenerTls("SSL", TlsSettings(keystore=certify("kafka-1").keystore))
+    running = Handshakes(tls, timeout_s=timeout_s, refused=lambda _, why: refusals.put_nowait(why))
+    server = await listen(asyncio.Protocol, "127.0.0.1", 0, handshakes=running, budget=SocketBudget(1_024))
     try:
         yield server
     finally:
@@ -60,7 +58,7 @@ def connect(server, stack, count, first=b""):
 
 @pytest.mark.parametrize("limit", ["HANDSHAKES_MAX", "HANDSHAKES_PER_ADDRESS_MAX"])
 async def test_a_handshake_above_the_limit_waits(limit, monkeypatch):
-    monkeypatch.setattr(tls_server, limit, 2)
+    monkeypatch.setattr(handshakes, limit, 2)
     refusals = asyncio.Queue()
     with contextlib.ExitStack() as stack:
         async with listening(refusals) as server, asyncio.timeout(20):
@@ -76,7 +74,7 @@ async def test_a_handshake_above_the_limit_waits(limit, monkeypatch):
 
 @pytest.mark.parametrize("limit", ["CONNECTIONS_MAX", "CONNECTIONS_PER_ADDRESS_MAX"])
 async def test_the_number_of_waiting_connections_is_limited(limit, monkeypatch):
-    monkeypatch.setattr(tls_server, limit, 2)
+    monkeypatch.setattr(handshakes, limit, 2)
     refusals = asyncio.Queue()
     with contextlib.ExitStack() as stack:
         async with listening(refusals) as server, asyncio.timeout(20):
@@ -100,5 +98,5 @@ async def test_a_burst_of_handshakes_is_spread_over_loop_iterations():
             clients, before = connect(server, stack, 40, hello()), 0
             while before < len(clients):
                 await asyncio.sleep(0)
-                assert answered(clients) - before <= 2 * tls_server.STARTS_MAX
+                assert answered(clients) - before <= 2 * handshakes.STARTS_MAX
                 before = answered(clients)

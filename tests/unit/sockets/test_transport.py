@@ -1,4 +1,4 @@
-"""The transport of an accepted TLS connection, against a blocking client in a thread."""
+"""The transport of an accepted connection, with and without TLS, against a blocking client in a thread."""
 
 from __future__ import annotations
 
@@ -12,28 +12,37 @@ import struct
 import pytest
 
 from raftkafka.adapters.tls import stream as tls_stream
-from raftkafka.adapters.tls import transport as tls_transport
 from raftkafka.adapters.tls.listener import ListenerTls
 from raftkafka.adapters.workers.sender import SENDER
 from raftkafka.model.settings.tls import TlsSettings
+from raftkafka.sockets import accepted, transport
+from raftkafka.sockets.handshakes import Handshakes
+from raftkafka.sockets.poller import LoopPoller
+from raftkafka.sockets.server import listen
 from tests.certificates import certify
 
 PATIENCE_S = 60
 CONTENT = random.Random(1).randbytes(6 << 20)
 
 
-@pytest.fixture(autouse=True, params=["python", "compiled"])
+@pytest.fixture(autouse=True, params=["python", "compiled", "plaintext", "plaintext without epoll"])
 def is_compiled(request, monkeypatch):
+    monkeypatch.setattr(Server, "has_tls", not request.param.startswith("plaintext"))
+    if request.param.endswith("without epoll"):
+        monkeypatch.setattr(accepted, "new_poller", LoopPoller)
     if request.param == "compiled" and not tls_stream.IS_COMPILED:
         pytest.skip("TLS is not compiled")
     monkeypatch.setattr(tls_stream, "IS_COMPILED", request.param == "compiled")
     return tls_stream.IS_COMPILED
 
 
+with_tls = pytest.mark.parametrize("is_compiled", ["python", "compiled"], indirect=True)
 with_workers = pytest.mark.parametrize("is_compiled", ["compiled"], indirect=True)
 
 
 class Server(asyncio.BufferedProtocol):
+    has_tls = True
+
     def __init__(self, buffer_bytes):
         self.buffer = memoryview(bytearray(buffer_bytes))
         self.received = bytearray()
@@ -87,6 +96,8 @@ def read(client, count=1 << 40):
 
 
 def dial(address, version):
+    if version is None:
+        return socket.create_connection(address, PATIENCE_S)
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname, context.verify_mode, context.maximum_version = False, ssl.CERT_NONE, version
     context.options &= ~getattr(ssl, "OP_IGNORE_UNEXPECTED_EOF", 0)
@@ -96,9 +107,11 @@ def dial(address, version):
 @contextlib.asynccontextmanager
 async def connected(buffer_bytes=1 << 20, version=ssl.TLSVersion.TLSv1_3, kind=Server):
     server = kind(buffer_bytes)
-    listening = await ListenerTls("SSL", TlsSettings(keystore=certify("kafka-1").keystore)).serve(
-        lambda: server, "127.0.0.1", 0, backlog=8, timeout_s=PATIENCE_S, refused=lambda _, why: server.note(why)
-    )
+    tls = ListenerTls("SSL", TlsSettings(keystore=certify("kafka-1").keystore))
+    handshakes = Handshakes(tls, timeout_s=PATIENCE_S, refused=lambda _, why: server.note(why))
+    if not server.has_tls:
+        handshakes = version = None
+    listening = await listen(lambda: server, "127.0.0.1", 0, handshakes=handshakes)
     try:
         async with asyncio.timeout(PATIENCE_S):
             with await asyncio.to_thread(dial, listening.sockets[0].getsockname(), version) as client:
@@ -146,10 +159,10 @@ async def test_bytes_of_any_size_pass_in_both_directions_at_once(version, seed):
         assert server.received == CONTENT
 
 
-async def test_a_large_write_is_encrypted_in_steps():
+async def test_a_large_write_is_sent_in_steps():
     async with connected() as (server, _):
         server.transport.write(CONTENT)
-        assert server.transport.get_write_buffer_size() >= len(CONTENT) - tls_transport.STEP_BYTES
+        assert server.transport.get_write_buffer_size() >= len(CONTENT) - transport.STEP_BYTES
 
 
 async def test_writing_pauses_until_a_slow_reader_has_everything():
@@ -207,7 +220,7 @@ async def test_close_sends_what_is_queued_and_then_close_notify():
 
 
 async def test_close_times_out_if_the_peer_does_not_read(monkeypatch):
-    monkeypatch.setattr(tls_transport, "CLOSE_TIMEOUT_S", 0.01)
+    monkeypatch.setattr(transport, "CLOSE_TIMEOUT_S", 0.01)
     async with connected() as (server, _):
         shrink(server)
         server.transport.write(CONTENT)
@@ -220,7 +233,7 @@ async def test_close_times_out_if_the_peer_does_not_read(monkeypatch):
 async def test_the_last_bytes_arrive_before_the_end(is_polite):
     async with connected(3) as (server, client):
         client.sendall(b"last words")
-        if is_polite:
+        if is_polite and server.has_tls:
             await asyncio.to_thread(client.unwrap)  # waits for the server's close_notify
         else:
             client.shutdown(socket.SHUT_WR)
@@ -250,7 +263,7 @@ async def test_bytes_that_precede_a_reset_arrive():
 @pytest.mark.parametrize("is_closing", [False, True])
 async def test_a_reset_that_arrives_with_the_last_records_ends_the_connection(monkeypatch, buffer_bytes, is_closing):
     """uvloop calls the reader of a failed socket only once, and one read does not reach the reset."""
-    monkeypatch.setattr("raftkafka.adapters.tls.transport.CLOSE_TIMEOUT_S", 2 * PATIENCE_S)
+    monkeypatch.setattr("raftkafka.sockets.transport.CLOSE_TIMEOUT_S", 2 * PATIENCE_S)
     async with connected(buffer_bytes) as (server, client):
         client.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         client.sendall(b"first")
@@ -264,6 +277,36 @@ async def test_a_reset_that_arrives_with_the_last_records_ends_the_connection(mo
         assert server.received == b"first" + (b"" if is_closing else CONTENT[:5_000])
 
 
+async def test_bytes_arrive_although_a_write_has_failed():
+    async with connected(3) as (server, client):
+        server.transport.pause_reading()
+        client.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        client.sendall(b"last words")
+        client.close()
+        server.transport.write(CONTENT)
+        await server.until(lambda: not server.transport.get_write_buffer_size())
+        server.transport.resume_reading()
+        await server.told("lost")
+        assert server.received == b"last words"
+        assert isinstance(server.error, ConnectionError)
+
+
+@pytest.mark.parametrize("version", [ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3])
+async def test_a_protocol_may_write_after_the_end_of_the_input(version):
+    class HalfOpen(Server):
+        def eof_received(self):
+            super().eof_received()
+            return True
+
+    async with connected(kind=HalfOpen, version=version) as (server, client):
+        socket.socket.shutdown(client, socket.SHUT_WR)
+        await server.told("eof")
+        server.transport.write(b"a response")
+        server.transport.close()
+        assert await asyncio.to_thread(read, client) == b"a response"
+
+
+@with_tls
 async def test_a_damaged_record_ends_the_connection():
     async with connected() as (server, client):
         socket.socket.sendall(client, b"\x17\x03\x03\x00\x20" + bytes(32))
@@ -272,13 +315,12 @@ async def test_a_damaged_record_ends_the_connection():
         assert not server.received
 
 
-def descriptor_of(server):
-    return server.transport.get_extra_info("socket").fileno()
-
-
 def sending(server, parts):
     ended = asyncio.get_running_loop().create_future()
-    SENDER(descriptor_of(server), parts, lambda unsent, failure: (failure or not unsent) and ended.set_result(failure))
+    SENDER(
+        server.transport.lend(), parts, lambda unsent, failure: (failure or not unsent) and ended.set_result(failure)
+    )
+    ended.add_done_callback(lambda _: server.transport.accepted.take_back())
     return ended
 
 
@@ -288,6 +330,7 @@ async def test_no_job_takes_a_socket_whose_cipher_is_not_compiled():
     async with connected() as (server, _):
         with pytest.raises(OSError, match="not supported"):
             sending(server, [b"secret"])
+        server.transport.accepted.take_back()
 
 
 @pytest.mark.long
@@ -311,11 +354,11 @@ async def test_a_job_sends_while_the_loop_receives(version, seed):
 
 
 @with_workers
-async def test_a_job_may_outlast_its_transport():
-    async with connected() as (server, client):
+async def test_an_abort_ends_a_job_but_keeps_its_descriptor_until_it_returns():
+    async with connected() as (server, _):
         shrink(server)
-        sent = sending(server, [CONTENT[: 1 << 20]])
+        sent, own = sending(server, [CONTENT]), server.transport.get_extra_info("socket")
         server.transport.abort()
-        await server.told("lost")
-        assert await asyncio.to_thread(read, client, 1 << 20) == CONTENT[: 1 << 20]
-        assert await sent is None
+        assert own.fileno() >= 0
+        assert isinstance(await sent, OSError)
+        assert own.fileno() < 0

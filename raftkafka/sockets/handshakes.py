@@ -1,0 +1,191 @@
+"""Runs the TLS handshakes of one port. Layer 3.
+
+Invariant: an address has at most HANDSHAKES_PER_ADDRESS_MAX handshakes in progress, so one host cannot lock out others.
+Further connections wait. The event loop does their cryptography, so only a few handshakes begin in each iteration.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import ssl
+from asyncio.tasks import sleep
+from collections import Counter
+from collections.abc import Callable
+from contextlib import suppress
+from functools import partial
+from time import time
+from typing import Final
+
+from raftkafka.ports.tls import Stream, Tls, TlsStream
+from raftkafka.sockets.accepted import AcceptedSocket
+
+HANDSHAKES_MAX: Final = 1_024
+HANDSHAKES_PER_ADDRESS_MAX: Final = 128
+CONNECTIONS_MAX: Final = 8_192
+CONNECTIONS_PER_ADDRESS_MAX: Final = 4_096
+"""Connections that wait for their handshake or are in it. Each takes a descriptor, so further ones are closed."""
+WAIT_TIMEOUTS: Final = 3
+"""A connection waits at most this many handshake timeouts for its handshake to begin."""
+STARTS_MAX: Final = 8
+"""Handshakes that begin in one loop iteration. The answer to a client's first message takes 0.3 ms with an ECDSA key,
+and several times that with an RSA key.
+"""
+
+
+_REASONS: Final = {
+    "HTTP_REQUEST": "it speaks HTTP, not HTTPS",
+    "WRONG_VERSION_NUMBER": "it does not speak TLS; is it set to PLAINTEXT?",
+    "RECORD_LAYER_FAILURE": "it does not speak TLS; is it set to PLAINTEXT?",
+    "PACKET_LENGTH_TOO_LONG": "it does not speak TLS; is it set to PLAINTEXT?",
+    "UNEXPECTED_EOF_WHILE_READING": "it closed the connection during the handshake",
+    "PEER_DID_NOT_RETURN_A_CERTIFICATE": "it showed no certificate, and ssl.client.auth=required",
+    "TLSV1_ALERT_UNKNOWN_CA": "it does not trust the certificate of this listener",
+    "SSLV3_ALERT_BAD_CERTIFICATE": "it does not accept the certificate of this listener",
+    "SSLV3_ALERT_CERTIFICATE_UNKNOWN": "it does not accept the certificate of this listener",
+    "SSLV3_ALERT_CERTIFICATE_EXPIRED": "it says that the certificate of this listener has expired",
+    "UNSUPPORTED_PROTOCOL": "it speaks only versions of TLS that ssl.enabled.protocols does not allow",
+    "NO_SHARED_CIPHER": "it has no cipher suite in common with this listener",
+}
+
+
+def why_failed(error: BaseException) -> str:
+    """The cause of a failed handshake, in one line."""
+    if isinstance(error, ssl.SSLCertVerificationError):
+        return f"its certificate is refused: {error.verify_message}"
+    if isinstance(error, ssl.SSLError):
+        return _REASONS.get(error.reason or "", f"TLS handshake failed: {error.reason or error}")
+    if isinstance(error, TimeoutError):
+        return "no TLS handshake in time"
+    return "it closed the connection during the handshake"
+
+
+class Handshakes:
+    """The handshakes that wait or run. `refused` gets the address and cause of a failed one, and `delay_s` returns how
+    long an address must wait for its handshake.
+    """
+
+    def __init__(
+        self,
+        tls: Tls,
+        *,
+        timeout_s: float,
+        refused: Callable[[str, str], None],
+        delay_s: Callable[[str], float] = lambda address: 0.0,
+    ) -> None:
+        self._tls = tls
+        self._timeout_s = timeout_s
+        self._refused = refused
+        self._delay_s = delay_s
+        self._loop = asyncio.get_running_loop()
+        self._tasks: dict[asyncio.Task[None], AcceptedSocket] = {}
+        self._addresses: Counter[str] = Counter()
+        self._places = asyncio.Semaphore(HANDSHAKES_MAX)
+        self._places_of: dict[str, asyncio.Semaphore] = {}
+        self._starts = asyncio.Semaphore(STARTS_MAX)
+
+    def begin(self, accepted: AcceptedSocket, start: Callable[[AcceptedSocket, Stream], None]) -> None:
+        """Call `start` after the handshake, or close the socket. Until then, the client is unknown to the listener."""
+        address = accepted.peer[0]
+        if len(self._tasks) >= CONNECTIONS_MAX or self._addresses[address] >= CONNECTIONS_PER_ADDRESS_MAX:
+            accepted.close()
+            self._refused(address, f"{self._addresses[address]} connections from this address wait for a TLS handshake")
+            return
+        self._addresses[address] += 1
+        if address not in self._places_of:
+            self._places_of[address] = asyncio.Semaphore(HANDSHAKES_PER_ADDRESS_MAX)
+        task = self._loop.create_task(self._run(accepted, start))
+        self._tasks[task] = accepted
+        task.add_done_callback(self._on_done)
+        accepted.on_abort = partial(self._on_displaced, task, address)
+
+    def _on_displaced(self, task: asyncio.Task[None], address: str) -> None:
+        task.cancel()
+        self._refused(address, "the node has no descriptor left for its TLS handshake (see ulimit -n)")
+
+    def _on_done(self, task: asyncio.Task[None]) -> None:
+        accepted = self._tasks.pop(task)
+        address = accepted.peer[0]
+        self._addresses[address] -= 1
+        if not self._addresses[address]:
+            del self._addresses[address], self._places_of[address]
+        if task.cancelled():
+            accepted.close()
+        elif (error := task.exception()) is not None:
+            accepted.close()
+            self._loop.call_exception_handler({"message": "a TLS handshake failed", "exception": error})
+
+    async def _run(self, accepted: AcceptedSocket, start: Callable[[AcceptedSocket, Stream], None]) -> None:
+        try:
+            stream = await self._in_turn(accepted)
+        except asyncio.CancelledError:
+            accepted.close()  # a task that kept this error would be a cycle, through the timeout in its traceback
+            return
+        except OSError as error:
+            why = why_failed(error)
+        else:
+            if not _resumes_expired_certificate(stream.tls):
+                start(accepted, stream)
+                return
+            why = "its certificate is refused: certificate has expired"
+        accepted.close()
+        self._refused(accepted.peer[0], why)
+
+    async def _in_turn(self, accepted: AcceptedSocket) -> TlsStream:
+        address = accepted.peer[0]
+        if (delay_s := self._delay_s(address)) > 0:
+            await sleep(delay_s)
+        async with asyncio.timeout(WAIT_TIMEOUTS * self._timeout_s) as limit, self._places_of[address], self._places:
+            limit.reschedule(self._loop.time() + self._timeout_s)
+            # Otherwise the first messages of all begun handshakes could arrive in one iteration.
+            await _ready(accepted)
+            limit.reschedule(None)
+            await self._starts.acquire()
+            self._loop.call_soon(self._starts.release)
+            limit.reschedule(self._loop.time() + self._timeout_s)
+            stream = self._tls.open_stream(accepted.socket)
+            await _shake_hands(accepted, stream)
+            return stream
+
+    def abort(self) -> None:
+        for task in self._tasks:
+            task.cancel()
+
+    async def wait_ended(self) -> None:
+        await asyncio.gather(*self._tasks, return_exceptions=True)
+
+
+async def _shake_hands(accepted: AcceptedSocket, stream: TlsStream) -> None:
+    while True:
+        try:
+            stream.shake_hands()
+            break
+        except ssl.SSLWantReadError:
+            pass
+        except ssl.SSLError:
+            with suppress(OSError):
+                stream.flush()  # the alert tells the client why
+            raise
+        await _flush(accepted, stream)
+        await _ready(accepted)
+    with suppress(ConnectionError):  # the client may have sent its requests and left
+        await _flush(accepted, stream)
+
+
+async def _flush(accepted: AcceptedSocket, stream: TlsStream) -> None:
+    while not stream.flush():
+        await _ready(accepted, to_write=True)
+
+
+async def _ready(accepted: AcceptedSocket, *, to_write: bool = False) -> None:
+    ready = asyncio.Event()
+    accepted.watch(None if to_write else ready.set, ready.set if to_write else None)
+    try:
+        await ready.wait()
+    finally:
+        accepted.watch(None, None)
+
+
+def _resumes_expired_certificate(connection: ssl.SSLObject) -> bool:
+    """OpenSSL does not verify a resumed session again, and each one yields the ticket for the next."""
+    certificate = connection.getpeercert() if connection.session_reused else None
+    return certificate is not None and ssl.cert_time_to_seconds(str(certificate["notAfter"])) < time()
