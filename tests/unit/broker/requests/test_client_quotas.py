@@ -196,3 +196,21 @@ async def test_dispatch_throttles_clients_and_never_nodes(office):
     node.node_id = 2
     assert dispatch(node, produce(1 << 20)).throttle_time_ms == 0
     assert node.throttled_s == 0.0
+
+
+async def test_the_shortcut_serves_a_client_only_within_its_own_write_quota(office):
+    quota(office, client_id="app", producer=100)
+    quota(office, client_id="reports", consumer=100)
+    quotas, context = office.quotas, client()
+    assert [quotas.limits_writes(client(each)) for each in ("app", "reports", "other")] == [True, False, False]
+    assert [quotas.has_headroom(context, each) for each in (1_000, 1_001)] == [True, False]
+    quotas.charge(context, 900, 0.0)
+    assert [quotas.has_headroom(context, each) for each in (100, 101)] == [True, False]
+    assert quotas.on_produce(context, produce(600)) == 5_000
+
+
+async def test_the_time_of_the_shortcut_counts_against_a_request_quota(office):
+    office.commit(AlterClientQuotas(user=None, client_id="app", quotas={"request_percentage": 1.0}))
+    for has_headroom in (True, False):
+        office.quotas.charge(client(), 0, 0.06)
+        assert office.quotas.has_headroom(client(), 0) is has_headroom
