@@ -22,7 +22,6 @@ from raftkafka.client.admin.share_admin import ShareAdministration
 from raftkafka.client.admin.transaction_admin import TransactionAdministration
 from raftkafka.client.admin.upkeep_admin import UpkeepAdministration
 from raftkafka.client.connection.address import parse_bootstrap, protocol_of
-from raftkafka.client.connection.connection import Connection
 from raftkafka.client.connection.first_contact import FirstContact
 from raftkafka.client.connection.pool import Connect
 from raftkafka.client.connection.router import Router
@@ -102,19 +101,9 @@ class Admin(
         random: Random | None = None,
         **options: Unpack[SecurityOptions],
     ) -> None:
-        async def open_connection(host: str, port: int) -> Connection:
-            return await Connection.open(
-                host,
-                port,
-                client_id=client_id,
-                connect_timeout_s=connect_timeout_ms / 1000,
-                tls=security.tls,
-                login=security.login,
-            )
-
         self._bootstrap = parse_bootstrap(bootstrap_servers)
         security = client_security(options, protocol=protocol_of(bootstrap_servers))
-        self._connect: Connect = connect or FirstContact(open_connection, security.tls)
+        self._connect: Connect = connect or FirstContact(security, client_id, connect_timeout_ms)
         self._random = random or Random()
         self._timeout_s = default_api_timeout_ms / 1000
         self._running = False

@@ -15,7 +15,7 @@ from raftkafka.model.api.consumer_groups import (
     NamedPartitions,
 )
 from raftkafka.model.api.groups import DescribedGroup, DescribedMember, GroupEvent
-from raftkafka.model.api.share_groups import DescribedShareGroup
+from raftkafka.model.api.share_groups import DescribedShareGroup, DescribedShareMember
 from raftkafka.model.errors import ProtocolError
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import NodeId
@@ -106,69 +106,48 @@ async def described(group: DescribedGroup, coordinator: NodeId, software: Mappin
 
 
 async def described_consumers(
-    group: DescribedConsumerGroup, coordinator: NodeId, software: Mapping[str, str]
+    group: DescribedConsumerGroup | DescribedShareGroup, coordinator: NodeId, software: Mapping[str, str]
 ) -> GroupDescription:
-    """The same for a group of type `consumer`."""
+    """The same for a group of type `consumer` or `share`."""
+    is_share = isinstance(group, DescribedShareGroup)
     members: list[MemberDescription] = []
     step = 0
     for each in group.members:
         if step >= PARTITIONS_PER_STEP:
             await sleep(0)
             step = 0
-        member = _consumer(each, software.get(each.member_id, ""))
+        library = software.get(each.member_id, "")
+        member = _consumer(each, library) if isinstance(each, DescribedConsumer) else _share_member(each, library)
         step += 10 + len(member.partitions) + len(member.target)
         members.append(member)
     return GroupDescription(
         group_id=group.group_id,
         state=group.group_state,
-        protocol_type=PROTOCOL_TYPE,
+        protocol_type=SHARE if is_share else PROTOCOL_TYPE,
         assignor=group.assignor_name,
         generation_id=group.group_epoch,
         coordinator=coordinator,
         members=tuple(members),
         history=group.history,
-        group_type=CONSUMER,
+        group_type=SHARE if is_share else CONSUMER,
         assignment_epoch=group.assignment_epoch,
     )
 
 
-async def described_share_group(
-    group: DescribedShareGroup, coordinator: NodeId, software: Mapping[str, str]
-) -> GroupDescription:
-    """The same for a share group. Its members get their targets at once, and several may have one partition."""
-    members: list[MemberDescription] = []
-    step = 0
-    for each in group.members:
-        if step >= PARTITIONS_PER_STEP:
-            await sleep(0)
-            step = 0
-        partitions = _flat(each.assignment)
-        step += 10 + len(partitions)
-        members.append(
-            MemberDescription(
-                member_id=each.member_id,
-                group_instance_id=None,
-                client_id=each.client_id,
-                host=each.client_host,
-                software=software.get(each.member_id, ""),
-                topics=each.subscribed_topic_names,
-                partitions=partitions,
-                protocol=SHARE,
-                epoch=each.member_epoch,
-                target=partitions,
-            )
-        )
-    return GroupDescription(
-        group_id=group.group_id,
-        state=group.group_state,
-        protocol_type=SHARE,
-        assignor=group.assignor_name,
-        generation_id=group.group_epoch,
-        coordinator=coordinator,
-        members=tuple(members),
-        history=group.history,
-        group_type=SHARE,
-        assignment_epoch=group.assignment_epoch,
+def _share_member(member: DescribedShareMember, software: str) -> MemberDescription:
+    """It gets its target at once, and other members may have the same partitions."""
+    partitions = _flat(member.assignment)
+    return MemberDescription(
+        member_id=member.member_id,
+        group_instance_id=None,
+        client_id=member.client_id,
+        host=member.client_host,
+        software=software,
+        topics=member.subscribed_topic_names,
+        partitions=partitions,
+        protocol=SHARE,
+        epoch=member.member_epoch,
+        target=partitions,
     )
 
 

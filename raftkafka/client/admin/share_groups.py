@@ -8,7 +8,7 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from raftkafka.client.admin.coordinators import CoordinatorCalls, check, check_inactive, node_of
-from raftkafka.client.admin.group_descriptions import GroupDescription, described_share_group
+from raftkafka.client.admin.group_descriptions import GroupDescription, described_consumers
 from raftkafka.client.admin.offset_resets import OffsetReset
 from raftkafka.client.consumer.group.commits import fetched_topics
 from raftkafka.client.offsets import ROWS_MAX, Row, ask_leaders
@@ -62,7 +62,7 @@ class ShareGroups(CoordinatorCalls):
             group = DescribedShareGroup(group_id=group.group_id, group_state="Dead")
         check(group.error_code, group.error_message or f"group {group_id!r}")
         software = await self._software(coordinator, group.group_id) if group.members else {}
-        return await described_share_group(group, node_of(coordinator), software)
+        return await described_consumers(group, node_of(coordinator), software)
 
     async def offsets(
         self, group_id: str, partitions: Iterable[TopicPartition] | None

@@ -7,17 +7,18 @@ hang-up, the next attempt sends ApiVersions in both protocols: a node answers bo
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Callable
-from ssl import SSLContext
+from functools import partial
 from struct import Struct
 from typing import Final
 
 from raftkafka.client.connection import names
 from raftkafka.client.connection.address import Address
 from raftkafka.client.connection.connection import Connection, ConnectionClosedError, ConnectionFailedError
+from raftkafka.client.connection.security import ClientSecurity
 from raftkafka.client.types import OtherBrokerError
 from raftkafka.model.api.cluster import ApiVersions
 from raftkafka.model.errors import RaftKafkaError
+from raftkafka.wire.busy_poll import BusyPoll
 
 PROBE_TIMEOUT_S: Final = 2.0
 
@@ -28,11 +29,14 @@ _ANSWER: Final = Struct(">ii")  # size, correlation id
 
 
 class FirstContact:
-    """A `Connect` that raises OtherBrokerError if the server is not a raftkafka node."""
+    """The default `Connect` of clients. It raises OtherBrokerError if the server is not a raftkafka node."""
 
-    def __init__(self, connect: Callable[[str, int], Awaitable[Connection]], tls: SSLContext | None) -> None:
-        self._connect = connect
-        self._tls = tls
+    def __init__(self, security: ClientSecurity, client_id: str, connect_timeout_ms: int) -> None:
+        self.busy_poll: BusyPoll | None = None
+        self._tls = security.tls
+        self._open = partial(
+            Connection.open, client_id=client_id, connect_timeout_s=connect_timeout_ms / 1000, login=security.login
+        )
         self._has_met_a_node = False
         self._hung_up: set[Address] = set()
         self._cleared: set[Address] = set()
@@ -45,7 +49,7 @@ class FirstContact:
                 raise OtherBrokerError(str(address))
             self._cleared.add(address)
         try:
-            connection = await self._connect(host, port)
+            connection = await self._open(host, port, tls=self._tls, busy_poll=self.busy_poll)
         except ConnectionFailedError as error:
             if isinstance(error.__cause__, ConnectionClosedError):  # during the login
                 self._hung_up.add(address)

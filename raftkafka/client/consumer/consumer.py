@@ -21,7 +21,6 @@ from typing import TYPE_CHECKING, Final, Self, TypeVar, Unpack
 from raftkafka.client.connection.address import parse_bootstrap, protocol_of
 from raftkafka.client.connection.backoff import Backoff
 from raftkafka.client.connection.busy_polling import BUSY_POLL_US, busy_poll, checked_busy_poll
-from raftkafka.client.connection.connection import Connection
 from raftkafka.client.connection.first_contact import FirstContact
 from raftkafka.client.connection.pool import Connect
 from raftkafka.client.connection.router import Router
@@ -45,7 +44,6 @@ from raftkafka.model.api.offsets import EARLIEST, LATEST
 from raftkafka.model.errors import ApiError, ConfigurationError, CorruptionError, ErrorCode
 from raftkafka.model.ids import GroupId, TimestampMs
 from raftkafka.record.iterate import Record
-from raftkafka.wire.busy_poll import BusyPoll
 
 if TYPE_CHECKING:
     # Group support is imported only with a `group_id`: most consumers that commands start have none.
@@ -136,23 +134,12 @@ class Consumer(Positions):
         if group_id is None and group_instance_id is not None:
             raise ConfigurationError("group_instance_id is set without a group_id")
 
-        async def open_connection(host: str, port: int) -> Connection:
-            return await Connection.open(
-                host,
-                port,
-                client_id=client_id,
-                connect_timeout_s=connect_timeout_ms / 1000,
-                busy_poll=self._busy_poll,
-                tls=security.tls,
-                login=security.login,
-            )
-
         self._bootstrap = parse_bootstrap(bootstrap_servers)
         security = client_security(options, protocol=protocol_of(bootstrap_servers))
-        self._connect: Connect = connect or FirstContact(open_connection, security.tls)
+        self._contact = FirstContact(security, client_id, connect_timeout_ms)
+        self._connect: Connect = connect or self._contact
         self._has_sockets = connect is None
         self._busy_poll_us = checked_busy_poll(busy_poll_us)
-        self._busy_poll: BusyPoll | None = None
         self._random = random or Random()
         self._max_poll_records = max_poll_records
         self._api_timeout_s = default_api_timeout_ms / 1000
@@ -212,7 +199,7 @@ class Consumer(Positions):
         if self._running:
             return
         self._loop = asyncio.get_running_loop()
-        self._busy_poll = busy_poll(self._busy_poll_us)
+        self._contact.busy_poll = busy_poll(self._busy_poll_us)
         self._router = Router(
             bootstrap=self._bootstrap,
             connect=self._connect,

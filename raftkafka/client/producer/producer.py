@@ -18,7 +18,6 @@ from typing import TYPE_CHECKING, Final, Self, Unpack
 from raftkafka.client.connection.address import parse_bootstrap, protocol_of
 from raftkafka.client.connection.backoff import Backoff
 from raftkafka.client.connection.busy_polling import BUSY_POLL_US, busy_poll, checked_busy_poll
-from raftkafka.client.connection.connection import Connection
 from raftkafka.client.connection.first_contact import FirstContact
 from raftkafka.client.connection.pool import Connect
 from raftkafka.client.connection.router import Router
@@ -48,7 +47,6 @@ from raftkafka.record.build import estimated_size
 from raftkafka.record.compression import CODECS, codec_of
 from raftkafka.record.header import HEADER_BYTES
 from raftkafka.record.layout import RecordFields
-from raftkafka.wire.busy_poll import BusyPoll
 
 if TYPE_CHECKING:
     # Most producers have no transactions.
@@ -136,22 +134,11 @@ class Producer(Transactional):
         self._transactional_id = transactional_id
         self._transaction_timeout_ms = transaction_timeout_ms
 
-        async def open_connection(host: str, port: int) -> Connection:
-            return await Connection.open(
-                host,
-                port,
-                client_id=client_id,
-                connect_timeout_s=connect_timeout_ms / 1000,
-                busy_poll=self._busy_poll,
-                tls=security.tls,
-                login=security.login,
-            )
-
         self._bootstrap = parse_bootstrap(bootstrap_servers)
         security = client_security(options, protocol=protocol_of(bootstrap_servers))
-        self._connect: Connect = connect or FirstContact(open_connection, security.tls)
+        self._contact = FirstContact(security, client_id, connect_timeout_ms)
+        self._connect: Connect = connect or self._contact
         self._busy_poll_us = checked_busy_poll(busy_poll_us)
-        self._busy_poll: BusyPoll | None = None
         self._random = random or Random()
         self._clock = clock or WallClock()
         self._now_ms = None if clock is None else clock.now_ms
@@ -184,7 +171,7 @@ class Producer(Transactional):
         if self._running:
             return
         self._loop = asyncio.get_running_loop()
-        self._busy_poll = busy_poll(self._busy_poll_us)
+        self._contact.busy_poll = busy_poll(self._busy_poll_us)
         self._router = Router(
             bootstrap=self._bootstrap,
             connect=self._connect,

@@ -20,7 +20,6 @@ from uuid import UUID
 from raftkafka.client.connection.address import parse_bootstrap, protocol_of
 from raftkafka.client.connection.backoff import Backoff
 from raftkafka.client.connection.busy_polling import BUSY_POLL_US, busy_poll, checked_busy_poll
-from raftkafka.client.connection.connection import Connection
 from raftkafka.client.connection.first_contact import FirstContact
 from raftkafka.client.connection.pool import Connect
 from raftkafka.client.connection.router import Router
@@ -37,7 +36,6 @@ from raftkafka.client.types import NothingToReadError, NotRunningError, ShareRec
 from raftkafka.model.api.share_fetch import AcknowledgeType
 from raftkafka.model.errors import ApiError, ConfigurationError, ErrorCode
 from raftkafka.model.ids import GroupId, MemberId
-from raftkafka.wire.busy_poll import BusyPoll
 
 _log = logging.getLogger("raftkafka.client")
 
@@ -83,25 +81,14 @@ class ShareConsumer:
         random: Random | None = None,
         **options: Unpack[SecurityOptions],
     ) -> None:
-        async def open_connection(host: str, port: int) -> Connection:
-            return await Connection.open(
-                host,
-                port,
-                client_id=client_id,
-                connect_timeout_s=connect_timeout_ms / 1000,
-                busy_poll=self._busy_poll,
-                tls=security.tls,
-                login=security.login,
-            )
-
         callback = on_acknowledgement_failed
         if callback is not None and (not callable(callback) or iscoroutinefunction(callback)):
             raise ConfigurationError("on_acknowledgement_failed must be a plain function")
         self._bootstrap = parse_bootstrap(bootstrap_servers)
         security = client_security(options, protocol=protocol_of(bootstrap_servers))
-        self._connect: Connect = connect or FirstContact(open_connection, security.tls)
+        self._contact = FirstContact(security, client_id, connect_timeout_ms)
+        self._connect: Connect = connect or self._contact
         self._busy_poll_us = checked_busy_poll(busy_poll_us)
-        self._busy_poll: BusyPoll | None = None
         self._random = random or Random()
         self._on_failure = callback
         self._api_timeout_s = default_api_timeout_ms / 1000
@@ -130,7 +117,7 @@ class ShareConsumer:
         await self.stop()  # an earlier stop may still be under way
         settings, random = self._settings, self._random
         member_id = MemberId(str(UUID(int=random.getrandbits(128), version=4)))
-        self._busy_poll = busy_poll(self._busy_poll_us)
+        self._contact.busy_poll = busy_poll(self._busy_poll_us)
         self._router = router = Router(
             bootstrap=self._bootstrap,
             connect=self._connect,
