@@ -187,7 +187,7 @@ class ProbedNode(Node):
         """Move the time of share groups forward. Their real timers then fire, all at once."""
         self._meter.read()
         table = self.parts.shares.table
-        table.around.skew_s += seconds
+        table.surroundings.skew_s += seconds
         for share in table:
             share.changed()
         self._meter.skip()

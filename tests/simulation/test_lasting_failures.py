@@ -11,7 +11,7 @@ import pytest
 from raftkafka.adapters.raft.network import Network
 from raftkafka.broker import background
 from raftkafka.broker.links import selection
-from raftkafka.broker.replication.link import LeaderLink
+from raftkafka.broker.replication.leader_connection import LeaderLink
 from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.client import Admin, Producer
 from raftkafka.model.api.links import LinkSettings

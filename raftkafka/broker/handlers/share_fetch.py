@@ -86,7 +86,7 @@ class ShareFetchHandler:
             return self._sessions.resume(request.group_id, request.member_id, request.session_epoch)
         if any(each.acknowledgements for each in request.partitions):
             raise ApiError(_INVALID, "The first request of a share session cannot have acknowledgements.")
-        limit = self._table.around.settings_of(request.group_id).max_share_sessions
+        limit = self._table.surroundings.settings_of(request.group_id).max_share_sessions
         return self._sessions.open(request.group_id, request.member_id, context, limit)
 
     def acknowledge(
@@ -119,7 +119,7 @@ class ShareFetchHandler:
                     current_leader_epoch=epoch,
                 )
             )
-        lock_ms = self._table.around.settings_of(group_id).record_lock_duration_ms
+        lock_ms = self._table.surroundings.settings_of(group_id).record_lock_duration_ms
         return ShareAcknowledgeResponse(lock_timeout_ms=lock_ms, partitions=tuple(rows))
 
     def _check(self, request: ShareFetch | ShareAcknowledge) -> None:

@@ -17,7 +17,7 @@ from raftkafka.broker.logs.flusher import Flusher
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.replication.answers import Answers
 from raftkafka.broker.replication.followed import Followed
-from raftkafka.broker.replication.link import LeaderLink
+from raftkafka.broker.replication.leader_connection import LeaderLink
 from raftkafka.broker.replication.log_starts import LogStarts, SaveStarts
 from raftkafka.broker.replication.throttle import ReplicaThrottle
 from raftkafka.broker.task_kinds import TaskKind

@@ -83,7 +83,7 @@ class Acknowledging:
                     raise ApiError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, "The group does not read this partition here.")
                 if (deliveries := share.stored.deliveries) is None:
                     raise ApiError(ErrorCode.INVALID_RECORD_STATE, "The member holds no record of this partition.")
-                deliveries.acknowledge(session.member_id, batches, share.settings, table.around.now_s())
+                deliveries.acknowledge(session.member_id, batches, share.settings, table.surroundings.now_s())
             except ApiError as error:
                 self.verdicts[key] = error.code, error.message
                 continue

@@ -102,7 +102,7 @@ class ShareDescriptions:
         )
         if share is None or (deliveries := share.ready()) is None:
             return row
-        now_s = self._table.around.now_s()
+        now_s = self._table.surroundings.now_s()
         spans = [(s.first, s.last, s.state, s.deliveries, s.holder, s.due_s) for s in deliveries.spans]
         row = replace(
             row,

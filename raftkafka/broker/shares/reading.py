@@ -48,12 +48,20 @@ class ShareReader:
     """`size_bytes` counts the records that were taken. After `read`, the fetch looks at `cold` and `lacks_memory`."""
 
     __slots__ = (
-        "_around", "_left_records", "_max_bytes", "_request", "cold", "lacks_memory", "reservation", "size_bytes", "taken",
+        "_left_records",
+        "_max_bytes",
+        "_request",
+        "_surroundings",
+        "cold",
+        "lacks_memory",
+        "reservation",
+        "size_bytes",
+        "taken",
     )  # fmt: skip
 
-    def __init__(self, request: ShareFetch, reservation: Reservation, around: Surroundings) -> None:
+    def __init__(self, request: ShareFetch, reservation: Reservation, surroundings: Surroundings) -> None:
         self._request = request
-        self._around = around
+        self._surroundings = surroundings
         self._max_bytes = max(1, min(request.max_bytes, ON_LOOP_BYTES))
         self._left_records = request.max_records
         self.reservation = reservation
@@ -117,7 +125,7 @@ class ShareReader:
 
     def _acquire(self, taken: Taken, batches: Batches) -> None:
         share, delivery = taken.share, taken.delivery
-        deliveries, settings, now_s = share.stored.deliveries, share.settings, self._around.now_s()
+        deliveries, settings, now_s = share.stored.deliveries, share.settings, self._surroundings.now_s()
         assert deliveries is not None
         left, begin = delivery.left, batches.stretches[0][0].start
         for offsets, has_records in batches.stretches:

@@ -16,8 +16,8 @@ from typing import Any, Final, Protocol
 from raftkafka.broker import background
 from raftkafka.broker.coordinators.timers import Timers
 from raftkafka.broker.partitions.partition import Partition
-from raftkafka.broker.shares.link import StateLink
 from raftkafka.broker.shares.outcomes import Outcomes
+from raftkafka.broker.shares.state_exchange import StateLink
 from raftkafka.broker.shares.stored import StoredDeliveries
 from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.metadata.group_configs import reset_age_ms
@@ -73,25 +73,25 @@ def name_of(group_id: GroupId, partition: Partition) -> str:
 class SharePartition:
     """`sessions` counts the sessions that use it. `obstacle` says why its dead letters cannot be written."""
 
-    def __init__(self, group_id: GroupId, partition: Partition, around: Surroundings) -> None:
+    def __init__(self, group_id: GroupId, partition: Partition, surroundings: Surroundings) -> None:
         self.group_id = group_id
         self.partition = partition
         self.name = name_of(group_id, partition)
         self.stored = StoredDeliveries(
-            group_id, partition, around.link, around.counts.of(group_id), self._loaded_or_closed
+            group_id, partition, surroundings.link, surroundings.counts.of(group_id), self._loaded_or_closed
         )
         self.sessions = 0
-        self.used_at_s = around.now_s()
+        self.used_at_s = surroundings.now_s()
         self.obstacle: str | None = None
         self.record_bytes, self.batch_bytes = 1_000.0, 0
         """The recent sizes of a record and a batch, by which a read is sized."""
-        self._around = around
+        self._surroundings = surroundings
         self._asleep: dict[Sleeper, None] = {}
         self._letters: asyncio.Task[None] | None = None
 
     @property
     def settings(self) -> ShareGroupSettings:
-        return self._around.settings_of(self.group_id)
+        return self._surroundings.settings_of(self.group_id)
 
     @property
     def is_idle(self) -> bool:
@@ -131,7 +131,7 @@ class SharePartition:
         if settings.auto_offset_reset == "earliest":
             start = log.log_start_offset
         elif settings.auto_offset_reset != "latest":
-            since_ms = max(0, self._around.clock.now_ms() - reset_age_ms(settings.auto_offset_reset))
+            since_ms = max(0, self._surroundings.clock.now_ms() - reset_age_ms(settings.auto_offset_reset))
             try:
                 found = log.reads.offset_for_timestamp(TimestampMs(since_ms), end=Offset(start))
             except LogChangedError:
@@ -175,12 +175,12 @@ class SharePartition:
         """Follows each change of the state. The caller sees to it that the change is stored."""
         if (deliveries := self.stored.deliveries) is None:
             return
-        if self._around.watch is not None and deliveries.watch is None:
-            deliveries.watch = partial(self._around.watch, self)
+        if self._surroundings.watch is not None and deliveries.watch is None:
+            deliveries.watch = partial(self._surroundings.watch, self)
         if deliveries.due_s < inf:
-            self._around.timers.set(self.name, deliveries.due_s - self._around.skew_s)
+            self._surroundings.timers.set(self.name, deliveries.due_s - self._surroundings.skew_s)
         if deliveries.letters_due and (self._letters is None or self._letters.done()):
-            write = partial(self._around.write_letters, self)
+            write = partial(self._surroundings.write_letters, self)
             self._letters = background.start(
                 TaskKind.DEAD_LETTERS, write, of=self.name, on_failure=self._letters_failed
             )
@@ -191,13 +191,13 @@ class SharePartition:
 
     def release_all(self, member_id: MemberId) -> None:
         if (deliveries := self.stored.deliveries) is not None:
-            deliveries.release_all(member_id, self.settings, self._around.now_s())
+            deliveries.release_all(member_id, self.settings, self._surroundings.now_s())
             self.stored.store_changes()
             self.changed()
 
     def time_is_up(self) -> None:
         if (deliveries := self.stored.deliveries) is not None:
-            deliveries.expire(self.settings, now_s := self._around.now_s())
+            deliveries.expire(self.settings, now_s := self._surroundings.now_s())
             deliveries.due_s = max(deliveries.due_s, now_s + SCAN_GAP_S * len(deliveries.spans))
             self.stored.store_changes()
             self.changed()

@@ -27,7 +27,7 @@ from raftkafka.share import snapshot
 
 def share_statistics(shares: Shares, replicas: ReplicaTable) -> ShareStatistics:
     """May pause."""
-    counts = shares.table.around.counts.by_group
+    counts = shares.table.surroundings.counts.by_group
     blocked: Counter[GroupId] = Counter()
     loaded = 0
     for share in sliced(shares.table):

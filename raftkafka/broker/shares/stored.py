@@ -13,7 +13,7 @@ from collections.abc import Callable
 from typing import Final
 
 from raftkafka.broker.partitions.partition import Partition
-from raftkafka.broker.shares.link import StateLink
+from raftkafka.broker.shares.state_exchange import StateLink
 from raftkafka.model.api.share_state import NO_CLAIM, ShareStateResult, ShareStateRow
 from raftkafka.model.errors import CorruptionError, ErrorCode
 from raftkafka.model.ids import GroupId, LeaderEpoch

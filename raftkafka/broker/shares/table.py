@@ -15,9 +15,9 @@ from raftkafka.broker.membership.metadata_store import MetadataStore
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.partitions.replicas import ReplicaTable
 from raftkafka.broker.shares.letters import DeadLetters
-from raftkafka.broker.shares.link import StateLink
 from raftkafka.broker.shares.outcomes import Outcomes
 from raftkafka.broker.shares.share_partition import SharePartition, Surroundings, name_of
+from raftkafka.broker.shares.state_exchange import StateLink
 from raftkafka.broker.turns import in_slices
 from raftkafka.metadata.changes import Changes
 from raftkafka.metadata.image import Image
@@ -44,7 +44,7 @@ class ShareTable:
         self._replicas = replicas
         self._by_name: dict[str, SharePartition] = {}
         self._configs = store.image.group_configs
-        self.around = Surroundings(
+        self.surroundings = Surroundings(
             link=link,
             clock=clock,
             timers=Timers(self._time_is_up),
@@ -78,14 +78,14 @@ class ShareTable:
         partition = self.led(key)
         share = self.find(group_id, partition)
         if share is None:
-            share = SharePartition(group_id, partition, self.around)
+            share = SharePartition(group_id, partition, self.surroundings)
             self._by_name[share.name] = share
-        share.used_at_s = self.around.now_s()
+        share.used_at_s = self.surroundings.now_s()
         return share
 
     def advance(self, seconds: float) -> None:
         """For a test cluster: let this much time pass for locks and back-offs."""
-        self.around.skew_s += seconds
+        self.surroundings.skew_s += seconds
         for share in self:
             share.time_is_up()
 
@@ -93,15 +93,15 @@ class ShareTable:
         """May pause."""
         for share in sliced(self):
             share.offer()  # retention gives no notice when it makes room in a full share-partition
-            if share.is_idle and share.used_at_s + IDLE_S < self.around.now_s():
+            if share.is_idle and share.used_at_s + IDLE_S < self.surroundings.now_s():
                 share.stored.close(ErrorCode.NOT_LEADER_OR_FOLLOWER)
             if not share.stored.is_open() and self._by_name.get(share.name) is share:
                 del self._by_name[share.name]
-        self.around.counts.tidy({share.group_id for share in self._by_name.values()}, self.around.now_s())
+        self.surroundings.counts.tidy({share.group_id for share in self._by_name.values()}, self.surroundings.now_s())
 
     def stop(self) -> None:
-        self.around.timers.stop()
-        self.around.link.stop()
+        self.surroundings.timers.stop()
+        self.surroundings.link.stop()
         for share in self:
             share.stored.close(ErrorCode.NOT_LEADER_OR_FOLLOWER)
 

@@ -64,7 +64,7 @@ class ShareFetcher:
         self._timer_at = inf
         self._is_awake = self._is_stopped = False
         self._flushes = self._retreats = 0
-        self._around = Surroundings(
+        self._surroundings = Surroundings(
             router=router,
             settings=settings,
             member_id=member_id,
@@ -101,7 +101,7 @@ class ShareFetcher:
                 placed.setdefault(leader, {})[key] = TopicPartition(name, key.partition)
         for node, partitions in placed.items():
             if node not in self._sessions:
-                self._sessions[node] = ShareSession(node, self._around)
+                self._sessions[node] = ShareSession(node, self._surroundings)
             holdings, self._sessions[node].partitions = self._sessions[node].holdings, partitions
             for lot in holdings.lots:
                 if self._leader(lot.key) not in (node, NO_NODE):
@@ -215,7 +215,7 @@ class ShareFetcher:
     def stop(self) -> None:
         """Follows the end of the connections. Reports the acknowledgements that were never sent."""
         self._is_stopped = True
-        self._around.awaited.stop()
+        self._surroundings.awaited.stop()
         if self._timer is not None:
             self._timer.cancel()
         for session in self._sessions.values():

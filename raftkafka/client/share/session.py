@@ -82,13 +82,13 @@ class Surroundings:
 class ShareSession:
     """The owner replaces `partitions` with those that the member should read here. `is_dry`: the last fetch got nothing."""
 
-    def __init__(self, node: NodeId, around: Surroundings) -> None:
+    def __init__(self, node: NodeId, surroundings: Surroundings) -> None:
         self.partitions: dict[TopicIdPartition, TopicPartition] = {}
-        self.holdings = Holdings(max_hold_s=around.settings.max_hold_ms / 1000, failed=around.failed)
+        self.holdings = Holdings(max_hold_s=surroundings.settings.max_hold_ms / 1000, failed=surroundings.failed)
         self.fetch: Sent | None = None
         self.is_dry = True
         self._node = node
-        self._around = around
+        self._surroundings = surroundings
         self._loop = asyncio.get_running_loop()
         self._channel: Channel | None = None
         self._is_dialling = False
@@ -140,29 +140,29 @@ class ShareSession:
 
     def _is_connected(self) -> bool:
         if self._channel is None and not self._is_dialling:
-            self._channel = self._around.router.live_channel(self._node, purpose=PURPOSE)
+            self._channel = self._surroundings.router.live_channel(self._node, purpose=PURPOSE)
             if self._channel is not None:
                 self._channel.on_close.append(self._disconnected)
             else:
                 self._is_dialling = True
-                self._around.router.dial(self._node, purpose=PURPOSE, on_done=self._dialled)
+                self._surroundings.router.dial(self._node, purpose=PURPOSE, on_done=self._dialled)
         return self._channel is not None
 
     def _dialled(self, error: RaftKafkaError | None) -> None:
         self._is_dialling = False
         if error is not None:
             self._back_off()
-        self._around.wake()
+        self._surroundings.wake()
 
     def _fetch(self, max_records: int, parcels: Parcels) -> None:
-        settings, partitions, known = self._around.settings, self.partitions, self._known
+        settings, partitions, known = self._surroundings.settings, self.partitions, self._known
         added = () if known is partitions else [key for key in partitions if key not in known and key not in parcels]
         # An acknowledgement adds its partition to the session.
         gone = [key for key in {*parcels, *(() if known is partitions else known)} if key not in partitions]
         self._known = partitions
         request = ShareFetch(
             group_id=settings.group_id,
-            member_id=self._around.member_id,
+            member_id=self._surroundings.member_id,
             session_epoch=self._epoch,
             max_wait_ms=settings.fetch_max_wait_ms,
             min_bytes=settings.fetch_min_bytes,
@@ -176,8 +176,8 @@ class ShareSession:
 
     def _acknowledge(self, parcels: Parcels, *, renews: bool = False) -> None:
         request = ShareAcknowledge(
-            group_id=self._around.settings.group_id,
-            member_id=self._around.member_id,
+            group_id=self._surroundings.settings.group_id,
+            member_id=self._surroundings.member_id,
             session_epoch=self._epoch,
             is_renew_ack=renews,
             partitions=tuple([parcel.row(key) for key, parcel in parcels.items()]),
@@ -191,21 +191,21 @@ class ShareSession:
         fetched: dict[TopicIdPartition, TopicPartition] | None,
     ) -> None:
         assert self._channel is not None, "its end resets the session"
-        settings, sent = self._around.settings, Sent(self._node, self._channel, parcels, fetched)
+        settings, sent = self._surroundings.settings, Sent(self._node, self._channel, parcels, fetched)
         wait_s = 0.0 if fetched is None else settings.fetch_max_wait_ms / 1000
         self.fetch = self.fetch if fetched is None else sent
         self._epoch = self._epoch % INT32_MAX + 1
         self._in_flight.append(sent)
-        self._around.awaited.add(sent, due_s=wait_s)
+        self._surroundings.awaited.add(sent, due_s=wait_s)
         timeout_s = settings.request_timeout_s + wait_s
         self._channel.ask(request, timeout_s=timeout_s, on_answer=partial(self._answered, sent))
 
     async def close(self) -> None:
         """End the session, which releases the records that are left. The end of the connection would do so later."""
         if self._channel is not None and self._epoch != OPEN_EPOCH:
-            settings = self._around.settings
+            settings = self._surroundings.settings
             request = ShareAcknowledge(
-                group_id=settings.group_id, member_id=self._around.member_id, session_epoch=CLOSE_EPOCH
+                group_id=settings.group_id, member_id=self._surroundings.member_id, session_epoch=CLOSE_EPOCH
             )
             try:
                 await self._channel.request(request, timeout_s=settings.request_timeout_s)
@@ -216,7 +216,7 @@ class ShareSession:
 
     def _answered(self, sent: Sent, answer: Response | RaftKafkaError) -> None:
         self._in_flight.remove(sent)
-        self._around.awaited.discard(sent)
+        self._surroundings.awaited.discard(sent)
         if sent is self.fetch:
             self.fetch, self.is_dry = None, True
         if isinstance(answer, ApiError):
@@ -231,7 +231,7 @@ class ShareSession:
         else:
             self._failures = 0
             self._take(sent, answer)
-        self._around.wake()
+        self._surroundings.wake()
 
     def _refused(self, sent: Sent, error: ApiError) -> None:
         """The broker has applied nothing. A member that opens a new session keeps the records that it still holds."""
@@ -240,12 +240,12 @@ class ShareSession:
         if error.code.retriable:
             if self._failures == _WARNED_AT:
                 text = "group %s: node %d keeps refusing this consumer: %s"
-                _log.warning(text, self._around.settings.group_id, self._node, error)
+                _log.warning(text, self._surroundings.settings.group_id, self._node, error)
             for parcel in sent.parcels.values():
                 self.holdings.put_back(parcel)
         else:
             self._settle_all(sent, error)
-            self._around.refused(error)
+            self._surroundings.refused(error)
 
     def _settle_all(self, sent: Sent, error: ApiError) -> None:
         for parcel in sent.parcels.values():
@@ -255,17 +255,17 @@ class ShareSession:
         self._channel, self._epoch, self._known = None, OPEN_EPOCH, ()
         self.holdings.lose(ApiError(ErrorCode.NETWORK_EXCEPTION, f"the connection to node {self._node} has ended"))
         self._back_off()
-        self._around.wake()
+        self._surroundings.wake()
 
     def _back_off(self) -> None:
         self._failures += 1
-        self._pause(self._around.settings.backoff.delay_s(self._failures, self._around.random))
+        self._pause(self._surroundings.settings.backoff.delay_s(self._failures, self._surroundings.random))
 
     def _pause(self, seconds: float) -> None:
         self._not_before = max(self._not_before, self._loop.time() + seconds)
 
     def _take(self, sent: Sent, answer: ShareFetchResponse | ShareAcknowledgeResponse) -> None:
-        now, lock_s, around = self._loop.time(), answer.lock_timeout_ms / 1000, self._around
+        now, lock_s, surroundings = self._loop.time(), answer.lock_timeout_ms / 1000, self._surroundings
         if answer.throttle_time_ms:
             self._pause(answer.throttle_time_ms / 1000)  # the broker mutes a throttled connection (KIP-219)
         for row in answer.partitions:
@@ -277,26 +277,28 @@ class ShareSession:
                 self.holdings.settle(parcel, ApiError(code, message or "") if code else None, lock_s, now)
             if isinstance(row, ShareFetchPartitionResponse) and (name := (sent.fetched or {}).get(key)) is not None:
                 self._take_records(row, Lot(key, name, lock_s, now))
-            if (code.retriable or row.error_code.retriable) and around.router.hint(
+            if (code.retriable or row.error_code.retriable) and surroundings.router.hint(
                 *key, row.current_leader, row.current_leader_epoch
             ):
-                around.moved()
+                surroundings.moved()
         if sent.parcels:
             self._settle_all(sent, ApiError(ErrorCode.UNKNOWN_SERVER_ERROR, "the response lacks the partition"))
 
     def _take_records(self, row: ShareFetchPartitionResponse, lot: Lot) -> None:
-        settings = self._around.settings
+        settings = self._surroundings.settings
         if row.error_code is not ErrorCode.NONE:
             self._pause(settings.backoff.first_s)  # it does not grow: the session's other partitions may be fine
             if not row.error_code.retriable:
-                self._around.refused(ApiError(row.error_code, f"{lot.topic_partition}: {row.error_message or ''}"))
+                self._surroundings.refused(
+                    ApiError(row.error_code, f"{lot.topic_partition}: {row.error_message or ''}")
+                )
         elif row.acquired:
             self.is_dry = False
             lot.fill(row, check_crcs=settings.check_crcs)
             if lot.damage is not None:
                 _log.error("%s: releasing records that cannot be read: %s", lot.topic_partition, lot.damage)
             self.holdings.add(lot)
-            self._around.received(lot)
+            self._surroundings.received(lot)
 
 
 def _row(key: TopicIdPartition) -> SharePartitionRow:

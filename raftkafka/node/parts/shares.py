@@ -8,9 +8,9 @@ from raftkafka.broker.groups.coordinator import GroupCoordinator
 from raftkafka.broker.partitions.replicas import ReplicaTable
 from raftkafka.broker.shares.descriptions import ShareDescriptions
 from raftkafka.broker.shares.letters import DeadLetters
-from raftkafka.broker.shares.link import StateLink
 from raftkafka.broker.shares.sessions import Sessions
 from raftkafka.broker.shares.shares import Shares
+from raftkafka.broker.shares.state_exchange import StateLink
 from raftkafka.broker.shares.table import ShareTable
 from raftkafka.node.parts.given import Given
 from raftkafka.node.parts.raft import Raft
@@ -33,7 +33,7 @@ def build_shares(
     table = ShareTable(store=store, replicas=replicas, groups=groups, link=link, letters=letters, clock=given.clock)
     return Shares(
         table=table,
-        sessions=Sessions(table.around.loop_time),
+        sessions=Sessions(table.surroundings.loop_time),
         descriptions=ShareDescriptions(node_id=node_id, store=store, peers=raft.peers, table=table),
         groups=groups,
     )

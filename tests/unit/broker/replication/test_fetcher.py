@@ -9,7 +9,8 @@ from itertools import pairwise
 
 import pytest
 
-from raftkafka.broker.replication import answers, followed, link
+from raftkafka.broker.replication import answers, followed
+from raftkafka.broker.replication import leader_connection as link
 from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.model.api.fetch import EpochEndOffset, Fetch, FetchPartitionResponse, FetchResponse
 from raftkafka.model.errors import CorruptionError, DiskFullError, ErrorCode, StorageError, SyncFailedError
