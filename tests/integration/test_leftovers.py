@@ -20,6 +20,9 @@ STAYS = "stays"
 PACKAGES = (
     "broker.coordinators",
     "broker.groups",
+    "broker.partitions",
+    "storage",
+    "replica",
     "broker.shares",
     "broker.transactions",
     "group",

@@ -19,6 +19,7 @@ from raftkafka.broker.partitions.purgatory import WAIT_MAX_S
 from raftkafka.broker.partitions.replicas import ReplicaTable
 from raftkafka.broker.requests.services import Routes, Services
 from raftkafka.broker.turns import in_slices
+from raftkafka.metadata.links import read_only
 from raftkafka.model.api.delete_records import (
     TO_HIGH_WATERMARK,
     DeleteRecords,
@@ -84,7 +85,7 @@ class DeleteRecordsHandler:
             failure = ApiError(ErrorCode.KAFKA_STORAGE_ERROR, f"not durable: {error}")
         waiting = await in_slices(answer_from, 0, failure)
         while waiting is not None:
-            await raised[waiting][0].log_starts_moved(timeout_s=max(0.0, min(POLL_S, deadline - loop.time())))
+            await raised[waiting][0].follower_starts.moved(timeout_s=max(0.0, min(POLL_S, deadline - loop.time())))
             waiting = await in_slices(answer_from, waiting, None)
         return DeleteRecordsResponse(partitions=tuple([answer for answer in answers if answer is not None]))
 
@@ -103,7 +104,9 @@ class DeleteRecordsHandler:
             raise ApiError(ErrorCode.NOT_LEADER_OR_FOLLOWER, "this broker has lost touch with the controller")
         if partition.topic in INTERNAL_TOPICS:
             raise ApiError(ErrorCode.INVALID_TOPIC_EXCEPTION, f"{partition.topic} is an internal topic")
-        return partition, partition.delete_records_before(None if wanted.offset == TO_HIGH_WATERMARK else wanted.offset)
+        return partition, delete_records_before(
+            partition, None if wanted.offset == TO_HIGH_WATERMARK else wanted.offset
+        )
 
     def _answer(
         self, wanted: DeleteRecordsPartition, partition: Partition, offset: Offset, deadline: float
@@ -145,3 +148,25 @@ def routes(services: Services) -> Routes:
         has_lease=services.has_lease,
     )
     return {DeleteRecords: handler}
+
+
+def delete_records_before(partition: Partition, offset: Offset | None) -> Offset:
+    """Raise the log start to `offset`, or to the high watermark, and return that offset (KIP-107).
+
+    The change is in memory only. The caller makes it durable before responding (`LogDirs.save_log_starts`).
+
+    Raises:
+        ApiError: as `check_leader`, POLICY_VIOLATION, OFFSET_OUT_OF_RANGE.
+    """
+    partition.check_leader(NO_EPOCH)
+    if partition.mirror is not None:
+        raise read_only(partition.topic, partition.mirror)
+    if partition.log.config.compacts and not partition.log.config.deletes:
+        raise ApiError(ErrorCode.POLICY_VIOLATION, f"cleanup.policy of {partition} does not include delete")
+    wanted = partition.high_watermark if offset is None else offset
+    if not 0 <= wanted <= partition.high_watermark:
+        raise ApiError(
+            ErrorCode.OFFSET_OUT_OF_RANGE, f"{wanted} is not in [0, {partition.high_watermark}] of {partition}"
+        )
+    partition.raise_log_start(wanted)
+    return wanted

@@ -6,18 +6,18 @@ watermark moves by `replica.append_rules` on a leader, and by the leader's fetch
 
 from __future__ import annotations
 
-import asyncio
 import logging
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Protocol
 
 from raftkafka.broker.logs.disk_space import DiskSpace
+from raftkafka.broker.partitions.follower_starts import FollowerStarts
+from raftkafka.broker.partitions.mirror_rules import forget_foreign_producers, write_refusal
 from raftkafka.broker.partitions.purgatory import CommitQueue, FetchWaiters
 from raftkafka.metadata.image import PartitionState
-from raftkafka.metadata.links import Mirror, read_only
+from raftkafka.metadata.links import Mirror
 from raftkafka.metadata.reassignment import replication_factor
-from raftkafka.model.api.links import MirrorState
 from raftkafka.model.errors import ApiError, CorruptionError, DiskFullError, ErrorCode, StorageError
 from raftkafka.model.ids import (
     NO_EPOCH,
@@ -32,7 +32,6 @@ from raftkafka.model.ids import (
     TopicIdPartition,
 )
 from raftkafka.model.settings.values import INT64_MAX, FlushPolicy
-from raftkafka.model.topics import INTERNAL_TOPICS
 from raftkafka.ports.disk import File
 from raftkafka.record.layout import RecordFields
 from raftkafka.record.markers import Marker
@@ -85,7 +84,7 @@ class Partition:
         self.mirror: Mirror | None = None
         """Set while only a link may write here."""
         self._promoted: Mirror | None = None
-        self.appender.read_only = self._read_only()
+        self.appender.read_only = write_refusal(self.topic, self.mirror)
         self.topic_partition: TopicIdPartition = log.topic_partition
         self.counters = PartitionCounters()
         self.waiting_fetches = FetchWaiters(self.appender.followers, self.appender.consumers)
@@ -110,9 +109,7 @@ class Partition:
         self._refusal: DiskFullError | None = None
         self.saved_log_start = log.log_start_offset
         """A log start that survives a crash. `replication.log_starts` raises it while this replica follows."""
-        self._follower_starts: dict[NodeId, Offset] = {}
-        self._starts_moved: asyncio.Event | None = None
-        """Created on first use: most partitions never get DeleteRecords."""
+        self.follower_starts = FollowerStarts()
 
     def __str__(self) -> str:
         return f"{self.topic}-{self.topic_partition.partition}"
@@ -186,7 +183,7 @@ class Partition:
         self.leader_id = self._node_id
         self.appender.leader_epoch = state.leader_epoch
         self.appender.begin_epoch(state.leader_epoch)
-        self._forget_foreign_producers()
+        forget_foreign_producers(self.log, self._promoted)
         self._reset_backlog(len(state.replicas) > 1)
         self.appender.leader = LeaderState(
             self.appender,
@@ -221,18 +218,10 @@ class Partition:
             return
         was_mirrored = self.mirror is not None
         self.mirror, self._promoted = (None, mirror) if mirror is None or mirror.is_promoted else (mirror, None)
-        self.appender.read_only = self._read_only()
+        self.appender.read_only = write_refusal(self.topic, self.mirror)
         if self.leader is not None and was_mirrored != (self.mirror is not None):
             self._reset_backlog(len(self.leader.replicas) > 1)
-            self._forget_foreign_producers()
-
-    def _forget_foreign_producers(self) -> None:
-        """A producer of this cluster may have the id of one that wrote at the source (L9). Every new leader repeats
-        this, because its table derives from the log.
-        """
-        promoted, index = self._promoted, self.topic_partition.partition
-        if promoted is not None and index < len(promoted.end_offsets):
-            self.log.producers.forget_batches(below=promoted.end_offsets[index], ids_below=promoted.foreign_ids_below)
+            forget_foreign_producers(self.log, self._promoted)
 
     def follow(self, state: PartitionState) -> None:
         """Follow the leader that the image names, if any."""
@@ -305,9 +294,7 @@ class Partition:
         if not keep_commits:
             self.waiting_commits.fail(ErrorCode.NOT_LEADER_OR_FOLLOWER)
         self.waiting_fetches.role_changed()
-        self._follower_starts.clear()
-        if self._starts_moved is not None:
-            self._starts_moved.set()
+        self.follower_starts.clear()
 
     # Checks
 
@@ -431,22 +418,13 @@ class Partition:
         )
         return True
 
-    def _read_only(self) -> ApiError | None:
-        """The error for a client's write, if any. During a promotion, it is one that clients retry."""
-        if self.mirror is None:
-            if self.topic not in INTERNAL_TOPICS:
-                return None
-            # Only the coordinator may write here, because its state must match the log.
-            return ApiError(ErrorCode.INVALID_TOPIC_EXCEPTION, f"Cannot append to internal topic {self.topic}")
-        if self.mirror.state in (MirrorState.PROMOTING, MirrorState.FORCING):
-            return ApiError(ErrorCode.NOT_ENOUGH_REPLICAS, f"Topic '{self.topic}' is being promoted.")
-        return read_only(self.topic, self.mirror)
-
     def _check_append(self, epoch: LeaderEpoch, *, needs_isr: bool, mirror: Mirror | None = None) -> None:
         """Check a write of the broker itself. In a mirrored topic, only the link that acts on `mirror` may write."""
         if self.mirror is not mirror:
             self.check_leader(epoch)
-            raise (self._read_only() if mirror is None else None) or ApiError(ErrorCode.FENCED_LEADER_EPOCH)
+            raise (write_refusal(self.topic, self.mirror) if mirror is None else None) or ApiError(
+                ErrorCode.FENCED_LEADER_EPOCH
+            )
         append_rules.check_writer(self.appender, epoch, needs_isr, False)
 
     def _append(self, write: Callable[[], Appended]) -> Appended:
@@ -500,8 +478,8 @@ class Partition:
         """A follower has everything from `log_start_offset` to `fetch_offset`, and below `flushed_offset` on its disk."""
         leader = self.appender.leader
         assert leader is not None
-        if self._follower_starts.get(node_id) != log_start_offset:
-            self.on_replica_start(node_id, log_start_offset)
+        if self.follower_starts.by_node.get(node_id) != log_start_offset:
+            self.follower_starts.report(node_id, log_start_offset)
         moved = leader.on_fetch(
             node_id,
             fetch_offset=fetch_offset,
@@ -514,12 +492,6 @@ class Partition:
         if len(leader.isr) < len(leader.replicas):
             self._isr_may_change(self)
 
-    def on_replica_start(self, node_id: NodeId, log_start_offset: Offset) -> None:
-        """A follower has saved this log start."""
-        self._follower_starts[node_id] = log_start_offset
-        if self._starts_moved is not None:
-            self._starts_moved.set()
-
     def on_replica_waits(self, node_id: NodeId, *, broker_epoch: BrokerEpoch) -> None:
         """A follower repeats its fetch offset: it is alive but has made no progress."""
         leader = self.appender.leader
@@ -529,25 +501,6 @@ class Partition:
             self._isr_may_change(self)
 
     # Deleting records
-
-    def delete_records_before(self, offset: Offset | None) -> Offset:
-        """Raise the log start to `offset`, or to the high watermark, and return that offset (KIP-107).
-
-        The change is in memory only. The caller makes it durable before responding (`LogDirs.save_log_starts`).
-
-        Raises:
-            ApiError: as `check_leader`, POLICY_VIOLATION, OFFSET_OUT_OF_RANGE.
-        """
-        self.check_leader(NO_EPOCH)
-        if self.mirror is not None:
-            raise read_only(self.topic, self.mirror)
-        if self.log.config.compacts and not self.log.config.deletes:
-            raise ApiError(ErrorCode.POLICY_VIOLATION, f"cleanup.policy of {self} does not include delete")
-        wanted = self.high_watermark if offset is None else offset
-        if not 0 <= wanted <= self.high_watermark:
-            raise ApiError(ErrorCode.OFFSET_OUT_OF_RANGE, f"{wanted} is not in [0, {self.high_watermark}] of {self}")
-        self.raise_log_start(wanted)
-        return wanted
 
     def raise_log_start(self, offset: Offset) -> bool:
         """Raise the leader's log start to `offset`, which is at most the high watermark. True if it has moved."""
@@ -563,22 +516,9 @@ class Partition:
         assert self.leader is not None
         others = (each for each in self.leader.replicas if each != self._node_id and counts(each))
         return min(
-            (self._follower_starts.get(each, NO_OFFSET) for each in others), default=self.appender.log_start_offset
+            (self.follower_starts.by_node.get(each, NO_OFFSET) for each in others),
+            default=self.appender.log_start_offset,
         )
-
-    def has_deleted_records_on(self, node_id: NodeId) -> bool:
-        """Whether this follower's log begins before the leader's, so that as a leader it would serve deleted records."""
-        return 0 <= self._follower_starts.get(node_id, NO_OFFSET) < self.appender.log_start_offset
-
-    async def log_starts_moved(self, *, timeout_s: float) -> None:
-        """Wait up to `timeout_s` for a follower to report a new log start."""
-        self._starts_moved = self._starts_moved or asyncio.Event()
-        self._starts_moved.clear()
-        try:
-            async with asyncio.timeout(timeout_s):
-                await self._starts_moved.wait()
-        except TimeoutError:
-            return
 
     def isr_refused(self, partition_epoch: PartitionEpoch) -> None:
         """The controller rejected the proposed ISR. `partition_epoch` is its current epoch."""

@@ -67,7 +67,8 @@ class IsrProposer:
         self._task.start()
 
     def _may_join(self, partition: Partition, node_id: NodeId) -> bool:
-        return self._is_eligible(node_id) and not partition.has_deleted_records_on(node_id)
+        start = partition.log.log_start_offset
+        return self._is_eligible(node_id) and not partition.follower_starts.is_behind(node_id, start)
 
     def sweep(self, partitions: Iterable[Partition]) -> None:
         """Look for followers that have fallen behind; called every half `replica.lag.time.max.ms`. Has marks."""

@@ -51,7 +51,7 @@ def _note(row: FetchRow, partition: Partition, request: Fetch) -> None:
         return
     if wanted.fetch_offset > partition.log.log_end_offset:
         if wanted.fetch_offset == BEYOND_END:
-            partition.on_replica_start(request.replica_id, wanted.log_start_offset)
+            partition.follower_starts.report(request.replica_id, wanted.log_start_offset)
         return
     # Only this node has written the records of its own epoch, so a log that ends in it does not diverge.
     if wanted.last_fetched_epoch != partition.leader_epoch and diverging(partition, wanted) is not None:

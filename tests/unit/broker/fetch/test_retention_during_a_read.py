@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 
 from raftkafka.broker.fetch import request
+from raftkafka.broker.handlers.delete_records import delete_records_before
 from raftkafka.model.api.fetch import READ_COMMITTED
 from raftkafka.model.errors import ErrorCode
 from raftkafka.record.markers import Marker
@@ -28,7 +29,7 @@ async def test_aborted_records_are_not_served_after_their_segment_is_deleted(wor
     assert len(whole.aborted_transactions) == 1
     reading = world.ask(partition, 0, isolation_level=READ_COMMITTED)
     await asyncio.sleep(0)
-    partition.delete_records_before(3)
+    delete_records_before(partition, 3)
     log.cleanup.delete_old_segments(now_ms=1_000, high_watermark=4)
     [late] = (await reading).partitions
     assert (len(late.records), late.aborted_transactions, late.error_code) == (0, (), ErrorCode.OFFSET_OUT_OF_RANGE)

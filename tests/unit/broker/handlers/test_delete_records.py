@@ -6,7 +6,7 @@ import asyncio
 
 import pytest
 
-from raftkafka.broker.handlers.delete_records import DeleteRecordsHandler
+from raftkafka.broker.handlers.delete_records import DeleteRecordsHandler, delete_records_before
 from raftkafka.model.api.delete_records import DeleteRecords, DeleteRecordsPartition
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ErrorCode, StorageError
@@ -146,7 +146,7 @@ async def test_a_parked_fetch_of_a_follower_is_told_at_once(shared):
     parked = world.ask(partition, 3, follower=2, last_fetched_epoch=0, log_start_offset=0, max_wait_ms=10_000)
     await asyncio.sleep(0.01)
     assert not parked.done()
-    partition.delete_records_before(Offset(1))
+    delete_records_before(partition, Offset(1))
     async with asyncio.timeout(0.1):
         (row,) = (await parked).partitions
     assert (row.error_code, row.log_start_offset) == (ErrorCode.NONE, 1)

@@ -9,6 +9,7 @@ from pathlib import Path
 
 import pytest
 
+from raftkafka.broker.handlers.delete_records import delete_records_before
 from raftkafka.broker.logs import log_dir, log_dirs
 from raftkafka.broker.partitions.replicas import ReplicaTable
 from raftkafka.metadata.commands import ElectUncleanLeader, UnfenceBroker
@@ -706,7 +707,7 @@ async def test_a_log_of_many_segments_is_opened_and_shortened_in_slices(world, m
         await asyncio.sleep(0)
     assert len(seen) > 6
     again = await reopened(world, partition.topic_partition)
-    again.delete_records_before(None)
+    delete_records_before(again, None)
     deleting = asyncio.create_task(world.logs.delete_old_segments())
     seen = set()
     while not deleting.done():

@@ -18,6 +18,7 @@ from hypothesis import strategies as st
 
 from raftkafka.adapters.disk.os_disk import OsDisk
 from raftkafka.broker.handlers.produce import ProduceHandler
+from raftkafka.broker.partitions.mirror_rules import write_refusal
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.partitions.replicas import ReplicaTable
 from raftkafka.broker.produce.checked_rows import CheckedPartition
@@ -278,7 +279,7 @@ def _damage_log(node, partition):
 
 def _make_internal(node, partition):
     partition.topic = OFFSETS_TOPIC
-    partition.appender.read_only = partition._read_only()
+    partition.appender.read_only = write_refusal(partition.topic, partition.mirror)
 
 
 REFUSALS = {

@@ -6,6 +6,7 @@ import asyncio
 
 import pytest
 
+from raftkafka.broker.handlers.delete_records import delete_records_before
 from raftkafka.broker.replication.isr import IsrProposer
 from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.metadata.decide import partitions
@@ -212,7 +213,7 @@ async def test_a_follower_joins_only_once_it_has_dropped_deleted_records(world, 
     world.send(shared, acks=1)
     await asyncio.sleep(1)
     caught_up(world, shared, 2)
-    shared.delete_records_before(1)
+    delete_records_before(shared, 1)
     for start, isr in (0, (1, 2)), (1, (1, 2, 3)):
         shared.on_replica_fetch(
             3, fetch_offset=1, flushed_offset=1, broker_epoch=world.epoch(3), log_start_offset=start

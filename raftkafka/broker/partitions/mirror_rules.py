@@ -1,0 +1,30 @@
+"""What changes for a partition while a link writes it, and after its promotion (ADR 47). Layer 3."""
+
+from __future__ import annotations
+
+from raftkafka.metadata.links import Mirror, read_only
+from raftkafka.model.api.links import MirrorState
+from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.topics import INTERNAL_TOPICS
+from raftkafka.storage.log import Log
+
+
+def write_refusal(topic: str, mirror: Mirror | None) -> ApiError | None:
+    """The error for a client's write, if any. During a promotion, it is one that clients retry."""
+    if mirror is None:
+        if topic not in INTERNAL_TOPICS:
+            return None
+        # Only the coordinator may write here, because its state must match the log.
+        return ApiError(ErrorCode.INVALID_TOPIC_EXCEPTION, f"Cannot append to internal topic {topic}")
+    if mirror.state in (MirrorState.PROMOTING, MirrorState.FORCING):
+        return ApiError(ErrorCode.NOT_ENOUGH_REPLICAS, f"Topic '{topic}' is being promoted.")
+    return read_only(topic, mirror)
+
+
+def forget_foreign_producers(log: Log, promoted: Mirror | None) -> None:
+    """A producer of this cluster may have the id of one that wrote at the source (L9). Every new leader repeats
+    this, because its table derives from the log.
+    """
+    index = log.topic_partition.partition
+    if promoted is not None and index < len(promoted.end_offsets):
+        log.producers.forget_batches(below=promoted.end_offsets[index], ids_below=promoted.foreign_ids_below)
