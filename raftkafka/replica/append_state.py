@@ -112,6 +112,8 @@ class Sequences:
     note_undo: Callable[[tuple[int, int, bytes | None]], None]
     end: int
     until_checkpoint: int
+    capacity: int
+    """With more producers than this, one is evicted."""
 
 
 TWINS: Final = AppendState, SegmentEnd, Sequences

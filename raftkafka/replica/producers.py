@@ -107,6 +107,7 @@ class ProducerTable(Sequences):
         self.undo: deque[tuple[int, int, bytes | None]] = deque(maxlen=UNDO_MAX + 1)
         """The latest changes: the base offset of the batch, the producer id and its entry before."""
         self.note_undo = self.undo.append
+        self.capacity = PRODUCERS_MAX
         self._undo_from = end
         self._checkpoints: tuple[tuple[int, dict[int, bytes]], ...] = ()
         """Earlier values of `end` and `packed`, oldest first."""
@@ -210,7 +211,7 @@ class ProducerTable(Sequences):
             self._first.pop(producer_id, None)
         entries[producer_id] = with_batch(before, epoch, coordinator_epoch, open_from, written)
         self._noted(base_offset, last_offset, producer_id, before)
-        if before is None and len(entries) > PRODUCERS_MAX:
+        if before is None and len(entries) > self.capacity:
             self._forget_one(base_offset)
 
     def note_marker(

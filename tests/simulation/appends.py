@@ -18,7 +18,7 @@ from tests.simulation.disk import SimFile
 from tests.simulation.world import World
 
 FEW_APPENDS = 10
-"""Python writes the first batches of a segment, an epoch and a producer, so a run with so few may have no others."""
+"""Python writes the first batches of a segment, an epoch and a transaction, so a run with so few may have no others."""
 
 _Outcome = TypeVar("_Outcome", bound=Any)
 

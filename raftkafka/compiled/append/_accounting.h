@@ -51,15 +51,21 @@ static int index_batches(SegmentEnd *segment, const uint8_t *at, int64_t left)
     return left == 0;
 }
 
-/* The borrowed entry of a producer and the number of its batches. NULL if it is unknown, or with an exception. */
-static PyObject *find_producer(const Sequences *table, PyObject *id, Producer *producer, int *count)
+/* The borrowed entry of the batch's producer, and the number of its batches. A new producer has the entry None. NULL if
+ * the table is too full for it, or with an exception. */
+static PyObject *find_producer(const Sequences *table, PyObject *id, const int64_t *fields, Producer *producer,
+                               int *count)
 {
     PyObject *entry =
         id != NULL && expect(table->packed, &PyDict_Type) ? PyDict_GetItemWithError(table->packed, id) : NULL;
 
-    if (entry == NULL ||
-        (PyBytes_Check(entry) &&
-         (*count = read_producer(PyBytes_AS_STRING(entry), (size_t)PyBytes_GET_SIZE(entry), producer)) >= 0))
+    if (entry == NULL) {
+        *producer = (Producer){.epoch = (int32_t)fields[PRODUCER_EPOCH], .coordinator_epoch = -1, .open_from = -1};
+        *count = 0;
+        return PyErr_Occurred() || PyDict_GET_SIZE(table->packed) >= table->capacity ? NULL : Py_None;
+    }
+    if (PyBytes_Check(entry) &&
+        (*count = read_producer(PyBytes_AS_STRING(entry), (size_t)PyBytes_GET_SIZE(entry), producer)) >= 0)
         return entry;
     return PyErr_Format(PyExc_TypeError, "expected a packed producer entry");
 }
@@ -73,10 +79,12 @@ static int note_batch(Sequences *table, const Batch *batch)
     int count, is_noted = 0;
 
     /* Deleting the entry first keeps the most recent producers last. */
-    if ((before = find_producer(table, id, &producer, &count)) != NULL && (size = remember(&producer, count, batch)) &&
+    if ((before = find_producer(table, id, batch->fields, &producer, &count)) != NULL &&
+        (size = remember(&producer, count, batch)) &&
         (step = Py_BuildValue("LOO", (long long)batch->fields[BASE_OFFSET], id, before)) != NULL &&
         (after = PyBytes_FromStringAndSize((const char *)&producer, (Py_ssize_t)size)) != NULL &&
-        PyDict_DelItem(table->packed, id) == 0 && PyDict_SetItem(table->packed, id, after) == 0) {
+        (before == Py_None || PyDict_DelItem(table->packed, id) == 0) &&
+        PyDict_SetItem(table->packed, id, after) == 0) {
         PyObject_GC_UnTrack(step); /* numbers and bytes form no cycle */
         is_noted = has_succeeded(call_with(table->note_undo, Py_NewRef(step)));
     }

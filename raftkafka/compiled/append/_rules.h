@@ -36,7 +36,7 @@ static int is_in_sequence(const AppendState *state, const int64_t *fields)
     if ((table = expect(state->producers, &Sequences_type)) == NULL)
         return 0;
     id = PyLong_FromLongLong(fields[PRODUCER_ID]);
-    is_next = find_producer(table, id, &producer, &count) != NULL && is_next_of(&producer, count, fields);
+    is_next = find_producer(table, id, fields, &producer, &count) != NULL && is_next_of(&producer, count, fields);
     Py_XDECREF(id);
     return is_next && table->until_checkpoint > 0;
 }

@@ -16,7 +16,7 @@
     NUMBER(T, room_size) NUMBER(T, room_timestamp) NUMBER(T, room_offset) NUMBER(T, room_epoch) OBJECT(T, write)
 
 #define SEQUENCES(OBJECT, NUMBER, FLAG, T) \
-    OBJECT(T, packed) OBJECT(T, note_undo) NUMBER(T, end) NUMBER(T, until_checkpoint)
+    OBJECT(T, packed) OBJECT(T, note_undo) NUMBER(T, end) NUMBER(T, until_checkpoint) NUMBER(T, capacity)
 
 #define APPEND_STATE(OBJECT, NUMBER, FLAG, T) \
     OBJECT(T, leader) NUMBER(T, leader_epoch) OBJECT(T, read_only) OBJECT(T, offline) OBJECT(T, failure) \

@@ -51,7 +51,9 @@ def random_batch(rng, table):
     """Mostly the next batch of one of three producers."""
     producer_id = rng.randrange(-1, 3)
     known = table.entries.get(producer_id)
-    epoch, sequence = (0, SEQUENCE_MAX - 5) if known is None else (known.epoch, known.last_sequence + 1)
+    epoch, sequence = (
+        (0, rng.choice([0, SEQUENCE_MAX - 5])) if known is None else (known.epoch, known.last_sequence + 1)
+    )
     if rng.random() < 0.1:
         epoch, sequence = rng.choice([(epoch + 1, 0), (max(0, epoch - 1), sequence), (epoch, sequence - 1)])
     base_ms = -1 if rng.random() < 0.05 else rng.randrange(550, 1_450)
@@ -155,6 +157,7 @@ def test_both_logs_answer_and_store_the_same(logs, config, seed):
 
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(producers, "CHECKPOINT_BATCHES_MIN", 7)
+        patch.setattr(producers, "PRODUCERS_MAX", 2 + seed % 2)
         compiled, plain = (contextvars.copy_context().run(opened, each) for each in (True, False))
         assert (type(compiled.appender), type(plain.appender)) == (CompiledAppender, Appender)
         one, other = Random(seed), Random(seed)
