@@ -15,7 +15,7 @@ from typing import Any, Final
 from benchmarks.crowd import tls_context
 from benchmarks.nodes import NodeProcess, bootstrap
 from benchmarks.soak.applications import CONSUMERS, LIBRARIES, PARTITIONS, PRODUCERS, Application
-from benchmarks.soak.visitors import BACKLOG, BACKLOG_MEGABYTES, ENDINGS, POINTS, Target, visit
+from benchmarks.soak.visitors import BACKLOG, BACKLOG_MEGABYTES, ENDINGS, NEEDS_BACKLOG, POINTS, Target, visit
 from raftkafka.client import Admin, Producer
 from raftkafka.model.errors import ApiError, ErrorCode
 
@@ -84,12 +84,13 @@ class Churn:
     async def _tenant(self, admin: Admin, application: Application) -> None:
         await admin.create_topic(application.name, num_partitions=PARTITIONS, replication_factor=len(self._nodes))
         await self._run_application(application)
-        (topic,) = await admin.describe_topics([application.name])
+        topics = {each.name: each for each in await admin.describe_topics([application.name, BACKLOG])}
         visits = []
         for tls, point, ending, partition in itertools.islice(self._visitors, VISITORS):
+            topic = topics[BACKLOG if point == NEEDS_BACKLOG else application.name]
             node = self._nodes[topic.partitions[partition].leader_id - 1]
             listener = (node.tls_port, self._context) if tls else (node.port, None)
-            visits.append(asyncio.to_thread(visit, Target(*listener, application.name, partition), point, ending))
+            visits.append(asyncio.to_thread(visit, Target(*listener, topic.name, partition), point, ending))
         reached = await asyncio.gather(*visits)
         self.counts.update({"visitors": len(reached), "refused visitors": reached.count(False)})
         await admin.delete_topics([application.name])

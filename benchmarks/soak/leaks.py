@@ -23,8 +23,10 @@ WARM_UP_TENANTS: Final = 8
 REST_S: Final = 15
 """Idle threads end, and idle buffers shrink, within this time."""
 RETURN_MAX_S: Final = 90
-LINKS_MAX: Final = 2 * 2 * 8
-"""Two peers, two directions, and eight purposes, such as Raft, replication and transaction markers."""
+LINKS_MAX: Final = 2 * 2 * 10
+"""Two peers, two directions, and ten purposes, such as Raft, replication and transaction markers."""
+_KEPT: Final = tuple(f"raftkafka_share_group_{each}" for each in ("records_total", "dead_letters_"))
+"""These series outlive a limited number of groups by an hour, so that alerts have time to fire."""
 
 
 async def measure(directory: Path, seconds: float, *, seed: int = 0, judges_memory: bool = True) -> list[Figure]:
@@ -57,7 +59,7 @@ async def _soak(nodes: list[NodeProcess], churn: Churn, seconds: float, judges_m
         name = f"soak: node {node.number}"
         figures += compared(name, start, end)
         figures.append(at_most(LINKS_MAX, f"{name}, to other nodes", "connections", len(links_of(node, nodes)), {}))
-        series = [line for line in metrics_of(node).splitlines() if PREFIX in line]
+        series = [line for line in metrics_of(node).splitlines() if PREFIX in line and not line.startswith(_KEPT)]
         figures.append(at_most(0, f"{name}, metrics of past tenants", "series", len(series), {"first": series[:3]}))
         figures.append(at_most(0, f"{name}, log", "errors", len(logged_errors(node)), {}))
         if judges_memory and (early_mb := watching.result().get(node)):

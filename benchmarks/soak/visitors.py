@@ -42,7 +42,7 @@ def produce(target: Target, size: int) -> bytes:
 
 
 def _fetch(topic: str, partition: int, *, min_bytes: int) -> bytes:
-    """From offset 0. Followers also serve this version."""
+    """From offset 0."""
     head = pack(">iiiibiii", -1, 5_000, min_bytes, 50 << 20, 0, 0, -1, 1) + text(topic)
     return frame(1, 11, head + pack(">iiiqqii", 1, partition, -1, 0, -1, 50 << 20, 0) + text(""))
 
@@ -110,7 +110,7 @@ def _in_a_long_poll(link: socket.socket, target: Target) -> bool:
 
 
 def _in_a_response(link: socket.socket, target: Target) -> bool:
-    link.sendall(_fetch(BACKLOG, target.partition, min_bytes=1) * 2)
+    link.sendall(_fetch(target.topic, target.partition, min_bytes=1) * 2)
     return int.from_bytes(_receive(link, 4)) > 1_000_000 and bool(_receive(link, 100_000))
 
 
@@ -124,6 +124,7 @@ POINTS: Final[dict[str, Callable[[socket.socket, Target], bool]]] = {
     "in a long poll": _in_a_long_poll,
     "in a response": _in_a_response,
 }
+NEEDS_BACKLOG: Final = "in a response"
 
 
 def reset_on_close(link: socket.socket) -> None:
