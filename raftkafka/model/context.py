@@ -48,6 +48,8 @@ class RequestContext:
     """Closes the connection at once, and logs the reason."""
     fetch_account: FetchAccount | None = None
     """Set by the first Fetch. The connection closes it."""
+    takes_regions: bool = False
+    """Whether the connection can send records straight from their files."""
     pace: ConsumerPace | None = None
     """Set while a librdkafka consumer reads a backlog."""
     why_not_read: Callable[[RequestContext, str], ErrorCode] | None = None

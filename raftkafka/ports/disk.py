@@ -11,6 +11,7 @@ from collections.abc import Awaitable, Callable, Sequence
 from typing import Protocol
 
 from raftkafka.model.errors import StorageError
+from raftkafka.model.file_region import FileRegion
 
 Bytes = bytes | bytearray | memoryview
 
@@ -61,8 +62,8 @@ class File(Protocol):
 Stretch = tuple[File, int, int, bytes]
 """A part of a file that begins with a batch: file, position, size, and the rules of `storage.read.runs.rules_of`."""
 
-RunRead = tuple[Run, bytes]
-"""A run, and the bytes in which it was verified."""
+RunRead = tuple[Run, bytes | FileRegion]
+"""A run with the bytes in which it was verified, or with its region if the caller has allowed that."""
 
 
 class Lock(Protocol):
@@ -178,10 +179,12 @@ class Disk(Protocol):
         """`File.read`, off the loop."""
         ...
 
-    def read_runs(self, stretches: Sequence[Stretch]) -> Awaitable[list[RunRead | StorageError]]:
+    def read_runs(
+        self, stretches: Sequence[Stretch], *, as_regions: bool = False
+    ) -> Awaitable[list[RunRead | StorageError]]:
         """Read and verify the run at the start of each stretch, off the loop. The files may be closed meanwhile."""
         ...
 
-    def read_cached_run(self, file: File, position: int, size: int, rules: bytes) -> RunRead | None:
+    def read_cached_run(self, stretch: Stretch, *, as_region: bool = False) -> RunRead | None:
         """Read and verify the run of one stretch, on the loop. None if it is not in the page cache."""
         ...

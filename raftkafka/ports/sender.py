@@ -1,6 +1,6 @@
 """The interface to threads that send responses, so that the event loop does not wait for the kernel (ADR 41).
 
-Layer 1. A socket is what `fileno()` of a transport's socket has returned. With TLS, that object also carries the cipher.
+Layer 1. A socket is the descriptor that a transport has lent. With TLS, that object also carries the cipher.
 """
 
 from __future__ import annotations
@@ -8,25 +8,22 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import Protocol
 
-FramePart = bytes | bytearray | memoryview
+from raftkafka.model.file_region import FileRegion
+
+FramePart = bytes | bytearray | memoryview | FileRegion
 
 Progress = Callable[[int, Exception | None], None]
 """Called on the loop with the bytes that are still unsent, and with the failure if there is one. The last call has 0
-bytes or a failure of the socket.
+bytes or a failure: an `OSError` of the socket, or a `StorageError` of a region.
 """
 
 
-class Sending(Protocol):
-    def interrupt(self) -> None:
-        """Shut the socket down. The sending then fails soon, unless it has ended."""
-        ...
-
-
 class Sender(Protocol):
-    def __call__(self, socket: int, parts: Sequence[FramePart], progress: Progress, /) -> Sending:
-        """Start sending. Until the end, the caller must not write to the socket, but it may close its descriptor.
+    def __call__(self, socket: int, parts: Sequence[FramePart], progress: Progress, /) -> object:
+        """Start sending. Until the end, the caller must neither write to the socket nor close it. If the caller shuts
+        it down, the sending fails soon.
 
         Raises:
-            OSError: no descriptor or thread is available, and nothing is sent.
+            OSError: no thread is available, or the workers cannot encrypt the parts. Nothing is sent.
         """
         ...

@@ -228,7 +228,7 @@ async def test_read_committed_delivers_neither_aborted_nor_open_transactions(que
 async def test_records_are_read_from_the_device_and_deleted_ones_are_skipped(queue, monkeypatch):
     await queue.put(*[[b"x" * 20_000]] * 4)
     a = await queue.worker("a", EARLIEST)
-    monkeypatch.setattr(PlannedRead, "read_cached", lambda self, max_bytes: None)
+    monkeypatch.setattr(PlannedRead, "read_cached", lambda self, max_bytes, **_: None)
     assert await a.fetch(max_bytes=1) == [(0, 0, 1)]
     assert await a.fetch((0, 0, RELEASE), max_records=1) == [(0, 0, 2)]
     await a.ack((0, 0, RELEASE))

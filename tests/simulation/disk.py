@@ -507,7 +507,9 @@ class ProcessDisk(SyncsThen):
         await asyncio.sleep(self.host.random.uniform(0.0002, 0.004))
         return bytes(file.inode.content[position : position + count])
 
-    async def read_runs(self, stretches: Sequence[Stretch]) -> list[RunRead | StorageError]:
+    async def read_runs(
+        self, stretches: Sequence[Stretch], *, as_regions: bool = False
+    ) -> list[RunRead | StorageError]:
         """All stretches share the wait of the first. Like a real disk, it reads files that were closed meanwhile."""
         reads: list[RunRead | StorageError] = []
         for file, position, size, rules in stretches:
@@ -522,7 +524,8 @@ class ProcessDisk(SyncsThen):
                 reads.append(error)
         return reads
 
-    def read_cached_run(self, file: File, position: int, size: int, rules: bytes) -> RunRead | None:
+    def read_cached_run(self, stretch: Stretch, *, as_region: bool = False) -> RunRead | None:
+        file, position, size, rules = stretch
         chunk = file.read_cached(position, size)
         return None if chunk is None else verified(chunk, rules)
 

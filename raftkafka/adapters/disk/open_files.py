@@ -29,6 +29,8 @@ SPARED_MAX: Final = 256
 """A scan that has examined so many files takes the next idle one, even if it has grown."""
 KEEP_EVERY: Final = 7
 """At the limit, one of so many new files displaces an old one, so that files which are no longer used leave in time."""
+REGIONS_SHARE: Final = 4
+"""Regions keep their files open until a client reads them. They may take one of so many descriptors."""
 PATIENCE_S: Final = 10.0
 """How long a short operation waits if another thread takes the spare descriptor while it is released."""
 NO_DESCRIPTOR: Final = frozenset({errno.EMFILE, errno.ENFILE})
@@ -63,9 +65,16 @@ class OpenFiles:
         self._all_in_use = False
         self._opened_at_limit = 0
         self._told = False
+        self._held = 0
+        """The number of files that a thread or a region is using."""
 
     def __len__(self) -> int:
         return len(self._sizes)
+
+    @property
+    def room_for_regions(self) -> int:
+        """How many more files may be held for regions."""
+        return max(0, self._limit // REGIONS_SHARE - self._held)
 
     def make_room(self) -> None:
         """Make room for one more descriptor.
@@ -102,8 +111,12 @@ class OpenFiles:
         self._passing.pop(file, None)
         self._all_in_use = False
 
+    def hold_began(self) -> None:
+        self._held += 1
+
     def hold_ended(self) -> None:
         """The file may have become idle."""
+        self._held -= 1
         self._all_in_use = False
 
     def synced(self) -> None:

@@ -103,6 +103,7 @@ class OsFile:
         "_synced",
         "descriptor",
         "size",
+        "truncated",
     )
 
     def __init__(self, disk: OsDisk, path: str, fd: int, status: os.stat_result, *, new: bool) -> None:
@@ -117,6 +118,8 @@ class OsFile:
         self._nowait_works = _KNOWS_NOWAIT
         self._in_use = 0
         self._closed = False
+        self.truncated = bytearray(1)
+        """Set, and replaced, before the file shrinks. Regions keep the flag that was current when they were made."""
 
     @property
     def path(self) -> str:
@@ -224,6 +227,9 @@ class OsFile:
         fd = self.descriptor if self.descriptor >= 0 else self._opened()
         with _failures("truncate", self._path):
             before = os.fstat(fd)
+            if size < before.st_size:
+                self.truncated[0] = 1
+                self.truncated = bytearray(1)
             os.ftruncate(fd, size)
             if before.st_size == size:
                 # Only reserved space was released. Keep the mtime: retention uses it for records without timestamps.
@@ -256,6 +262,8 @@ class OsFile:
         if self._closed and not self._in_use:
             raise StorageError(f"{self._path} is closed")
         fd = self.descriptor if self.descriptor >= 0 else self._opened()
+        if not self._in_use:
+            self._disk.open_files.hold_began()
         self._in_use += 1
         return fd
 
@@ -516,10 +524,14 @@ class OsDisk:
         finally:
             file.let_go()
 
-    def read_runs(self, stretches: Sequence[Stretch]) -> Awaitable[list[RunRead | StorageError]]:
-        return RunReading(stretches, self._readers).result
+    def read_runs(
+        self, stretches: Sequence[Stretch], *, as_regions: bool = False
+    ) -> Awaitable[list[RunRead | StorageError]]:
+        has_room = self.open_files.room_for_regions >= len(stretches)
+        return RunReading(self, stretches, self._readers).start(as_regions=as_regions and has_room)
 
-    read_cached_run = staticmethod(read_cached_run)
+    def read_cached_run(self, stretch: Stretch, *, as_region: bool = False) -> RunRead | None:
+        return read_cached_run(self, stretch, as_region=as_region and self.open_files.room_for_regions > 0)
 
     def close(self) -> None:
         """Stop the threads after they finish their work."""
@@ -530,7 +542,7 @@ class OsDisk:
 
     def close_descriptor(self, fd: int, size_bytes: int) -> None:
         if size_bytes >= CLOSE_OFF_LOOP_BYTES:
-            with contextlib.suppress(RuntimeError):  # a read may outlive the pool
+            with contextlib.suppress(RuntimeError):  # a region may outlive the pool
                 self._pool.submit(os.close, fd)
                 return
         os.close(fd)

@@ -1,4 +1,4 @@
-"""Reads runs of batches into memory and verifies them there, on the event loop or in threads (ADR 5).
+"""Reads and verifies runs of batches, on the event loop or in threads (ADR 5).
 
 Layer 4. Compiled code does the reads that succeed, and Python repeats the others. Invariants: threads use only
 descriptors that are held, and a read that needs the device never occupies a worker.
@@ -7,6 +7,7 @@ descriptors that are held, and a read that needs the device never occupies a wor
 from __future__ import annotations
 
 import asyncio
+import time
 from collections.abc import Sequence
 from contextlib import suppress
 from typing import Any
@@ -14,42 +15,57 @@ from typing import Any
 from raftkafka.adapters.disk.sync_threads import SyncThreads
 from raftkafka.adapters.workers import threads as workers
 from raftkafka.model.errors import StorageError
-from raftkafka.ports.disk import File, RunRead, Stretch
+from raftkafka.model.file_region import FileRegion
+from raftkafka.ports.disk import Disk, RunRead, Stretch
 from raftkafka.storage.read import runs
 
 if runs.IS_COMPILED:
     from raftkafka.compiled.io import _runs
 
 
-def read_cached_run(file: File, position: int, size: int, rules: bytes) -> RunRead | None:
+def read_cached_run(disk: Disk, stretch: Stretch, *, as_region: bool) -> RunRead | None:
     """As `Disk.read_cached_run`."""
-    if runs.IS_COMPILED and (read := _runs.read_cached(file.descriptor, position, size, rules)) is not None:
-        return read
+    file: Any
+    file, position, size, rules = stretch
+    if runs.IS_COMPILED and (read := _runs.read_cached((file.descriptor, position, size, rules), not as_region)):
+        return _with_region(disk, stretch, read) if as_region else read
     chunk = file.read_cached(position, size)
     return None if chunk is None else runs.verified(chunk, rules)
 
 
+def _with_region(disk: Disk, stretch: Stretch, read: RunRead) -> RunRead:
+    """Put a region in the place of records that were verified and not kept."""
+    file: Any
+    (file, position, _, rules), (run, records) = stretch, read
+    if records or not run[0]:
+        return read
+    return run, FileRegion(disk, file, position, run[0], rules, verified_at=time.monotonic())
+
+
 class RunReading:
-    """One call of `Disk.read_runs`. A worker reads what is cached, and one of `device_threads` the rest.
+    """One call of `Disk.read_runs`. A worker reads what is cached, and one of `device_threads` the rest."""
 
-    If `result` is cancelled, the thread finishes on its own.
-    """
+    __slots__ = ("_device_threads", "_disk", "_held", "_job", "_reads", "_result", "_stretches")
 
-    __slots__ = ("_device_threads", "_held", "_job", "_reads", "_stretches", "result")
-
-    def __init__(self, stretches: Sequence[Stretch], device_threads: SyncThreads) -> None:
+    def __init__(self, disk: Disk, stretches: Sequence[Stretch], device_threads: SyncThreads) -> None:
+        self._disk = disk
         self._stretches = stretches
         self._device_threads = device_threads
         self._held: list[Any] = []
         self._job: object = None
         self._reads: list[Any] = [None] * len(stretches)
-        self.result: asyncio.Future[list[RunRead | StorageError]] = asyncio.get_running_loop().create_future()
+        self._result: asyncio.Future[list[RunRead | StorageError]] = asyncio.get_running_loop().create_future()
+
+    def start(self, *, as_regions: bool) -> asyncio.Future[list[RunRead | StorageError]]:
+        """If the future is cancelled, the thread finishes on its own."""
+        result = self._result
         try:
-            self._start()
+            self._submit(as_regions)
         except Exception as error:  # noqa: BLE001 - the caller gets it
             self._finish(error)
+        return result
 
-    def _start(self) -> None:
+    def _submit(self, as_regions: bool) -> None:
         wanted = []
         file: Any
         for index, (file, position, size, rules) in enumerate(self._stretches):
@@ -60,7 +76,7 @@ class RunReading:
                 wanted.append((-1, 0, 0, rules))
                 self._reads[index] = error.with_traceback(None)
         if runs.IS_COMPILED:
-            self._job = _runs.prepare(tuple(wanted))
+            self._job = _runs.prepare(tuple(wanted), not as_regions)
             if workers.IS_COMPILED:
                 with suppress(OSError):  # no descriptor or thread for the workers
                     workers.workers().submit(self._job, self._after_worker)
@@ -70,7 +86,7 @@ class RunReading:
     def _after_worker(self) -> None:
         try:
             self._collect(may_wait=False)
-            if None in self._reads and not self.result.done():
+            if None in self._reads and not self._result.done():
                 self._device_threads.run(self._read_from_device, lambda _: None, self._finish)
             else:
                 self._finish(None)
@@ -92,13 +108,17 @@ class RunReading:
                     self._reads[index] = StorageError(*error.args)  # its traceback would keep all the buffers
 
     def _finish(self, failure: BaseException | None) -> None:
-        self._let_go()
-        if self.result.done():
-            return
-        if failure is None:
-            self.result.set_result(self._reads)
+        if self._result.done():
+            pass
+        elif failure is None:
+            pairs = zip(self._stretches, self._reads, strict=True)
+            self._result.set_result(
+                [_with_region(self._disk, stretch, read) if type(read) is tuple else read for stretch, read in pairs]
+            )
         else:
-            self.result.set_exception(failure)
+            self._result.set_exception(failure)
+        self._let_go()
+        del self._result  # regions must be released on the loop, and a thread may be the last to refer to this object
 
     def _let_go(self) -> None:
         while self._held:

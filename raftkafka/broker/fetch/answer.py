@@ -99,8 +99,8 @@ class FetchAnswer:
 
     def _end_of(self, partition: Partition) -> Offset:
         if self._replica:
-            return partition.log.log_end_offset
-        return partition.last_stable_offset if self._committed else partition.high_watermark
+            return partition.appender.log_end_offset
+        return partition.last_stable_offset if self._committed else partition.appender.high_watermark
 
     def answer(self) -> FetchResponse:
         """Build the response, and record in the session what it tells the client."""
@@ -161,7 +161,9 @@ class FetchAnswer:
             if self.reservation.is_released:
                 break
             group = self._deferred[start : start + GROUP_READS]
-            await read_off_loop([each.planned for each in group if each.planned is not None])
+            await read_off_loop(
+                [each.planned for each in group if each.planned is not None], as_regions=self._takes_regions()
+            )
             for deferred in group:
                 if not self._accept(deferred):
                     await self._complete(deferred)
@@ -169,15 +171,22 @@ class FetchAnswer:
         self.reservation.shrink(self._held_bytes)
         return await in_slices(self.answer)
 
+    def _takes_regions(self) -> bool:
+        # A socket reads a region later, when a new leader may have replaced records that were not committed.
+        if self._replica or not self.context.takes_regions or not self.reservation.is_streaming:
+            return False
+        # The native codec removes aborted records, so it needs the bytes.
+        return not self._committed or self.context.kafka_version >= 0
+
     def _accept(self, deferred: Deferred) -> bool:
         """Add the entry of a read if it has succeeded, and the checks that came before its plan still hold."""
         planned, partition, wanted = deferred.planned, deferred.partition, deferred.wanted
         if (
             planned is None
-            or partition.leader is None
-            or partition.leader is not deferred.leader
+            or deferred.leader is None
+            or partition.appender.leader is not deferred.leader
             or deferred.row.asked is not wanted
-            or wanted.fetch_offset < partition.log.log_start_offset
+            or wanted.fetch_offset < partition.appender.log_start_offset
         ):
             return False
         try:
@@ -228,7 +237,7 @@ class FetchAnswer:
         if row.asked is not deferred.wanted or self.reservation.is_released:
             return False
         partition = self._checks.check(row, self._replica, self._rack_id)
-        if partition is deferred.partition and row.asked.fetch_offset < partition.log.log_start_offset:
+        if partition is deferred.partition and row.asked.fetch_offset < partition.appender.log_start_offset:
             # The log has forgotten which of the deleted records were aborted.
             raise ApiError(ErrorCode.OFFSET_OUT_OF_RANGE)
         return partition is deferred.partition

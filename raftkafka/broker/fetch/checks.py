@@ -109,7 +109,7 @@ def respond(
     records: bytes | memoryview,
     aborted: tuple[AbortedTransaction, ...] = (),
 ) -> FetchPartitionResponse:
-    high_watermark, log_start = partition.high_watermark, partition.log.log_start_offset
+    high_watermark, log_start = partition.appender.high_watermark, partition.appender.log_start_offset
     # Without an undecided transaction, the property would give the high watermark at several times the cost.
     is_stable = partition.log.producers.stable_below(high_watermark) == high_watermark >= log_start
     return FetchPartitionResponse(

@@ -1,6 +1,7 @@
 """The node's budget for records that fetches have read and not yet sent (`fetch.memory.max.bytes`, ADR 40).
 
-Layer 3. Followers and consumers have separate shares. Invariants:
+Layer 3. Followers and consumers have separate shares. Regions count too: they are read into memory if their client slows
+down. Invariants:
 
 - A share grants memory only while it is not used up, so it is exceeded by one grant at most. Beyond that, each
   connection may always hold ALLOWANCE_BYTES.
@@ -17,6 +18,7 @@ from collections.abc import Callable
 from typing import Final
 
 from raftkafka.model.context import RequestContext
+from raftkafka.model.file_region import TRUSTED_S
 from raftkafka.ports.probe import FetchMemoryStatistics
 
 GRANT_MIN_BYTES: Final = 1 << 20
@@ -24,6 +26,9 @@ GRANT_MIN_BYTES: Final = 1 << 20
 
 ALLOWANCE_BYTES: Final = 64 << 10
 """A consumer that keeps up needs no more, and so does not queue behind those that read a backlog."""
+
+STREAM_MIN_BYTES: Final = 256 << 10
+"""A smaller response is sent faster from memory than from its files."""
 
 STALL_S: Final = 10.0
 """If a share can serve no waiting fetch for this long, it closes the connections that have read nothing meanwhile."""
@@ -102,7 +107,17 @@ class Share:
 class Account:
     """The reservations of one connection, in the order of its requests."""
 
-    __slots__ = ("batch_bytes", "cut", "held_bytes", "is_owed", "moved_at", "reservations", "share", "unsent")
+    __slots__ = (
+        "batch_bytes",
+        "cut",
+        "held_bytes",
+        "is_owed",
+        "moved_at",
+        "reservations",
+        "share",
+        "streams_until",
+        "unsent",
+    )
 
     def __init__(self, share: Share, cut: Callable[[str], None] | None) -> None:
         self.share = share
@@ -116,6 +131,8 @@ class Account:
         self.unsent = 0
         """How many reservations belong to finished responses."""
         self.moved_at = 0.0
+        self.streams_until = 0.0
+        """A fetch before this time shows that the client has read a large response quickly."""
 
     def close(self) -> None:
         # The newest first, so that no fetch of this connection moves up into the queue.
@@ -126,7 +143,7 @@ class Account:
 class Reservation:
     """The memory of one fetch. `size_bytes` is read-only, and 0 again after `release`."""
 
-    __slots__ = ("_account", "_is_unsent", "_on_grant", "_wanted_bytes", "is_allowance", "size_bytes")
+    __slots__ = ("_account", "_is_unsent", "_on_grant", "_wanted_bytes", "is_allowance", "is_streaming", "size_bytes")
 
     def __init__(self, account: Account) -> None:
         self._account = account
@@ -135,6 +152,9 @@ class Reservation:
         self._is_unsent = False
         self.is_allowance = False
         """The share had nothing to offer. A fetch that finds more records than `size_bytes` should `wait`."""
+        self.is_streaming = account.share.loop.time() < account.streams_until
+        """The connection's last response was large, and the client has read it before a region would have expired."""
+        account.streams_until = 0.0
         account.reservations[self] = None
 
     @property
@@ -205,6 +225,8 @@ class Reservation:
             return None
         if not account.unsent:
             self.moved()
+        if self.size_bytes > STREAM_MIN_BYTES:
+            account.streams_until = account.share.loop.time() + TRUSTED_S
         account.unsent += 1
         self._is_unsent = True
         return self

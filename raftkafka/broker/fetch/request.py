@@ -23,7 +23,7 @@ from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode, Storage
 from raftkafka.model.ids import NO_NODE, Offset
 from raftkafka.model.slices import sliced_sparsely
 from raftkafka.model.topics import absent_name
-from raftkafka.storage.read.planned_read import PlannedRead
+from raftkafka.storage.read.planned_read import PlannedRead, ReadResult
 
 RESPONSE_MAX_BYTES: Final = 55 << 20
 """Kafka's broker-side `fetch.max.bytes`: the maximum response size, regardless of the request."""
@@ -135,7 +135,7 @@ class FetchRequest(FetchAnswer):
     def _with_news(self, row: FetchRow, partition: Partition) -> FetchPartitionResponse | None:
         wanted, end = row.asked, self._end_of(partition)
         # An offset between the high watermark and the log end is valid, but has no visible records yet.
-        if end <= wanted.fetch_offset <= partition.log.log_end_offset:
+        if end <= wanted.fetch_offset <= partition.appender.log_end_offset:
             return self._nothing_to_read(row, partition) if self._listens else respond(partition, wanted, b"")
         max_bytes = wanted.max_bytes if wanted.max_bytes < self._left_bytes else self._left_bytes  # noqa: FURB136
         if (max_bytes <= 0 and not self._is_first) or (self._throttle is not None and self._is_held_up(partition)):
@@ -152,19 +152,15 @@ class FetchRequest(FetchAnswer):
         size = limit if planned is None or limit < planned.available_bytes else planned.available_bytes
         read = None
         if planned is not None:
-            is_small = size <= SMALL_BYTES or self._suits_loop(size)
-            if is_small or is_first:
-                # The first batch of a response may have any size. A read without room reports that size.
-                read = planned.read_cached(size if is_small else 0)
-            if read is not None and is_first and read.unfit_bytes > size:
-                size = read.unfit_bytes
+            read = planned.read_cached(size) if size <= SMALL_BYTES else self._read_large(planned, size)
+            # The first batch of a response may have any size. A read without room reports that size.
+            if is_first and (first := read or planned.read_cached(0)) is not None and first.unfit_bytes > size:
+                size = first.unfit_bytes
                 if size > room and not reservation.grow(size):
                     self.lacks_memory = True
                     return None
                 room = max_bytes
-                read = planned.read_cached(size) if size <= SMALL_BYTES or self._suits_loop(size) else None
-            elif not is_small:
-                read = None
+                read = planned.read_cached(size) if size <= SMALL_BYTES else self._read_large(planned, size)
         if room < max_bytes and (planned is None or room < planned.available_bytes):
             self.lacks_memory = reservation.is_allowance
             self._is_cut_short, self._left_bytes = True, 0
@@ -219,10 +215,12 @@ class FetchRequest(FetchAnswer):
             self._is_cut_short = True
             self.leaves_backlog = self.leaves_backlog or planned is not None
 
-    def _suits_loop(self, size: int) -> bool:
-        """A fetch that may still wait for `min_bytes` defers the read, or it would repeat it at every wake-up."""
+    def _read_large(self, planned: PlannedRead, size: int) -> ReadResult | None:
+        """None if the read must be deferred. A fetch that still waits for `min_bytes` would repeat it at every wake-up."""
         keep_freed_buffers()
-        return self._held_bytes + size <= ON_LOOP_BYTES and self._found_bytes + size >= self._request.min_bytes
+        if self._held_bytes + size > ON_LOOP_BYTES or self._found_bytes + size < self._request.min_bytes:
+            return None
+        return planned.read_cached(size, as_region=self._takes_regions())
 
     def _is_held_up(self, partition: Partition) -> bool:
         """The throttle is exceeded for this follower; it asks again when its wait is over."""
@@ -237,11 +235,11 @@ class FetchRequest(FetchAnswer):
 
     def _nothing_to_read(self, row: FetchRow, partition: Partition) -> FetchPartitionResponse | None:
         """Without records, a session gets an entry only if the high watermark or log start has changed."""
-        log_start = partition.log.log_start_offset
+        log_start = partition.appender.log_start_offset
         if self.is_whole:
             told = not self._replica or not 0 <= row.asked.log_start_offset < log_start
         else:
-            told = (row.sent_watermark, row.sent_log_start) == (partition.high_watermark, log_start)
+            told = (row.sent_watermark, row.sent_log_start) == (partition.appender.high_watermark, log_start)
         if not told:
             return respond(partition, row.asked, b"")
         self.session.due.pop(row, None)

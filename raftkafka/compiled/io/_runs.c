@@ -2,7 +2,8 @@
  * Reads runs of batches (_runs.h) into bytes objects, at once or as a job. run_reading.py uses it.
  *
  * A read is a tuple of a descriptor, a position, a size and rules. Its result is the run with its bytes, or None if the
- * run is incomplete. Python then repeats the read, and reports the error if there is one.
+ * run is incomplete. Python then repeats the read, and reports the error if there is one. A read without `keeps` only
+ * verifies, and gives empty bytes.
  */
 
 #define PY_SSIZE_T_CLEAN
@@ -21,6 +22,7 @@ typedef struct {
 typedef struct {
     Job job;
     PyObject *wanted; /* tuples are immutable, so they keep the rules alive */
+    uint8_t *scratch; /* for all reads of a job that keeps no records */
     Py_ssize_t count, at;
     Read reads[];
 } Reading;
@@ -41,7 +43,7 @@ static PyObject *tuple_of(const Run *run)
 }
 
 /* Returns false with an exception. */
-static int begin_read(Read *read, PyObject *wanted)
+static int begin_read(Read *read, PyObject *wanted, int keeps)
 {
     PyObject *rules;
     Py_ssize_t size;
@@ -53,13 +55,14 @@ static int begin_read(Read *read, PyObject *wanted)
         PyErr_SetString(PyExc_ValueError, "position out of range");
         return 0;
     }
-    return (read->records = PyBytes_FromStringAndSize(NULL, size)) != NULL;
+    return (read->records = PyBytes_FromStringAndSize(NULL, keeps ? size : 0)) != NULL;
 }
 
 /* It needs no GIL. */
-static void continue_read(Read *read, int may_wait)
+static void continue_read(Read *read, uint8_t *scratch, int may_wait)
 {
-    run_read(&read->run, read->descriptor, read->position, (uint8_t *)PyBytes_AS_STRING(read->records), may_wait);
+    uint8_t *buffer = scratch == NULL ? (uint8_t *)PyBytes_AS_STRING(read->records) : scratch;
+    run_read(&read->run, read->descriptor, read->position, buffer, scratch == NULL, may_wait);
 }
 
 /* Only verified bytes reach Python: the rest of the buffer is freed. */
@@ -67,7 +70,7 @@ static PyObject *result_of(Read *read)
 {
     if (!run_is_complete(&read->run))
         Py_RETURN_NONE;
-    if (PyBytes_GET_SIZE(read->records) != read->run.size &&
+    if (PyBytes_GET_SIZE(read->records) > read->run.size &&
         _PyBytes_Resize(&read->records, (Py_ssize_t)read->run.size) < 0)
         return NULL;
     return Py_BuildValue("(NO)", tuple_of(&read->run), read->records);
@@ -88,14 +91,22 @@ static PyObject *sound_run(PyObject *Py_UNUSED(module), PyObject *arguments)
     return has_begun ? tuple_of(&run) : NULL;
 }
 
-static PyObject *read_cached(PyObject *Py_UNUSED(module), PyObject *wanted)
+static PyObject *read_cached(PyObject *Py_UNUSED(module), PyObject *arguments)
 {
+    PyObject *wanted, *result;
+    uint8_t *scratch = NULL;
     Read read;
+    int keeps;
 
-    if (!begin_read(&read, wanted))
+    if (!PyArg_ParseTuple(arguments, "Op", &wanted, &keeps) || !begin_read(&read, wanted, keeps))
         return NULL;
-    continue_read(&read, 0);
-    PyObject *result = result_of(&read);
+    if (keeps || (scratch = PyMem_Malloc((size_t)read.run.limit)) != NULL) {
+        continue_read(&read, scratch, 0);
+        result = result_of(&read);
+    } else {
+        result = PyErr_NoMemory();
+    }
+    PyMem_Free(scratch);
     Py_XDECREF(read.records);
     return result;
 }
@@ -107,7 +118,7 @@ static JobState run_job(Job *job)
     for (int64_t size = 0; reading->at < reading->count; size += reading->reads[reading->at++].run.size) {
         if (size >= JOB_STEP_BYTES)
             return JOB_AGAIN;
-        continue_read(&reading->reads[reading->at], 0);
+        continue_read(&reading->reads[reading->at], reading->scratch, 0);
     }
     return JOB_DONE;
 }
@@ -119,24 +130,34 @@ static void release(Job *job)
     while (reading->count)
         Py_XDECREF(reading->reads[--reading->count].records);
     Py_CLEAR(reading->wanted);
+    PyMem_Free(reading->scratch);
+    reading->scratch = NULL;
 }
 
-static PyObject *prepare(PyObject *Py_UNUSED(module), PyObject *wanted)
+static PyObject *prepare(PyObject *Py_UNUSED(module), PyObject *arguments)
 {
-    PyObject *capsule;
-    Py_ssize_t count = PyTuple_Size(wanted);
-    Reading *reading =
-        count < 0 ? NULL : new_job(sizeof *reading + (size_t)count * sizeof(Read), run_job, release, &capsule);
+    PyObject *wanted, *capsule;
+    int64_t size_max = 0;
+    int keeps;
 
+    if (!PyArg_ParseTuple(arguments, "O!p", &PyTuple_Type, &wanted, &keeps))
+        return NULL;
+    Py_ssize_t count = PyTuple_GET_SIZE(wanted);
+    Reading *reading = new_job(sizeof *reading + (size_t)count * sizeof(Read), run_job, release, &capsule);
     if (reading == NULL)
         return NULL;
     reading->wanted = Py_NewRef(wanted);
-    while (reading->count < count &&
-           begin_read(&reading->reads[reading->count], PyTuple_GET_ITEM(wanted, reading->count)))
-        reading->count++;
-    if (reading->count < count)
-        Py_CLEAR(capsule);
-    return capsule;
+    for (Read *read = reading->reads; reading->count < count; reading->count++, read++) {
+        if (!begin_read(read, PyTuple_GET_ITEM(wanted, reading->count), keeps)) {
+            Py_DECREF(capsule);
+            return NULL;
+        }
+        size_max = Py_MAX(size_max, read->run.limit);
+    }
+    if (keeps || (reading->scratch = PyMem_Malloc((size_t)size_max)) != NULL)
+        return capsule;
+    Py_DECREF(capsule);
+    return PyErr_NoMemory();
 }
 
 static PyObject *results(PyObject *Py_UNUSED(module), PyObject *arguments)
@@ -152,7 +173,7 @@ static PyObject *results(PyObject *Py_UNUSED(module), PyObject *arguments)
     if (may_wait) {
         Py_BEGIN_ALLOW_THREADS
         for (Py_ssize_t at = 0; at < reading->count; at++)
-            continue_read(&reading->reads[at], 1);
+            continue_read(&reading->reads[at], reading->scratch, 1);
         Py_END_ALLOW_THREADS
     }
     PyObject *list = PyList_New(reading->count);
@@ -168,8 +189,8 @@ static PyObject *results(PyObject *Py_UNUSED(module), PyObject *arguments)
 
 static PyMethodDef functions[] = {
     {"sound_run", sound_run, METH_VARARGS, "sound_run(buffer, rules): the run at the start of the buffer."},
-    {"read_cached", read_cached, METH_VARARGS, "read_cached(*read): its result, from the page cache."},
-    {"prepare", prepare, METH_O, "prepare(reads): a job that reads from the page cache. Keep the files open."},
+    {"read_cached", read_cached, METH_VARARGS, "read_cached(read, keeps): its result, from the page cache."},
+    {"prepare", prepare, METH_VARARGS, "prepare(reads, keeps): a job that reads from the page cache."},
     {"results", results, METH_VARARGS, "results(job, may_wait): with may_wait, first read the rest from the device."},
     {NULL, NULL, 0, NULL},
 };

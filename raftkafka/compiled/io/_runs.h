@@ -104,13 +104,13 @@ static inline int run_add(Run *run, const uint8_t *batch, int64_t size_max)
     return 1;
 }
 
-/* Extends the run within the first `filled` bytes of its buffer. */
-static inline void run_extend(Run *shared, const uint8_t *buffer, int64_t filled)
+/* Extends the run within `size` bytes that follow it. */
+static inline void run_extend(Run *shared, const uint8_t *bytes, int64_t size)
 {
     Run run = *shared; /* a copy stays in registers */
 
-    while (filled - run.size >= RUN_HEADER_BYTES && run_add(&run, buffer + run.size, filled - run.size))
-        continue;
+    for (int64_t at = 0; size - at >= RUN_HEADER_BYTES && run_add(&run, bytes + at, size - at);)
+        at = run.size - shared->size;
     *shared = run;
 }
 
@@ -132,19 +132,24 @@ static inline ssize_t run_pread(int descriptor, uint8_t *to, size_t size, int64_
 /*
  * Reads the run at `position` into `buffer`, which has `run->limit` bytes. The run stays incomplete if a read fails,
  * if the file ends early, or if a read needs the device without `may_wait`. Another call then continues it.
+ * Without `keeps`, each piece overwrites the last, so that the buffer stays in the processor's cache.
  */
-static inline void run_read(Run *run, int descriptor, int64_t position, uint8_t *buffer, int may_wait)
+static inline void run_read(Run *run, int descriptor, int64_t position, uint8_t *buffer, int keeps, int may_wait)
 {
     for (int64_t filled = run->size; !run_is_complete(run);) {
         /* A read that completes a large batch ends with the next header, because that batch may not fit. */
         int64_t stop =
             run->following > RUN_PIECE_BYTES ? run->size + run->following + RUN_HEADER_BYTES : filled + RUN_PIECE_BYTES;
         size_t size = (size_t)((stop < run->limit ? stop : run->limit) - filled);
-        ssize_t count = run_pread(descriptor, buffer + filled, size, position + filled, may_wait);
+        int64_t start = run->size;
+        uint8_t *rest = keeps ? buffer + start : buffer;
+        ssize_t count = run_pread(descriptor, rest + (filled - start), size, position + filled, may_wait);
         if (count <= 0)
             return;
         filled += count;
-        run_extend(run, buffer, filled);
+        run_extend(run, rest, filled - start);
+        if (!keeps && !run_is_complete(run))
+            memmove(rest, rest + (run->size - start), (size_t)(filled - run->size));
     }
 }
 

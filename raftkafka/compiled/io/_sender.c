@@ -1,16 +1,16 @@
 /*
- * The job that sends buffers to a socket that does not block. workers/sender.py uses it.
+ * The job that sends buffers and regions of files to a socket that does not block. workers/sender.py uses it.
  *
- * Optional, Linux only. Invariant: a job owns all that its thread uses. It refers to its buffers and its cipher, and
- * has its own descriptor of the socket: a transport closes the original as soon as a read fails, and the next
- * connection may then get its number.
+ * Optional, Linux only. The caller keeps the socket and the files open. Invariant (I15): a job sends nothing after
+ * `expires_at`, and nothing of a file that has shrunk. It fails with ESTALE instead.
  */
 
 #define PY_SSIZE_T_CLEAN
 #include <Python.h>
 
-#include <fcntl.h>
-#include <sys/resource.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <sys/sendfile.h>
 #include <sys/socket.h>
 #include <time.h>
 
@@ -21,14 +21,21 @@
 #define REPORT_S 0.25   /* a job that has sent a part ends after this time, to report its progress */
 
 typedef struct {
+    Py_buffer view; /* the bytes of a buffer, or a region's flag for a truncation */
+    Py_ssize_t size;
+    int file; /* of a region, or -1 */
+    long long position;
+} Part;
+
+typedef struct {
     Job job;
     PyObject *cipher_owner;
     Cipher *cipher; /* or NULL */
-    pid_t process;
-    double report_at;
+    int regions;
+    double report_at, expires_at;
     Py_ssize_t unsent, count, at;
     Py_ssize_t at_byte; /* within the part `at` */
-    Py_buffer parts[];
+    Part parts[];
 } Sending;
 
 static double now_s(void)
@@ -38,17 +45,48 @@ static double now_s(void)
     return (double)now.tv_sec + (double)now.tv_nsec / 1e9;
 }
 
-/* Returns what the system call returns, and adds to `wanted` what it has asked for. */
-static ssize_t send_step(Sending *sending, Py_ssize_t *wanted)
+/* sendfile has no MSG_MORE, so without the cork each region would end with a short packet. */
+static void set_cork(const Sending *sending, int is_corked)
+{
+    if (sending->regions > 1)
+        setsockopt(sending->job.descriptor, IPPROTO_TCP, TCP_CORK, &is_corked, sizeof is_corked);
+}
+
+/* An error of the socket comes first, so that no region is read again for a client that has left. */
+static ssize_t fail_as_stale(const Sending *sending)
+{
+    if (send(sending->job.descriptor, "", 0, MSG_NOSIGNAL) == 0)
+        errno = ESTALE;
+    return -1;
+}
+
+/* These two functions return what the system call returns, and add to `wanted` what they have asked for. */
+static ssize_t send_region(Sending *sending, Py_ssize_t *wanted)
+{
+    const Part *region = &sending->parts[sending->at];
+    const uint8_t *is_truncated = region->view.buf;
+    off_t position = (off_t)(region->position + sending->at_byte);
+    ssize_t sent = 0;
+
+    *wanted += Py_MIN(region->size - sending->at_byte, JOB_STEP_BYTES);
+    if (!__atomic_load_n(is_truncated, __ATOMIC_ACQUIRE))
+        sent = sendfile(sending->job.descriptor, region->file, &position, (size_t)*wanted);
+    if (sent && !__atomic_load_n(is_truncated, __ATOMIC_ACQUIRE))
+        return sent;
+    return fail_as_stale(sending);
+}
+
+static ssize_t send_buffers(Sending *sending, Py_ssize_t *wanted)
 {
     struct iovec vectors[BUFFERS_MAX];
     size_t count = 0;
     Py_ssize_t skip = sending->at_byte, wanted_max = Py_MIN(sending->unsent, JOB_STEP_BYTES);
 
-    for (const Py_buffer *part = &sending->parts[sending->at]; count < BUFFERS_MAX && *wanted < wanted_max; part++) {
-        Py_ssize_t size = Py_MIN(part->len - skip, wanted_max - *wanted);
+    for (const Part *part = &sending->parts[sending->at]; count < BUFFERS_MAX && *wanted < wanted_max && part->file < 0;
+         part++) {
+        Py_ssize_t size = Py_MIN(part->size - skip, wanted_max - *wanted);
         if (size)
-            vectors[count++] = (struct iovec){(char *)part->buf + skip, (size_t)size};
+            vectors[count++] = (struct iovec){(char *)part->view.buf + skip, (size_t)size};
         *wanted += size;
         skip = 0;
     }
@@ -59,20 +97,33 @@ static ssize_t send_step(Sending *sending, Py_ssize_t *wanted)
     return sendmsg(sending->job.descriptor, &message, MSG_NOSIGNAL | (has_more ? MSG_MORE : 0));
 }
 
+static void advance(Sending *sending, Py_ssize_t sent)
+{
+    sending->unsent -= sent;
+    for (sending->at_byte += sent; sending->unsent && sending->at_byte >= sending->parts[sending->at].size;)
+        sending->at_byte -= sending->parts[sending->at++].size;
+}
+
 /* The job can be submitted again while `unsent` is above 0 and `job.error` is 0. */
 static JobState run_job(Job *job)
 {
     Sending *sending = (Sending *)job;
-    Py_ssize_t wanted = 0, sent = send_step(sending, &wanted);
+    Py_ssize_t before = sending->unsent, sent = 0, wanted = 0;
 
-    if (sent < 0) {
-        job->error = errno == EAGAIN || errno == EINTR ? 0 : errno;
-        return job->error ? JOB_DONE : JOB_WHEN_WRITABLE;
+    while (sending->unsent && sent == wanted && before - sending->unsent < JOB_STEP_BYTES) {
+        wanted = 0;
+        if (now_s() >= sending->expires_at)
+            sent = fail_as_stale(sending);
+        else
+            sent = (sending->parts[sending->at].file < 0 ? send_buffers : send_region)(sending, &wanted);
+        if (sent >= 0)
+            advance(sending, sent);
+        else if (errno != EAGAIN && errno != EINTR)
+            job->error = errno;
     }
-    sending->unsent -= sent;
-    for (sending->at_byte += sent; sending->unsent && sending->at_byte >= sending->parts[sending->at].len;)
-        sending->at_byte -= sending->parts[sending->at++].len;
-    if (sending->unsent && now_s() < sending->report_at)
+    if (job->error || !sending->unsent)
+        set_cork(sending, 0);
+    else if (before == sending->unsent || now_s() < sending->report_at)
         return sent < wanted ? JOB_WHEN_WRITABLE : JOB_AGAIN;
     sending->report_at = now_s() + REPORT_S;
     return JOB_DONE;
@@ -82,45 +133,61 @@ static void release(Job *job)
 {
     Sending *sending = (Sending *)job;
 
-    if (job->descriptor >= 0)
-        close(job->descriptor);
     while (sending->count)
-        PyBuffer_Release(&sending->parts[--sending->count]);
+        PyBuffer_Release(&sending->parts[--sending->count].view);
     Py_XDECREF(sending->cipher_owner);
+}
+
+/* `given` is a buffer, or a region as (descriptor, position, size, flag). Returns false with an exception. */
+static int add_part(Sending *sending, PyObject *given)
+{
+    Part *part = &sending->parts[sending->count];
+    int is_region = PyTuple_Check(given);
+
+    if ((is_region && !PyArg_ParseTuple(given, "iLnO", &part->file, &part->position, &part->size, &given)) ||
+        PyObject_GetBuffer(given, &part->view, PyBUF_SIMPLE) < 0)
+        return 0;
+    sending->count++;
+    if (!is_region) {
+        part->file = -1;
+        part->size = part->view.len;
+    } else if (part->file < 0 || part->position < 0 || part->size < 0 || part->size > INT32_MAX ||
+               part->position > INT64_MAX - part->size || part->view.len != 1) {
+        PyErr_SetString(PyExc_ValueError, "the region is invalid");
+        return 0;
+    }
+    sending->regions += is_region;
+    sending->unsent += part->size;
+    return 1;
 }
 
 static PyObject *prepare(PyObject *Py_UNUSED(module), PyObject *arguments)
 {
     PyObject *cipher, *parts, *capsule;
+    Py_ssize_t sent;
+    double expires_at;
     int socket;
-    struct rlimit limit;
 
-    if (!PyArg_ParseTuple(arguments, "iOO!", &socket, &cipher, &PyTuple_Type, &parts))
+    if (!PyArg_ParseTuple(arguments, "iOO!nd", &socket, &cipher, &PyTuple_Type, &parts, &sent, &expires_at))
         return NULL;
     Py_ssize_t count = PyTuple_GET_SIZE(parts);
-    Sending *sending = new_job(sizeof *sending + (size_t)count * sizeof(Py_buffer), run_job, release, &capsule);
+    Sending *sending = new_job(sizeof *sending + (size_t)count * sizeof(Part), run_job, release, &capsule);
     if (sending == NULL)
         return NULL;
-    sending->process = getpid();
+    sending->job.descriptor = socket;
     sending->report_at = now_s() + REPORT_S;
+    sending->expires_at = expires_at;
     sending->cipher_owner = Py_NewRef(cipher);
-    if (cipher != Py_None && (sending->cipher = PyCapsule_GetPointer(cipher, CIPHER_CAPSULE)) == NULL)
-        goto failed;
-    for (Py_buffer *part = sending->parts; sending->count < count; sending->count++, part++) {
-        if (PyObject_GetBuffer(PyTuple_GET_ITEM(parts, sending->count), part, PyBUF_SIMPLE) < 0)
-            goto failed;
-        sending->unsent += part->len;
+    int is_valid = cipher == Py_None || (sending->cipher = PyCapsule_GetPointer(cipher, CIPHER_CAPSULE)) != NULL;
+    while (is_valid && sending->count < count)
+        is_valid = add_part(sending, PyTuple_GET_ITEM(parts, sending->count));
+    if (!is_valid || sent < 0 || sent > sending->unsent) {
+        Py_DECREF(capsule);
+        return is_valid ? PyErr_Format(PyExc_ValueError, "sent_bytes out of range") : NULL;
     }
-    /* Jobs are optional, so they leave the last quarter of the descriptors alone. All below a new one are in use. */
-    if ((sending->job.descriptor = fcntl(socket, F_DUPFD_CLOEXEC, 3)) >= 0) {
-        if (getrlimit(RLIMIT_NOFILE, &limit) != 0 || (rlim_t)sending->job.descriptor < limit.rlim_cur / 4 * 3)
-            return capsule;
-        errno = EMFILE;
-    }
-    PyErr_SetFromErrno(PyExc_OSError);
-failed:
-    Py_DECREF(capsule);
-    return NULL;
+    advance(sending, sent);
+    set_cork(sending, 1);
+    return capsule;
 }
 
 static PyObject *outcome(PyObject *Py_UNUSED(module), PyObject *capsule)
@@ -129,27 +196,16 @@ static PyObject *outcome(PyObject *Py_UNUSED(module), PyObject *capsule)
     return sending == NULL ? NULL : Py_BuildValue("ni", sending->unsent, sending->job.error);
 }
 
-static PyObject *interrupt(PyObject *Py_UNUSED(module), PyObject *capsule)
-{
-    Sending *sending = job_of(capsule, run_job);
-    if (sending == NULL)
-        return NULL;
-    if (sending->process == getpid()) /* a forked child shares the socket with its parent */
-        shutdown(sending->job.descriptor, SHUT_RDWR);
-    Py_RETURN_NONE;
-}
-
 static PyMethodDef methods[] = {
-    {"prepare", prepare, METH_VARARGS, "prepare(socket, cipher, parts): a job that sends the buffers."},
+    {"prepare", prepare, METH_VARARGS, "prepare(socket, cipher, parts, sent_bytes, expires_at): a job."},
     {"outcome", outcome, METH_O, "Return the unsent bytes and the errno of a job that has ended."},
-    {"interrupt", interrupt, METH_O, "Shut the socket down, which makes the job fail."},
     {NULL, NULL, 0, NULL},
 };
 
 static struct PyModuleDef definition = {
     PyModuleDef_HEAD_INIT,
     .m_name = "raftkafka.compiled.io._sender",
-    .m_doc = "Jobs that send buffers; see workers/sender.py.",
+    .m_doc = "Jobs that send buffers and regions; see workers/sender.py.",
     .m_size = -1,
     .m_methods = methods,
 };

@@ -79,6 +79,7 @@ class ServerConnection(asyncio.BufferedProtocol):
         self._reads = surroundings.budgets.reads
         self._read_ahead_bytes = min(LIGHT_BYTES, settings.receive_ring_bytes // 2)
         self._context = RequestContext(listener=surroundings.listener, client_address="", cut=self.cut)
+        self._context.takes_regions = surroundings.sender is not None and surroundings.principal_of is None
         self._complaints = Complaints(surroundings.complaints, self._context)
         self._buffer = ReceiveBuffer(surroundings.budgets.buffers)
         self._responses = ResponseQueue()

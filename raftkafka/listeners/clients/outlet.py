@@ -1,22 +1,26 @@
 """Sends the responses of one connection, and closes its transport. Layer 4.
 
-The transport writes small responses at once. Large ones go to the sender (ADR 41). Invariants: only one of the two has
-unsent bytes at any time, so the bytes leave in order. While one is busy, responses stay in the queue, where they count
-against the budget.
+The transport writes small responses at once. Large ones and regions of files go to the sender (ADR 41). Invariants: only
+one of the two has unsent bytes at any time, so the bytes leave in order. While one is busy, responses stay in the
+queue, where they count against the budget.
 """
 
 from __future__ import annotations
 
 import asyncio
+import logging
 from collections.abc import Callable
 from functools import partial
 from typing import Any, Final
 
 from raftkafka.listeners.clients.responses import ResponseQueue
 from raftkafka.listeners.held_bytes import LIGHT_BYTES
+from raftkafka.model.file_region import FileRegion
 from raftkafka.model.slices import pause
 from raftkafka.ports.sender import Sender
 from raftkafka.sockets.transport import SocketTransport
+
+_LOG: Final = logging.getLogger("raftkafka.network")
 
 WRITE_MAX_BYTES: Final = 1 << 20
 TRANSPORT_MAX_BYTES: Final = 64 << 10
@@ -85,7 +89,8 @@ class Outlet:
         if self.backlog_bytes or self.is_closed or responses.reserved or responses.sendable_bytes > TRANSPORT_MAX_BYTES:
             self._send_in_steps()
         else:
-            self._transport.write(b"".join(responses.take_all()))  # type: ignore[union-attr]
+            out: list[Any] = responses.take_all()
+            self._transport.write(b"".join(out))  # type: ignore[union-attr]
 
     def _send_in_steps(self) -> None:
         responses = self._responses
@@ -95,8 +100,12 @@ class Outlet:
                 responses.take_all()
                 responses.confirm_sent()
                 return
-            if responses.sendable_bytes >= SENDER_MIN_BYTES and self._hand_over(transport):
+            has_regions = FileRegion in map(type, responses.sendable)  # such a frame always has a reservation
+            if (has_regions or responses.sendable_bytes >= SENDER_MIN_BYTES) and self._hand_over(transport):
                 return
+            if has_regions:
+                self._fail("no thread can be started to send its records")
+                continue
             out: list[Any] = responses.take(WRITE_MAX_BYTES)
             if len(out) == 1:
                 transport.write(out[0])
@@ -134,10 +143,15 @@ class Outlet:
         if isinstance(failure, OSError):
             transport.fail_writing(failure)
         elif failure is not None:
-            self.abort()
+            self._fail(failure)
         if self.is_closed:
             transport.close()
         self._wake()
+
+    def _fail(self, reason: object) -> None:
+        """A part of the frame may have left, so it cannot become an error response. The client fetches again."""
+        _LOG.warning("closing a connection: %s", reason)
+        self.abort()
 
     def pause_writing(self) -> None:
         self.backlog_bytes = self._transport_max_bytes

@@ -89,7 +89,7 @@ class ResponseQueue:
         return taken
 
     def take(self, max_bytes: int) -> list[FramePart]:
-        """Remove and return the next sendable bytes, at most `max_bytes` of them."""
+        """Remove and return the next sendable bytes, at most `max_bytes` of them. They must contain no region."""
         if self.sendable_bytes <= max_bytes:
             return self.take_all()
         parts, count, size = self.sendable, 0, 0
@@ -97,7 +97,7 @@ class ResponseQueue:
             size += len(parts[count])
             count += 1
         if size < max_bytes:
-            view = memoryview(parts[count])
+            view = memoryview(parts[count])  # type: ignore[arg-type]
             parts[count : count + 1] = view[: max_bytes - size], view[max_bytes - size :]
             count, size = count + 1, max_bytes
         self.sendable = parts[count:]

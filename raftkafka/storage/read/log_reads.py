@@ -77,7 +77,8 @@ class LogReads:
             if offset >= self._state.corrupt_from:
                 raise self._state.corruption
             return Offset(self._state.corrupt_from)
-        return min(end, self._state.log_end_offset)
+        log_end = self._state.log_end_offset
+        return end if end < log_end else log_end  # noqa: FURB136 - `min` is five times slower
 
     def offset_for_timestamp(self, timestamp_ms: TimestampMs, *, end: Offset) -> lookup.Found | None:
         """The first record below `end` whose timestamp is >= `timestamp_ms`; None when there is none.

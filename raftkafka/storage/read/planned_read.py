@@ -29,6 +29,7 @@ class ReadResult:
     """Zero or more consecutive whole batches. A sequential reader continues at `next_offset`."""
 
     records: bytes | memoryview
+    """A `FileRegion` stands for them if the caller has allowed that."""
     first_offset: Offset
     next_offset: Offset
     ends_segment: bool = False
@@ -88,7 +89,7 @@ class PlannedRead:
             return self._result(read, self.max_bytes)
         raise read
 
-    def read_cached(self, max_bytes: int) -> ReadResult | None:
+    def read_cached(self, max_bytes: int, *, as_region: bool = False) -> ReadResult | None:
         """Read at most `max_bytes` now. None on a page cache miss.
 
         Raises:
@@ -101,7 +102,8 @@ class PlannedRead:
         if size > max_bytes:
             size = self._size(max_bytes)
         segment = self.segment
-        read = self.hints.disk.read_cached_run(segment.file or segment.opened(), self.position, size, self.rules)
+        stretch = segment.file or segment.opened(), self.position, size, self.rules
+        read = self.hints.disk.read_cached_run(stretch, as_region=as_region)
         return None if read is None else self._result(read, max_bytes)
 
     def _size(self, max_bytes: int) -> int:
@@ -111,6 +113,7 @@ class PlannedRead:
     def _result(self, read: RunRead, max_bytes: int) -> ReadResult:
         first_offset: Any
         next_offset: Any
+        records: Any
         (size, first_offset, next_offset, following), records = read
         if size > max_bytes:
             return self._nothing(size)
@@ -129,7 +132,7 @@ class PlannedRead:
         return ReadResult(records=b"", first_offset=self.offset, next_offset=self.offset, unfit_bytes=unfit_bytes)
 
 
-async def read_off_loop(plans: Sequence[PlannedRead]) -> None:
+async def read_off_loop(plans: Sequence[PlannedRead], *, as_regions: bool = False) -> None:
     """Carry out plans on one disk with one switch to a thread."""
     valid, stretches = [], []
     for each in plans:
@@ -142,5 +145,6 @@ async def read_off_loop(plans: Sequence[PlannedRead]) -> None:
                 valid.append(each)
                 stretches.append((file, each.position, each._size(each.max_bytes), each.rules))
     if valid:
-        for each, read in zip(valid, await valid[0].hints.disk.read_runs(stretches), strict=True):
+        reads = await valid[0].hints.disk.read_runs(stretches, as_regions=as_regions)
+        for each, read in zip(valid, reads, strict=True):
             each.read = read

@@ -10,6 +10,7 @@ import pytest
 from raftkafka.adapters.disk.open_files import SPARED_MAX, OpenFiles
 from raftkafka.adapters.disk.os_disk import OsDisk
 from raftkafka.model.errors import NoDescriptorError, StorageError
+from raftkafka.model.file_region import FileRegion
 from raftkafka.record.build import encode_values
 from raftkafka.record.header import read_header
 from raftkafka.replica.epochs import EpochHistory
@@ -193,20 +194,19 @@ async def test_unsent_records_leave_descriptors_for_other_files(disk, tmp_path):
         await disk.sync([file])
     for _ in range(2):
         unsent = []
-        for at in range(0, len(files), 2):
-            reads = await disk.read_runs([(file, 0, len(batch), rules) for file in files[at : at + 2]])
+        for at in range(len(files)):
+            reads = await disk.read_runs([(files[at], 0, len(batch), rules)], as_regions=True)
             unsent += [records for _, records in reads]
-        assert list(map(bytes, unsent)) == [batch] * len(files)
+        assert list(map(len, unsent)) == [len(batch)] * len(files)
+        assert list(map(type, unsent)).count(FileRegion) == runs.IS_COMPILED
 
 
 async def test_files_open_again_once_the_held_ones_are_let_go(disk, tmp_path):
     files = [disk.open(f"{tmp_path}/{number}", create=True) for number in range(5)]
-    for file in files[:4]:
-        file.hold()
+    regions = [FileRegion(disk, file, 0, 0, b"", verified_at=0.0) for file in files[:4]]
     with pytest.raises(NoDescriptorError):
         files[4].read(0, 1)
-    for file in files[:4]:
-        file.let_go()
+    regions.clear()
     assert files[4].read(0, 1) == b""
 
 

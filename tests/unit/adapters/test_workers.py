@@ -33,33 +33,32 @@ def test_closing_the_loop_stops_the_threads_and_drops_the_jobs_that_wait(new_loo
     one, other = socket.socketpair()
     one.setblocking(False)
 
+    content = bytearray(8 << 20)
+
     async def leave_a_job():
-        SENDER(one.fileno(), [bytes(8 << 20)], lambda *outcome: None)
+        SENDER(one.fileno(), [content], lambda *outcome: None)
         assert await sent(b"a") == b"a"
 
-    with other:
-        with one, asyncio.Runner(loop_factory=new_loop) as runner:
+    with one, other:
+        with asyncio.Runner(loop_factory=new_loop) as runner:
             runner.run(leave_a_job())
+            with pytest.raises(BufferError):
+                content.clear()
         gc.collect()
-        other.settimeout(10)
-        while other.recv(1 << 20):
-            pass  # the stream ends only when the job's descriptor is closed too
+        content.clear()  # the job has released it
 
 
-async def test_jobs_leave_the_last_descriptors_to_connections_and_files():
+async def test_a_job_takes_no_descriptor():
     assert await sent(b"a") == b"a"
     one, other = socket.socketpair()
     with one, other:
-        with one.dup() as probe:
-            lowest_free = probe.fileno()
-        limits = resource.getrlimit(resource.RLIMIT_NOFILE)
-        resource.setrlimit(resource.RLIMIT_NOFILE, (lowest_free + 2, limits[1]))
+        ended, limits = asyncio.get_running_loop().create_future(), resource.getrlimit(resource.RLIMIT_NOFILE)
+        resource.setrlimit(resource.RLIMIT_NOFILE, (0, limits[1]))
         try:
-            with pytest.raises(OSError, match="Too many open files"):
-                SENDER(one.fileno(), [b"a"], print)
-            one.dup().close()
+            SENDER(one.fileno(), [b"a"], lambda *outcome: ended.set_result(outcome))
         finally:
             resource.setrlimit(resource.RLIMIT_NOFILE, limits)
+        assert await ended == (0, None)
 
 
 async def test_a_forked_child_has_threads_of_its_own_and_leaves_the_sockets_of_its_parent_alone():
@@ -68,13 +67,12 @@ async def test_a_forked_child_has_threads_of_its_own_and_leaves_the_sockets_of_i
         one.setblocking(False)
         other.setblocking(False)
         size = 8 << 20
-        sending = SENDER(one.fileno(), [bytes(size)], lambda *outcome: None)
+        SENDER(one.fileno(), [bytes(size)], lambda *outcome: None)
         with warnings.catch_warnings(action="ignore", category=DeprecationWarning):  # about forking with threads
             child = os.fork()
         if not child:
             code = 1
             try:
-                sending.interrupt()
                 code = asyncio.new_event_loop().run_until_complete(sent(b"child")) != b"child"
             finally:
                 os._exit(code)

@@ -132,7 +132,9 @@ class HeldDisk(SyncsThen, OsDisk):
         await asyncio.sleep(0)
         return file.read(position, count)
 
-    async def read_runs(self, stretches: Sequence[Stretch]) -> list[RunRead | StorageError]:
+    async def read_runs(
+        self, stretches: Sequence[Stretch], *, as_regions: bool = False
+    ) -> list[RunRead | StorageError]:
         chunks = [(file.read(position, size), rules) for file, position, size, rules in stretches]
         await asyncio.sleep(0)
         return [verified(chunk, rules) for chunk, rules in chunks]

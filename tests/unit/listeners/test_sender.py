@@ -1,4 +1,4 @@
-"""Regions of files and large buffers leave through the sender, on real sockets. Without it the result is the same."""
+"""Regions of files and large buffers leave through the sender, on real sockets."""
 
 from __future__ import annotations
 
@@ -8,6 +8,8 @@ import gc
 import os
 import random
 import socket
+import struct
+import time
 from random import randbytes
 
 import pytest
@@ -17,7 +19,10 @@ from raftkafka.adapters.workers.sender import SENDER
 from raftkafka.adapters.workers.threads import THREADS_MAX, workers
 from raftkafka.broker.fetch.memory import FetchMemory, Reservation
 from raftkafka.model.api.fetch import Fetch, FetchPartitionResponse, FetchResponse
+from raftkafka.model.errors import StorageError
+from raftkafka.model.file_region import TRUSTED_S, FileRegion
 from raftkafka.record.build import encode_values
+from raftkafka.sockets.transport import EncryptedSocket
 from raftkafka.wire.session import PREFACE, ClientSession
 from tests.example_counts import examples
 
@@ -44,7 +49,7 @@ class Scene:
     """A file of batches, and a dispatch that answers each Fetch with the next list of `answers`."""
 
     def __init__(self, disk, path):
-        self.path = path
+        self.disk, self.path = disk, path
         path.write_bytes(CONTENT)
         self.file = disk.open(str(path))
         self.memory = FetchMemory(4 << 30)
@@ -52,8 +57,10 @@ class Scene:
         self.clients = []
         self.connections = []
 
-    def region(self, first=0, stop=None):
-        return b"".join(BATCHES[first:stop])
+    def region(self, first=0, stop=None, age_s=0.0):
+        position, size = sum(map(len, BATCHES[:first])), sum(map(len, BATCHES[first:stop]))
+        rules = struct.pack("=4q", first, 99, 0, EPOCH)
+        return FileRegion(self.disk, self.file, position, size, rules, verified_at=time.monotonic() - age_s)
 
     def regions(self):
         return [self.region() for _ in range(BEYOND_BUFFERS)]
@@ -104,6 +111,10 @@ async def frame_of(reader):
     return await reader.readexactly(await size_of(reader))
 
 
+def bytes_of(part):
+    return CONTENT[part.position :][: part.size] if type(part) is FileRegion else bytes(part)
+
+
 def descriptors():
     return len(os.listdir("/proc/self/fd"))
 
@@ -115,14 +126,14 @@ async def test_mixed_responses_arrive_whole_and_in_order(serve, scene, until, se
     chance = random.Random(seed)
 
     def part():
-        if chance.random() < 0.3:
+        if sender is SENDER and chance.random() < 0.3:
             first = chance.randrange(len(BATCHES))
-            return scene.region(first, chance.randint(first + 1, len(BATCHES)))
+            return scene.region(first, chance.randint(first + 1, len(BATCHES)), chance.choice([0, 0, 0, TRUSTED_S]))
         start = chance.randrange(len(CONTENT))
         return memoryview(CONTENT * 4)[start : start + chance.choice([0, 1, 100, 60_000, 200_000, 2_500_000])]
 
     answers = [[chance.randbytes(8), *[part() for _ in range(chance.choice([0, 1, 1, 5]))]] for _ in range(10)]
-    expected = [b"".join(map(bytes, parts)) for parts in answers]
+    expected = [b"".join(map(bytes_of, parts)) for parts in answers]
     reader, _ = await scene.ask(await serve(scene.dispatch, sender=sender), *answers)
     for records in expected:
         assert (await frame_of(reader)).endswith(records)
@@ -200,7 +211,7 @@ async def test_an_end_in_the_middle_of_a_region_releases_everything(serve, scene
 
 @both_ways
 async def test_a_client_that_has_finished_sending_gets_its_responses(serve, scene, sender):
-    reader, writer = await scene.ask(await serve(scene.dispatch, sender=sender), scene.regions(), [b"last"])
+    reader, writer = await scene.ask(await serve(scene.dispatch, sender=sender), [CONTENT] * BEYOND_BUFFERS, [b"last"])
     size = await size_of(reader)
     writer.write_eof()
     assert (await reader.readexactly(size)).endswith(CONTENT * BEYOND_BUFFERS)
@@ -227,3 +238,75 @@ async def test_the_sender_refuses_what_is_neither_a_buffer_nor_a_region():
         with pytest.raises(TypeError):
             SENDER(one.fileno(), [b"a", "b"], print)
         assert descriptors() == before
+
+
+@pytest.mark.long
+async def test_a_waiting_region_outlives_the_deletion_of_its_file(serve, scene):
+    reader, _ = await scene.ask(await serve(scene.dispatch), scene.regions())
+    size = await size_of(reader)
+    scene.file.close()
+    scene.path.unlink()
+    await asyncio.sleep(TRUSTED_S)
+    assert (await reader.readexactly(size)).endswith(CONTENT * BEYOND_BUFFERS)
+
+
+async def test_a_response_stays_incomplete_if_the_file_of_a_trusted_region_shrinks(serve, scene, caplog):
+    reader, _ = await scene.ask(await serve(scene.dispatch), [*[CONTENT] * BEYOND_BUFFERS, scene.region(age_s=-3_600)])
+    size = await size_of(reader)
+    scene.file.truncate(len(CONTENT) - len(BATCHES[-1]))
+    scene.file.append([BATCHES[-1]])  # even a valid batch may belong to another leader
+    assert len(await reader.read()) <= size - len(CONTENT)
+    assert f"{scene.path} was truncated before its records were sent" in caplog.text
+
+
+@pytest.mark.parametrize("is_copied", [False, True])
+async def test_an_expired_region_is_verified_once_and_then_sent_from_memory(serve, scene, caplog, is_copied):
+    server, damaged = await serve(scene.dispatch), CONTENT[:-1] + bytes([CONTENT[-1] ^ 1])
+    scene.path.write_bytes(CONTENT if is_copied else damaged)
+    reader, _ = await scene.ask(server, [scene.region(age_s=TRUSTED_S)] * BEYOND_BUFFERS)
+    if is_copied:
+        size = await size_of(reader)
+        scene.path.write_bytes(damaged)
+        assert (await reader.readexactly(size)).endswith(CONTENT * BEYOND_BUFFERS)
+    else:
+        assert await reader.read() == b""
+        assert f"{scene.path} was damaged before its records were sent" in caplog.text
+
+
+async def test_a_region_without_a_thread_ends_the_connection(serve, scene, until, caplog):
+    reader, _ = await scene.ask(await serve(scene.dispatch, sender=refuse), [scene.region()])
+    assert await reader.read() == b""
+    assert "no thread can be started" in caplog.text
+    await until(lambda: scene.used_bytes == 0)
+
+
+async def test_a_region_is_never_sent_past_a_cipher(scene):
+    encrypted = EncryptedSocket(-1)
+    encrypted.cipher = object()
+    with pytest.raises(OSError, match="not supported"):
+        SENDER(encrypted, [scene.region()], print)
+
+
+async def test_a_file_that_another_process_has_shortened_ends_the_connection(serve, scene):
+    region = scene.region()
+    os.truncate(scene.path, 1000)
+    reader, _ = await scene.ask(await serve(scene.dispatch), [region])
+    with pytest.raises(asyncio.IncompleteReadError):
+        await frame_of(reader)
+
+
+async def test_an_error_of_the_file_is_reported_with_its_path(tmp_path):
+    disk, ended = OsDisk(), asyncio.get_running_loop().create_future()
+    scene = Scene(disk, tmp_path / "unreadable.log")
+    region = scene.region(0, 1)
+    with open(scene.path, "ab") as only_writes:
+        os.dup2(only_writes.fileno(), region.descriptor)
+    ours, theirs = socket.socketpair()
+    with ours, theirs:
+        ours.setblocking(False)
+        SENDER(ours.fileno(), [region], lambda _, failure: failure and ended.set_result(failure))
+        failure = await ended
+    scene.file.close()
+    disk.close()
+    assert isinstance(failure, StorageError)
+    assert str(scene.path) in str(failure)

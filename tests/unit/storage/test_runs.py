@@ -60,8 +60,10 @@ def test_the_twins_agree(log):
     with tempfile.TemporaryFile(buffering=0) as file:
         file.write(b"abc" + content)
         read, expected = (file.fileno(), 3, size, rules), (run, content[: run[0]])
-        assert _runs.results(_runs.prepare((read,)), True) == [expected]
-        assert _runs.read_cached(*read) in (expected, None)  # some file systems do not tell what is cached
+        assert _runs.results(_runs.prepare((read,), True), True) == [expected]
+        assert _runs.results(_runs.prepare((read, read), False), True) == [(run, b"")] * 2
+        assert _runs.read_cached(read, False) in ((run, b""), None)
+        assert _runs.read_cached(read, True) in (expected, None)  # some file systems do not tell what is cached
 
 
 @pytest.mark.parametrize("sound_run", [sound_run_in_python, _runs.sound_run])

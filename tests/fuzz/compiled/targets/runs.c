@@ -33,15 +33,15 @@ static ssize_t read_file(int descriptor, void *to, size_t size, off_t position)
 #define RUN_PIECE_BYTES 96 /* so that short inputs cross the borders of pieces */
 #include "compiled/io/_runs.h"
 
-static Run from_file(const Run *begun)
+static Run from_file(const Run *begun, int keeps)
 {
     Run run = *begun;
     uint8_t *buffer = malloc((size_t)run.limit);
 
     calls = 0;
     for (int attempt = 0; attempt < 2; attempt++)
-        run_read(&run, 0, POSITION, buffer, 1);
-    REQUIRE(memcmp(buffer, file, (size_t)run.size) == 0);
+        run_read(&run, 0, POSITION, buffer, keeps, 1);
+    REQUIRE(!keeps || memcmp(buffer, file, (size_t)run.size) == 0);
     free(buffer);
     return run;
 }
@@ -79,8 +79,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *input, size_t size)
         require_sound(&run, bytes);
 
         file = bytes, file_size = size, read_bytes_max = 40 + chosen % 100;
-        {
-            Run read = from_file(&begun);
+        for (int keeps = 0; keeps < 2; keeps++) {
+            Run read = from_file(&begun, keeps);
             REQUIRE(read.size == run.size && read.first_offset == run.first_offset);
             REQUIRE(read.next_offset == run.next_offset && read.following == run.following);
         }
@@ -88,11 +88,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *input, size_t size)
             /* A file that has shrunk, and a flipped bit, end the run before that byte. A gap can hide a changed offset.
              */
             file_size = chosen % (size_t)run.size;
-            Run shrunk = from_file(&begun);
+            Run shrunk = from_file(&begun, 0);
             REQUIRE(shrunk.size <= (int64_t)file_size && !run_is_complete(&shrunk));
             file_size = size;
             bytes[chosen % (size_t)run.size] ^= 1 << (input[0] >> 5);
-            REQUIRE(run.gaps_below || from_file(&begun).size < run.size);
+            REQUIRE(run.gaps_below || from_file(&begun, 0).size < run.size);
         }
     }
     free(bytes);

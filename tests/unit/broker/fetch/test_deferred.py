@@ -9,10 +9,11 @@ from pathlib import Path
 import pytest
 
 from raftkafka.adapters.disk.os_disk import OsDisk
-from raftkafka.broker.fetch import request
+from raftkafka.broker.fetch import memory, request
 from raftkafka.model.api.fetch import READ_COMMITTED, Fetch, FetchPartition
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ErrorCode
+from raftkafka.model.file_region import TRUSTED_S, FileRegion
 from raftkafka.model.ids import LeaderEpoch, NodeId
 from raftkafka.record.markers import Marker
 from raftkafka.storage.read import runs
@@ -25,9 +26,9 @@ class Threads:
     def __init__(self, disk) -> None:
         self.disk, self.calls, self.meanwhile = disk, 0, lambda: None
 
-    async def read_runs(self, stretches):
+    async def read_runs(self, stretches, **options):
         self.calls += 1
-        reading = asyncio.ensure_future(OsDisk.read_runs(self.disk, stretches))
+        reading = asyncio.ensure_future(OsDisk.read_runs(self.disk, stretches, **options))
         while not reading.done():
             await asyncio.sleep(0)  # the loop's clock would jump ahead while it waits for a thread
         meanwhile, self.meanwhile = self.meanwhile, lambda: None
@@ -39,6 +40,7 @@ class Threads:
 async def threads(world, monkeypatch):
     monkeypatch.setattr(request, "SMALL_BYTES", 100)
     monkeypatch.setattr(request, "ON_LOOP_BYTES", 500)
+    monkeypatch.setattr(memory, "STREAM_MIN_BYTES", 500)
     threads = Threads(world.disk)
     monkeypatch.setattr(world.disk, "read_runs", threads.read_runs)
     world.start_brokers(1, 2)
@@ -59,7 +61,7 @@ def stored(partition, offset=0, end=6):
 
 
 def plain():
-    return RequestContext(listener="PLAINTEXT", client_address="test")
+    return RequestContext(listener="PLAINTEXT", client_address="test", takes_regions=True)
 
 
 def ask_all(world, partitions, **fields):
@@ -68,15 +70,20 @@ def ask_all(world, partitions, **fields):
 
 
 @pytest.mark.parametrize("compiled", {runs.IS_COMPILED, False})
-async def test_only_committed_records_stay_in_their_file(world, threads, monkeypatch, compiled):
+async def test_only_committed_records_for_a_fast_consumer_stay_in_their_file(world, threads, monkeypatch, compiled):
     monkeypatch.setattr(runs, "IS_COMPILED", compiled)
     shared = await filled(world, "shared", 1, 2)
-    [copied] = (await world.ask(shared, 4, follower=2, context=plain())).partitions
-    assert (type(copied.records), copied.records) == (bytes, stored(shared, 4))
-    [left] = (await world.ask(shared, 1, context=plain())).partitions
-    assert (type(left.records), bytes(left.records)) == (bytes, stored(shared, 1, 4))
-    [encrypted] = (await world.ask(shared, 1)).partitions
-    assert (type(encrypted.records), encrypted.records) == (bytes, stored(shared, 1, 4))
+    for context, fields, expected, stays in (
+        (plain(), {"follower": 2}, stored(shared, 4), False),
+        (plain(), {}, stored(shared, 1, 4), compiled),
+        (RequestContext(listener="SSL", client_address="test"), {}, stored(shared, 1, 4), False),
+    ):
+        for pause_s, is_fast in ((0, False), (0, True), (TRUSTED_S * 2, False)):
+            await asyncio.sleep(pause_s)
+            [row] = (await world.ask(shared, 4 if fields else 1, context=context, **fields)).partitions
+            records, is_region = row.records, type(row.records) is FileRegion
+            assert is_region == (stays and is_fast)
+            assert (records.file.read(records.position, records.size) if is_region else records) == expected
 
 
 async def test_aborted_records_are_removed_from_a_large_read_of_a_native_consumer(world, threads):
@@ -86,7 +93,9 @@ async def test_aborted_records_are_removed_from_a_large_read_of_a_native_consume
     orders.append_in_transaction([(b"key", b"aborted", 1_000, ())], (7, 0), epoch=epoch, now_ms=1_000)
     orders.append_marker(Marker(False, 0), producer_id=7, producer_epoch=0, epoch=epoch, now_ms=1_000)
     await world.until(lambda: orders.high_watermark == 8)
-    response = await world.ask(orders, 0, context=plain(), isolation_level=READ_COMMITTED)
+    context = plain()
+    await world.ask(orders, 0, context=context)
+    response = await world.ask(orders, 0, context=context, isolation_level=READ_COMMITTED)
     [sent] = encode_fetch_response(response)[1]
     assert (sent.startswith(stored(orders)), b"aborted" in sent) == (True, False)
 
@@ -159,7 +168,9 @@ async def test_only_a_read_that_needs_the_device_leaves_the_loop(world, threads,
     topics = [on_loop, await filled(world, "b", 1)]
     expected = [*map(stored, topics)]
     read, cold = world.disk.read_cached_run, on_loop.log._segments.active.file
-    monkeypatch.setattr(world.disk, "read_cached_run", lambda file, *rest: None if file is cold else read(file, *rest))
+    monkeypatch.setattr(
+        world.disk, "read_cached_run", lambda stretch, **_: None if stretch[0] is cold else read(stretch)
+    )
     response = await ask_all(world, topics)
     assert ([bytes(each.records) for each in response.partitions], threads.calls) == (expected, 1)
 

@@ -1,0 +1,58 @@
+"""Verified record batches that stay in their file until the sender passes them to a socket (ADR 5).
+
+Layer 0. Invariant: the descriptor of a region is open for as long as the region exists.
+"""
+
+from __future__ import annotations
+
+from typing import Any, Final, Protocol
+
+TRUSTED_S: Final = 0.25
+"""An older region is read into memory and verified there: its pages may have changed, or been evicted."""
+
+
+class RegionFile(Protocol):
+    """The part of an open file that a region uses."""
+
+    @property
+    def path(self) -> str: ...
+
+    @property
+    def truncated(self) -> bytearray:
+        """A flag of one byte that threads can read. Before the file shrinks, it sets the flag and takes a new one."""
+        ...
+
+    def hold(self) -> int:
+        """Return the descriptor and keep it open until `let_go`."""
+        ...
+
+    def let_go(self) -> None: ...
+
+
+class FileRegion:
+    """A run of whole batches that stands for the records in a fetch response and in its frame.
+
+    The batches met `rules` at `verified_at` (seconds of the monotonic clock), and `disk` can read them again. Dropping
+    the last reference releases the file, so code that gives `descriptor` to a thread keeps the region meanwhile.
+    """
+
+    __slots__ = ("descriptor", "disk", "file", "position", "rules", "size", "truncated", "verified_at")
+
+    def __init__(
+        self, disk: Any, file: RegionFile, position: int, size: int, rules: bytes, *, verified_at: float
+    ) -> None:
+        self.descriptor = file.hold()
+        self.disk = disk
+        self.file = file
+        self.position = position
+        self.size = size
+        self.rules = rules
+        self.verified_at = verified_at
+        self.truncated = file.truncated
+
+    def __del__(self) -> None:
+        if hasattr(self, "file"):  # `hold` may have failed
+            self.file.let_go()
+
+    def __len__(self) -> int:
+        return self.size
