@@ -2,40 +2,76 @@
 
 from __future__ import annotations
 
+import asyncio
+import itertools
 import os
+from contextlib import closing
 from pathlib import Path
 from random import randbytes
-from typing import TYPE_CHECKING
 
 import pytest
 
+from raftkafka.cli.certs import issue_into
 from raftkafka.cli.up.layout import HOST
-from raftkafka.client import Producer
+from raftkafka.client import Admin, AlterableConfig, ConfigResource, Producer, ResourceType
 from raftkafka.client.connection.connection import Connection
-from raftkafka.model.api.fetch import Fetch, FetchPartition
+from raftkafka.model.api.cluster import TopicMetadata
+from raftkafka.model.api.share_fetch import ShareFetch
 from raftkafka.model.errors import ErrorCode
+from raftkafka.model.file_region import TRUSTED_S
 from raftkafka.storage.batches import walk
-from tests.clusters import eventually
+from tests.clusters import Cluster, eventually
+from tests.integration.raw_consumer import RawConsumer
+from tests.integration.share_members import Worker
 from tests.integration.test_damage import flip_bit
-
-if TYPE_CHECKING:
-    from tests.clusters import Cluster
 
 pytestmark = pytest.mark.integration
 
 BATCHES, SOUND = 6, 4
 CASES = {
     f"{size}-{cache}": (value_bytes, cache == "cached")
-    for size, value_bytes in (("small", 100), ("large", 200_000))
+    for size, value_bytes in (("small", 100), ("medium", 100_000), ("large", 600_000))
     for cache in ("cached", "uncached")
 }
-"""The node reads the small log on its event loop, and the large one in a thread."""
+"""If they are cached, the node reads the small and the medium log on its event loop. Only the transport sends the small."""
+_NUMBERS = itertools.count()
 
 
-async def fill(cluster: Cluster, topic: str, value_bytes: int) -> None:
+@pytest.fixture(scope="module")
+def started(tmp_path_factory):
+    """One node, its TLS port and the certificate to trust."""
+    directory = tmp_path_factory.mktemp("damage")
+    keystore, port = issue_into(directory / "certs", "node", hosts=[HOST]), Cluster.more_ports().client
+    with closing(Cluster(directory / "cluster", 1, {"ssl.keystore.location": str(keystore)})) as cluster:
+        cluster.configure(1, {"listeners": f"PLAINTEXT://{cluster.bootstrap},SSL://{HOST}:{port}"})
+        cluster.start()
+        yield cluster, port, keystore.with_name("ca.pem")
+
+
+@pytest.fixture
+async def node(started) -> Cluster:
+    await started[0].ready()
+    return started[0]
+
+
+@pytest.fixture(params=["kafka", "native", "kafka-tls", "native-tls"])
+def consumer(request, node, started):
+    port, authority = started[1:] if "tls" in request.param else (node.place(1).ports.client, None)
+    with closing(RawConsumer(port, is_native="native" in request.param, authority=authority)) as consumer:
+        yield consumer
+
+
+async def fill(cluster: Cluster, topic: str, value_bytes: int, batches: int = BATCHES, partitions: int = 1) -> None:
     async with Producer(cluster.bootstrap) as producer:
-        for _ in range(BATCHES):
-            await producer.send(topic, randbytes(value_bytes), partition=0)
+        for number in range(batches):
+            await producer.send(topic, randbytes(value_bytes), partition=number % partitions)
+
+
+async def filled(node: Cluster, value_bytes: int, batches: int = BATCHES, partitions: int = 1) -> TopicMetadata:
+    name = f"topic{next(_NUMBERS)}"
+    await node.create_topic(name, partitions=partitions)
+    await fill(node, name, value_bytes, batches, partitions)
+    return await node.topic(name)
 
 
 def segment_of(cluster: Cluster, node_id: int, topic: str) -> Path:
@@ -43,10 +79,10 @@ def segment_of(cluster: Cluster, node_id: int, topic: str) -> Path:
     return segment
 
 
-def damage(segment: Path, *, cached: bool) -> bytes:
+def damage(segment: Path, *, cached: bool, sound: int = SOUND) -> bytes:
     """Flip a bit in a value, and return the batches before it."""
     content = segment.read_bytes()
-    victim = list(walk(content))[SOUND]
+    victim = list(walk(content))[sound]
     flip_bit(segment, victim.position + victim.size - 5)
     if not cached and hasattr(os, "posix_fadvise"):
         with segment.open("rb") as file:
@@ -55,30 +91,89 @@ def damage(segment: Path, *, cached: bool) -> bytes:
     return content[: victim.position]
 
 
-async def fetch(connection: Connection, topic_id: bytes, offset: int) -> tuple[ErrorCode, bytes]:
-    wanted = FetchPartition(topic_id=topic_id, partition=0, fetch_offset=offset, max_bytes=8 << 20)
-    [answer] = (await connection.request(Fetch(partitions=(wanted,), min_bytes=0), timeout_s=20)).partitions
-    return answer.error_code, bytes(answer.records)
+@pytest.mark.parametrize("case", CASES)
+async def test_a_consumer_gets_the_batches_before_the_damage_and_then_an_error(node, consumer, case) -> None:
+    value_bytes, cached = CASES[case]
+    topic = await filled(node, value_bytes)
+    segment = segment_of(node, 1, topic.name)
+    # That the node has verified these bytes once must not count for the next fetch.
+    assert consumer.fetch(topic) == [(0, segment.read_bytes())]
+    sound = damage(segment, cached=cached)
+    assert consumer.fetch(topic) == [(0, sound)]
+    # Version 4 of Kafka's Fetch lacks the first code.
+    assert consumer.fetch(topic, SOUND) in (
+        [(ErrorCode.KAFKA_STORAGE_ERROR, b"")],
+        [(ErrorCode.NOT_LEADER_OR_FOLLOWER, b"")],
+    )
+    assert f"is damaged at position {len(sound)}" in await node.logged(1, f"{topic.name}-0 goes offline")
 
 
-async def test_a_consumer_gets_the_batches_before_the_damage_and_then_an_error(single: Cluster) -> None:
-    connection = await Connection.open(HOST, single.place(1).ports.client, client_id="test")
+@pytest.mark.parametrize("batches", [2, 16], ids=["within-the-socket", "beyond-the-socket"])
+async def test_a_slow_consumer_gets_the_bytes_that_were_verified(node, consumer, batches) -> None:
+    topic = await filled(node, 600_000, batches)
+    segment = segment_of(node, 1, topic.name)
+    content = segment.read_bytes()
+    consumer.ask(topic)
+    for sound, cached in ((0, True), (batches - 1, False)):
+        damage(segment, cached=cached, sound=sound)
+    assert consumer.finish() == [(0, content)]
+
+
+@pytest.mark.parametrize(("sound", "cached"), [(0, True), (15, True), (15, False)])
+async def test_a_fast_consumer_that_stalls_completes_no_damaged_response(node, consumer, sound, cached) -> None:
+    topic = await filled(node, 600_000, 16)
+    segment = segment_of(node, 1, topic.name)
+    rows = consumer.fetch(topic)
+    consumer.ask(topic)
+    damage(segment, cached=cached, sound=sound)
+    await asyncio.sleep(TRUSTED_S)
+    if (again := consumer.finish()) is None:
+        await node.logged(1, f"{segment} was damaged before its records were sent")
+    else:
+        assert again == rows
+
+
+@pytest.mark.skipif(not Path("/proc/self/io").exists(), reason="the system does not count a process's reads")
+@pytest.mark.parametrize("partitions", [1, 40])
+async def test_a_consumer_that_slows_down_does_not_cause_read_after_read(node, consumer, partitions) -> None:
+    def read_bytes() -> int:
+        return int(Path(f"/proc/{node.pid(1)}/io").read_text().split()[1])
+
+    topic, size = await filled(node, 400_000, 40, partitions), 16_000_000
+    rows, before = consumer.fetch(topic), read_bytes()
+    consumer.ask(topic)
+    for position in range(2_000_000, 12_000_000, 2_000_000):
+        await asyncio.sleep(TRUSTED_S)
+        consumer.read_to(position)
+    assert consumer.finish() == rows
+    # At most: to verify the regions, to send a part of them, and to copy them when they have expired.
+    assert size < read_bytes() - before < 3 * size
+
+
+@pytest.mark.parametrize("case", CASES)
+async def test_a_share_group_acquires_only_the_batches_before_the_damage(node, case) -> None:
+    value_bytes, cached = CASES[case]
+    topic = await filled(node, value_bytes)
+    async with Admin(node.bootstrap) as admin:
+        earliest = AlterableConfig(name="share.auto.offset.reset", value="earliest")
+        await admin.alter_configs({ConfigResource(ResourceType.GROUP, topic.name): [earliest]})
+    sound, received = damage(segment_of(node, 1, topic.name), cached=cached), bytearray()
+    worker = Worker(await Connection.open(HOST, node.place(1).ports.client, client_id="test"), topic.name, "worker")
+
+    async def is_offline() -> bool:
+        for row in (await worker.send(ShareFetch, max_records=1)).partitions:
+            received.extend(row.records)
+        return f"{topic.name}-0 goes offline" in node.node_log(1)
+
     try:
-        for topic, (value_bytes, cached) in CASES.items():
-            await single.create_topic(topic)
-            await fill(single, topic, value_bytes)
-            topic_id, segment = (await single.topic(topic)).topic_id, segment_of(single, 1, topic)
-            # That the node has verified these bytes once must not count for the next fetch.
-            assert await fetch(connection, topic_id, 0) == (ErrorCode.NONE, segment.read_bytes()), topic
-            sound = damage(segment, cached=cached)
-            assert await fetch(connection, topic_id, 0) == (ErrorCode.NONE, sound), topic
-            assert await fetch(connection, topic_id, SOUND) == (ErrorCode.KAFKA_STORAGE_ERROR, b""), topic
-            assert f"is damaged at position {len(sound)}" in await single.logged(1, f"{topic}-0 goes offline")
+        await worker.join(topic.name)
+        worker.topic_id = topic.topic_id
+        await eventually(is_offline, "the node finds the damage")
     finally:
-        await connection.close()
+        await worker.link.close()
+    assert received == sound
 
 
-@pytest.mark.release
 async def test_a_follower_copies_only_the_batches_before_the_damage(cluster: Cluster) -> None:
     for topic in CASES:
         await cluster.create_topic(topic, replicas=3, **{"min.insync.replicas": "1"})
