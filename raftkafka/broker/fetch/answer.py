@@ -148,7 +148,7 @@ class FetchAnswer:
         try:
             if row.partition is None:
                 raise ApiError(ErrorCode.NOT_LEADER_OR_FOLLOWER)
-            if not row.hears:
+            if not row.is_subscribed:
                 # Its role may have changed since the attempt.
                 self._checks.check(row, self._replica, self._rack_id)
             return respond(row.partition, row.asked, b"")

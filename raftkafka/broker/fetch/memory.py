@@ -33,11 +33,16 @@ STREAM_MIN_BYTES: Final = 256 << 10
 STALL_S: Final = 10.0
 """If a share can serve no waiting fetch for this long, it closes the connections that have read nothing meanwhile."""
 
+TRIM_AFTER_S: Final = 10.0
+"""The allocator keeps the buffers of large responses for this long, because fresh pages cost more than a read."""
+
 
 class FetchMemory:
-    def __init__(self, max_bytes: int) -> None:
-        self._followers = Share("followers", max_bytes // 4)
-        self._consumers = Share("consumers", max_bytes - max_bytes // 4)
+    """The two shares of a node. `trim` returns the allocator's free memory to the kernel."""
+
+    def __init__(self, max_bytes: int, trim: Callable[[], None] = lambda: None) -> None:
+        self._followers = Share("followers", max_bytes // 4, trim)
+        self._consumers = Share("consumers", max_bytes - max_bytes // 4, trim)
 
     def reservation(self, context: RequestContext) -> Reservation:
         """An empty reservation for the connection's next fetch."""
@@ -52,7 +57,9 @@ class FetchMemory:
 
 
 class Share:
-    def __init__(self, name: str, max_bytes: int) -> None:
+    """The budget of the followers or of the consumers, and the fetches that wait for it."""
+
+    def __init__(self, name: str, max_bytes: int, trim: Callable[[], None]) -> None:
         self.max_bytes = max_bytes
         self.used_bytes = 0
         self.waits = 0
@@ -60,6 +67,8 @@ class Share:
         self.queue: OrderedDict[Reservation, None] = OrderedDict()
         self.loop = asyncio.get_running_loop()
         self._name = name
+        self._trim = trim
+        self._trims_at = 0.0
         self._served_at = 0.0
         self._timer: asyncio.TimerHandle | None = None
 
@@ -84,6 +93,11 @@ class Share:
         while self.queue and (offer := self.offer()):
             self._served_at = self.loop.time()
             self.queue.popitem(last=False)[0].grant(offer)
+
+    def trim_later(self) -> None:
+        if (now := self.loop.time()) >= self._trims_at:
+            self._trims_at = now + TRIM_AFTER_S
+            self.loop.call_later(TRIM_AFTER_S, self._trim)
 
     def _close_stalled(self) -> None:
         long_ago = self.loop.time() - STALL_S
@@ -244,6 +258,8 @@ class Reservation:
         if self._on_grant is not None:
             self._on_grant = None
             account.share.queue.pop(self, None)
+        if self.size_bytes > ALLOWANCE_BYTES:
+            account.share.trim_later()
         self.shrink(0)
         if was_oldest and account.reservations and (oldest := next(iter(account.reservations)))._on_grant is not None:
             oldest._enqueue()

@@ -111,10 +111,10 @@ class FetchRequest(FetchAnswer):
                 return FetchPartitionResponse(topic_id=wanted.topic_id, partition=wanted.partition, error_code=code)
         try:
             partition = self._checks.check(row, self._replica, self._rack_id)
-            if not row.hears and not self._listens:
+            if not row.is_subscribed and not self._listens:
                 row.partition = partition
-            elif not row.hears or row.partition is not partition:
-                row.hear_of(partition)
+            elif not row.is_subscribed or row.partition is not partition:
+                row.subscribe(partition)
             if self._replica:
                 cut = diverging(partition, wanted)
                 if cut is not None:

@@ -67,7 +67,7 @@ class FetchRow:
     """The name of the topic, if it was deleted during a session with `Topics.KAFKA_IDS`."""
     partition: Partition | None = None
     """The partition that this row last read."""
-    hears: bool = False
+    is_subscribed: bool = False
     """Whether this row is subscribed to the partition. An urgent notification ends the subscription."""
     sent_watermark: Offset = NO_OFFSET
     sent_log_start: Offset = NO_OFFSET
@@ -78,25 +78,25 @@ class FetchRow:
         session = self.session
         session.due[self] = None
         if urgent:
-            self.hears = False
+            self.is_subscribed = False
         if urgent or session.hurries:
             session.has_news = True
             if session.delayed is not None:
                 session.delayed.wake()
 
-    def hear_of(self, partition: Partition) -> None:
+    def subscribe(self, partition: Partition) -> None:
         """Subscribe to future changes. The caller is reading the partition's current state."""
         if self.partition is not partition:
-            self.hear_no_more()
+            self.unsubscribe()
             self.partition = partition
-        self.hears = True
+        self.is_subscribed = True
         partition.waiting_fetches.join(self, follower=self.session.is_follower)
 
-    def hear_no_more(self) -> None:
+    def unsubscribe(self) -> None:
         if self.partition is not None:
             self.partition.waiting_fetches.leave(self)
             self.partition = None
-        self.hears = False
+        self.is_subscribed = False
 
 
 class FetchSession:
@@ -182,7 +182,7 @@ class FetchSession:
     def forget(self, key: TopicIdPartition) -> None:
         row = self.rows.pop(key, None)
         if row is not None:
-            row.hear_no_more()
+            row.unsubscribe()
             self.due.pop(row, None)
 
     def move_to_end(self, row: FetchRow) -> None:
@@ -223,11 +223,11 @@ class FetchSession:
             for _ in range(CLEARED_AT_ONCE):
                 row = rows.popitem()[1]
                 due.pop(row, None)
-                row.hear_no_more()
+                row.unsubscribe()
             pause()
         for row in rows.values():
-            if row.hears:
-                row.hear_no_more()
+            if row.is_subscribed:
+                row.unsubscribe()
         rows.clear()
         due.clear()
         self.rounds.clear()

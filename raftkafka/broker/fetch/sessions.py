@@ -5,6 +5,7 @@ Layer 3. Invariant: the table itself changes without a pause. Only the work on t
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from random import Random
 from typing import Final
 
@@ -13,8 +14,8 @@ from raftkafka.metadata.image import Image
 from raftkafka.model.api.fetch import Fetch
 from raftkafka.model.context import ANONYMOUS
 from raftkafka.model.errors import ApiError, ErrorCode
-from raftkafka.model.ids import NO_NODE, TopicIdPartition
-from raftkafka.model.slices import sliced_rows
+from raftkafka.model.ids import NO_NODE, TopicId, TopicIdPartition
+from raftkafka.model.slices import sliced, sliced_rows
 from raftkafka.replica.fetch_session import FINAL_EPOCH, INITIAL_EPOCH, NO_SESSION, next_epoch
 
 EVICTION_S: Final = 120.0
@@ -36,7 +37,6 @@ class FetchSessions:
         self._hurries = hurries
         self._sessions: dict[int, FetchSession] = {}  # the least recently used one first
         self.partitions = 0
-        self.evictions = 0
 
     def __len__(self) -> int:
         return len(self._sessions)
@@ -46,6 +46,14 @@ class FetchSessions:
         for session in self._sessions.values():
             if (rights and not session.is_follower) or (topics and session.topics is not Topics.NATIVE_IDS):
                 session.is_behind = True
+
+    def release_deleted(self, exists: Callable[[TopicId], bool]) -> None:
+        """Let go of the partitions of deleted topics, which an idle session would keep in memory. It may pause."""
+        for session in sliced(list(self._sessions.values())):
+            for row in sliced(list(session.rows.values())):
+                if row.partition is not None and not exists(row.key.topic_id) and session.rows.get(row.key) is row:
+                    row.unsubscribe()
+                    row.news(urgent=True)
 
     def open(
         self,
@@ -169,7 +177,6 @@ class FetchSessions:
             self._evict(session, evicted)
 
     def _evict(self, session: FetchSession, evicted: list[FetchSession]) -> None:
-        self.evictions += 1
         self._remove(session)
         evicted.append(session)
 

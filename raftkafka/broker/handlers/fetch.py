@@ -41,6 +41,8 @@ from raftkafka.replica.uncommitted import Backlog
 
 BY_ID_FROM: Final = 13
 """The first version of Kafka's Fetch that has topic ids instead of names."""
+RELEASE_AFTER_S: Final = 5.0
+"""The topics that are deleted within this time share one pass over the rows of all sessions."""
 _NATIVE_IDS, _KAFKA_IDS, _KAFKA_NAMES = Topics.NATIVE_IDS, Topics.KAFKA_IDS, Topics.KAFKA_NAMES
 """Looking up an enum member costs ten times as much as reading a global."""
 
@@ -68,6 +70,7 @@ class FetchHandler:
         self._woken, self._granted = Lane(in_slices), Lane(in_slices)
         self._backlog = backlog
         self._nodes = NodesOnly()
+        self._release: asyncio.TimerHandle | None = None
         checks.store.subscribe(self._on_change)
 
     def __call__(self, context: RequestContext, request: Fetch) -> FetchResponse | Pending[FetchResponse]:
@@ -140,6 +143,14 @@ class FetchHandler:
         topics = bool(changes.topics_created or changes.topics_deleted)
         if topics or changes.acls:
             self._sessions.metadata_changed(topics=topics, rights=bool(changes.acls))
+        if changes.topics_deleted and len(self._sessions) and self._release is None:
+            self._release = asyncio.get_running_loop().call_later(
+                RELEASE_AFTER_S, self._woken.add, self._release_deleted
+            )
+
+    def _release_deleted(self) -> None:
+        self._release = None
+        self._sessions.release_deleted(lambda topic_id: topic_id in self.checks.store.image.topics)
 
     def _pace(self, asked_at: float, fetch: FetchRequest) -> None:
         """Delay the connection's next request if the consumer's queue would otherwise fill up."""

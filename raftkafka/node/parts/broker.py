@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from raftkafka.adapters.system.allocator import release_free_memory
 from raftkafka.broker.fetch.memory import FetchMemory
 from raftkafka.broker.links.copiers import Copiers
 from raftkafka.broker.membership.catch_up import CatchUp
@@ -89,7 +90,7 @@ def build_broker(given: Given, member: Member, security: Security) -> Broker:
         groups=groups,
         shares=shares,
         copiers=copiers,
-        fetch_memory=FetchMemory(settings.fetch_memory_max_bytes),
+        fetch_memory=FetchMemory(settings.fetch_memory_max_bytes, release_free_memory),
         transactions=transactions,
         verifier=Verifier(
             node_id=settings.node_id,

@@ -174,3 +174,15 @@ async def test_a_fetch_that_waits_for_more_records_holds_no_memory(world, backlo
     assert (client.response, consumers(world).used_bytes) == (None, 0)
     await asyncio.sleep(1)
     assert client.read() > 1_800
+
+
+async def test_free_memory_is_returned_once_after_a_burst_of_large_responses():
+    trims = []
+    budget = FetchMemory(256 << 20, lambda: trims.append(None))
+    for size, count in ((memory.ALLOWANCE_BYTES, 0), (1 << 20, 1), (1 << 20, 2)):
+        for _ in range(3):
+            reservation = budget.reservation(RequestContext(listener="PLAINTEXT", client_address="test"))
+            reservation.take(size)
+            reservation.answered().release()
+        await asyncio.sleep(2 * memory.TRIM_AFTER_S)
+        assert len(trims) == count

@@ -9,6 +9,7 @@ import pytest
 
 from raftkafka.broker.fetch import sessions as fetch_sessions
 from raftkafka.broker.fetch.sessions import EVICTION_S, FetchSessions
+from raftkafka.broker.handlers.fetch import RELEASE_AFTER_S
 from raftkafka.model.api.fetch import Fetch, FetchPartition, ForgottenPartition
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
@@ -332,7 +333,7 @@ def test_only_who_was_silent_for_long_makes_room_among_equals():
     assert table.open(whole(), 2 + EVICTION_S).session_id > 0
     with pytest.raises(ApiError, match="FETCH_SESSION_ID_NOT_FOUND"):
         table.open(whole(session_id=second.session_id, epoch=1), 3 + EVICTION_S)
-    assert (len(table), table.evictions) == (2, 1)
+    assert len(table) == 2
 
 
 def test_a_follower_drives_out_a_consumer_and_never_the_other_way_round():
@@ -386,7 +387,7 @@ def test_consumers_cannot_use_up_the_partitions_that_followers_need(monkeypatch)
         table.open(whole(session_id=first.session_id, epoch=1), 3.0)
     assert table.open(whole(1, session_id=second.session_id, epoch=1), 3.0) is second
     assert table.open(whole(9, replica=3), 4.0).session_id == 0
-    assert (len(table), table.partitions, table.evictions) == (2, 5, 1)
+    assert (len(table), table.partitions) == (2, 5)
 
 
 async def test_a_follower_that_has_truncated_gets_the_high_watermark_again(world, topics, follower):
@@ -397,3 +398,13 @@ async def test_a_follower_that_has_truncated_gets_the_high_watermark_again(world
     [diverged] = follower.ask(follower.row(idle, 5, last_fetched_epoch=0)).partitions
     assert (diverged.diverging_epoch.end_offset, diverged.high_watermark) == (1, 1)
     assert [each.high_watermark for each in follower.ask(follower.row(idle, 1, last_fetched_epoch=0)).partitions] == [1]
+
+
+async def test_an_idle_session_does_not_keep_the_partition_of_a_deleted_topic(world, topics):
+    consumer = Asker(world)
+    consumer.ask(*(consumer.row(each, 0) for each in topics))
+    world.delete(topics[0].topic_partition)
+    await asyncio.sleep(RELEASE_AFTER_S + 1)
+    rows = world.sessions._sessions[consumer.session_id].rows.values()
+    assert [row.partition for row in rows] == [None, *topics[1:]]
+    assert [each.error_code for each in consumer.ask().partitions] == [ErrorCode.UNKNOWN_TOPIC_ID]
