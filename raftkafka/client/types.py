@@ -10,7 +10,6 @@ from collections.abc import Awaitable, Callable, Sequence
 from typing import Final, NamedTuple
 
 from raftkafka.model.errors import ApiError, ErrorCode, RaftKafkaError
-from raftkafka.model.frozen import frozen_tuple
 from raftkafka.model.ids import ProducerId, TimestampMs
 
 Headers = Sequence[tuple[str, bytes | None]]
@@ -31,7 +30,6 @@ class TopicPartition(NamedTuple):
         return f"{self.topic}-{self.partition}"
 
 
-@frozen_tuple
 class RecordMetadata(NamedTuple):
     """The location of an acknowledged record. `timestamp_ms` is in milliseconds since the epoch, UTC."""
 

@@ -8,8 +8,6 @@ from __future__ import annotations
 
 from typing import NamedTuple, NewType
 
-from raftkafka.model.frozen import frozen_tuple
-
 NodeId = NewType("NodeId", int)
 """`broker.id`: one number for the broker, the voter and the controller that live in one node."""
 
@@ -54,7 +52,6 @@ NO_TIMESTAMP = TimestampMs(-1)
 NO_TOPIC_ID = TopicId(bytes(16))
 
 
-@frozen_tuple
 class TopicIdPartition(NamedTuple):
     """The key of everything that belongs to one partition of one incarnation of a topic."""
 

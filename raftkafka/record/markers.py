@@ -9,7 +9,6 @@ from __future__ import annotations
 from struct import Struct
 from typing import Final, NamedTuple
 
-from raftkafka.model.frozen import frozen_tuple
 from raftkafka.record.build import encode_records
 from raftkafka.record.header import CONTROL, TRANSACTIONAL, Buffer, set_attributes
 from raftkafka.record.iterate import decode_pairs
@@ -22,7 +21,6 @@ _KEY: Final = Struct(">hh")
 _VALUE: Final = Struct(">hi")
 
 
-@frozen_tuple
 class Marker(NamedTuple):
     commits: bool
     coordinator_epoch: int

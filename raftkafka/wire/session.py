@@ -14,7 +14,6 @@ from raftkafka.model import cbor
 from raftkafka.model.api import Request, Response, name_of, requests
 from raftkafka.model.cbor_windows import decode_in_slices
 from raftkafka.model.errors import ApiError, ErrorCode, ProtocolError
-from raftkafka.model.frozen import frozen_tuple
 from raftkafka.model.shape import decode_error, malformed
 from raftkafka.model.slices import sliced
 from raftkafka.wire.native.apis import APIS, by_key
@@ -92,7 +91,6 @@ def parts_of(api_key: int, request: Any) -> int:
     return len(rows) + sum([len(each.acknowledgements) for each in rows]) if api_key in _WITH_RANGES else len(rows)
 
 
-@frozen_tuple
 class Received(NamedTuple):
     """`consumed` bytes are processed. `needed` is the size of the next, incomplete frame, or 0 if not yet known."""
 
@@ -267,7 +265,6 @@ def _rows(item: object) -> int:
     return count + sum([_rows(each) for each in sliced(item) if type(each) is list])
 
 
-@frozen_tuple
 class Answer(NamedTuple):
     """The result of one request: a response or an error."""
 

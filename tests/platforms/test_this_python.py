@@ -2,19 +2,10 @@
 
 from __future__ import annotations
 
-from typing import NamedTuple
-
-from raftkafka.model import frozen
 from raftkafka.record.build import encode_records
 from raftkafka.record.iterate import decode_records
 
 
 def test_tuples_created_in_c_hash_like_ordinary_tuples():
-    @frozen.frozen_tuple
-    class Pair(NamedTuple):
-        topic: str
-        partition: int
-
-    assert hash(Pair("orders", 1)) == hash(("orders", 1))
     [record] = decode_records(bytes(encode_records([(b"key", b"value", 1, (("name", b"content"),))])))
     assert hash(record) == hash((*record,))

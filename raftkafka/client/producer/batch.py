@@ -17,7 +17,6 @@ from raftkafka.client.producer.compiled import Filling
 from raftkafka.client.producer.futures import Outcome
 from raftkafka.client.types import UNKNOWN_OFFSET, TopicPartition
 from raftkafka.model.errors import ApiError, ErrorCode, RaftKafkaError
-from raftkafka.model.frozen import frozen_tuple
 from raftkafka.model.ids import NO_PRODUCER_ID, LeaderEpoch, ProducerId, TopicId
 from raftkafka.record.build import encode_records
 from raftkafka.record.header import HEADER_BYTES, TRANSACTIONAL, read_header, set_attributes, set_producer
@@ -131,7 +130,6 @@ class ProducerBatch(Filling):
             self._finished.set_result(None)
 
 
-@frozen_tuple
 class Delivered(NamedTuple):
     """A response that acknowledges an in-flight batch."""
 

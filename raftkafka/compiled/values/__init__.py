@@ -1,1 +1,1 @@
-"""Compiled constructors of Python objects."""
+"""The compiled part of `Producer.send`."""

@@ -13,7 +13,6 @@ from typing import Any, Final, NamedTuple
 
 from raftkafka.model.api.produce import Produce, ProducePartition, ProducePartitionResponse, ProduceResponse
 from raftkafka.model.errors import ErrorCode, ProtocolError
-from raftkafka.model.frozen import frozen_tuple
 from raftkafka.model.ids import NO_EPOCH, NodeId, PartitionIndex, TopicId
 from raftkafka.model.kafka_types import FlexibleWriter, unsigned_varint
 from raftkafka.model.slices import sliced_rows
@@ -46,7 +45,6 @@ NOTHING_REFUSED: Final[Mapping[int, ErrorCode]] = MappingProxyType({})
 Addresses = Callable[[NodeId], tuple[str, int, str | None] | None]
 
 
-@frozen_tuple
 class Asked(NamedTuple):
     """A topic of the request: its raw name or id, its id, its partitions, the errors of partitions that are refused for
     their form, and the error for a topic that does not exist.

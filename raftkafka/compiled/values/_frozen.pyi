@@ -1,3 +1,0 @@
-def quicken(
-    cls: type, names: tuple[str, ...], positional: int, defaults: tuple[object, ...], missing: object, /
-) -> None: ...
