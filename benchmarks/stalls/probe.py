@@ -23,7 +23,6 @@ from raftkafka.adapters.system.clock import SystemClock
 from raftkafka.cli.main import run
 from raftkafka.model.ids import TimestampMs
 from raftkafka.node import main
-from raftkafka.node.collector import thaw
 from raftkafka.node.lifecycle import Node
 
 TICK_S: Final = 0.001
@@ -212,9 +211,6 @@ class ProbedNode(Node):
     async def order_collect(self) -> int:
         """A full collection, as the interpreter starts one whenever the heap has grown by a quarter."""
         return gc.collect()
-
-    async def order_collect_frozen(self) -> None:
-        await thaw()
 
     async def order_reap(self) -> None:
         upkeep = self.parts.controller._zookeeper

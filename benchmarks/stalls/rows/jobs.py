@@ -221,7 +221,6 @@ ROWS = [
     ordered("Raft's directory"),
     job("Raft snapshot", _snapshot),
     ordered("garbage collection", "collect"),
-    ordered("garbage collection of frozen objects", "collect_frozen"),
     job("clients leave", _clients_leave),
     job("members time out", _sessions_end, "timeouts of a group", "write of a coordinator"),
     job("transactions time out", _transactions_time_out, "timeouts of transactions", "end of a transaction"),
