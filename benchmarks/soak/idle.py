@@ -29,22 +29,25 @@ _PER_TOPIC: Final = 500
 def measure(directory: Path, count: int, *, tls: bool) -> Figure:
     _, most = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
+    if most < 2 * count:
+        raise SystemExit(f"{count} connections need {2 * count} descriptors, but `ulimit -Hn` is {most}")
     authority, stores = tls_stores(directory)
     context = tls_context(authority if tls else None)
     room = {"max.connections": count + 100, "max.connections.per.ip": count + 100, "connections.max.idle.ms": 3_600_000}
     with cluster(1, parent=directory, with_tls_port=True, **stores, **room) as nodes, ExitStack() as stack:
         asyncio.run(all_ready(nodes))
         node, links = nodes[0], list[socket.socket]()
-        control = stack.enter_context(Control([node.port], None))
         before_mb = node.resident_mb()
         while len(links) < count:
             target = Target(node.tls_port if tls else node.port, context, f"idle-{len(links)}", 0)
-            control.create(target.topic, 1, {})
+            with Control([node.port], None) as control:  # the last connection will need its place
+                if links:
+                    control.delete(f"idle-{len(links) - _PER_TOPIC}")
+                control.create(target.topic, 1, {})
             until = min(count, len(links) + _PER_TOPIC)
             while more := min(_AT_ONCE, until - len(links)):
                 links += [stack.enter_context(connect(target.port, context)) for _ in range(more)]
                 _write(links[-more:], target)
-            control.delete(target.topic)
         time.sleep(REST_S)
         after_mb = node.resident_mb()
         for link in links:  # a connection that the node has closed would cost nothing
