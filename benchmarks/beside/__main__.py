@@ -29,7 +29,7 @@ def main() -> None:
     parser.add_argument("other", type=Path, nargs="?", help="the virtual environment of the other installation")
     parser.add_argument("--rows", nargs="+", default=[""], type=re.compile, metavar="REGEX", help="search in row names")
     parser.add_argument("--turns", type=int, default=12, help="of each side in each row")
-    parser.add_argument("--seconds", type=float, default=0.25, help="of a turn")
+    parser.add_argument("--seconds", type=float, default=0.25, help="of a turn; fetches take four times as long")
     parser.add_argument("--list", action="store_true", help="print the names of the rows")
     parser.add_argument("--directory", type=Path, help="where the nodes keep their files")
     given = parser.parse_args()

@@ -18,6 +18,8 @@ from benchmarks.processes import cpu_s
 
 _FETCHED_BYTES: Final = {"single": 2 << 20, "wide": 16 << 20, "16k": KEPT_BYTES_MAX, "512k": KEPT_BYTES_MAX}
 """Both sides read logs of the same size, however fast they write."""
+_FETCH_FACTOR: Final = 4
+"""A turn opens new connections, and a short one would measure little but their first large responses."""
 _FILL_MAX_S: Final = 120
 
 
@@ -57,7 +59,7 @@ def _generated(api: str, shape: str, codec: str, unit: str, side: Side) -> Itera
     load = Load(side.brokers, side.control, SHAPES[shape], codec)
     if api == "fetch":
         load.produce(_FILL_MAX_S, _FETCHED_BYTES[shape])
-        yield lambda seconds: turn(load.fetch(seconds))
+        yield lambda seconds: turn(load.fetch(seconds * _FETCH_FACTOR))
     else:
         yield lambda seconds: turn(load.round(seconds, 0)["produce"])
     load.delete_topic()
