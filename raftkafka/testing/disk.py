@@ -8,7 +8,8 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable, Callable, Sequence
 
-from raftkafka.adapters.disk.os_disk import OsDisk, OsFile
+from raftkafka.adapters.disk.os_disk import OsDisk
+from raftkafka.adapters.disk.os_file import OsFile
 from raftkafka.ports.disk import Bytes, File
 
 

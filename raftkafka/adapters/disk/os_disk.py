@@ -10,8 +10,6 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import ctypes
-import errno
 import fcntl
 import os
 import resource
@@ -23,11 +21,12 @@ from typing import Final, TypeVar
 import aiofiles
 
 from raftkafka.adapters.disk.device_sync import sync_fully
-from raftkafka.adapters.disk.open_files import NO_DESCRIPTOR, REMEDY, OpenFiles, SpareDescriptor
+from raftkafka.adapters.disk.open_files import NO_DESCRIPTOR, OpenFiles, SpareDescriptor
+from raftkafka.adapters.disk.os_file import FILE_FLAGS, OsFile, failed_syncs, failures
 from raftkafka.adapters.disk.run_reading import RunReading, read_cached_run
 from raftkafka.adapters.disk.sync_threads import SyncThreads, ThreadWork, sync_files
 from raftkafka.adapters.system.thread_pool import ThreadPool
-from raftkafka.model.errors import DiskFullError, NoDescriptorError, StartupError, StorageError, SyncFailedError
+from raftkafka.model.errors import StartupError, StorageError
 from raftkafka.model.slices import sliced
 from raftkafka.ports.disk import Bytes, File, RunRead, Stretch
 
@@ -43,255 +42,7 @@ FILES_SHARE: Final = 4
 SPARE: Final = 8
 """The number of descriptors to reclaim from idle files when the process runs out."""
 
-_FULL: Final = frozenset({errno.ENOSPC, errno.EDQUOT})
-_FILE_FLAGS: Final = os.O_RDWR | os.O_APPEND | os.O_NOFOLLOW | os.O_CLOEXEC
 _HOLD_FLAGS: Final = getattr(os, "O_PATH", os.O_RDONLY) | os.O_NOFOLLOW | os.O_CLOEXEC
-_NO_NOWAIT: Final = frozenset({errno.EOPNOTSUPP, errno.EINVAL, errno.ENOSYS})
-_KNOWS_NOWAIT: Final = hasattr(os, "RWF_NOWAIT")
-_FALLOC_FL_KEEP_SIZE: Final = 1
-
-
-def _bind_fallocate() -> Callable[[int, int, int, int], int] | None:
-    try:
-        function = ctypes.CDLL(None, use_errno=True).fallocate
-    except (OSError, AttributeError):
-        return None
-    function.argtypes = (ctypes.c_int, ctypes.c_int, ctypes.c_int64, ctypes.c_int64)
-    function.restype = ctypes.c_int
-    return function
-
-
-_fallocate: Final = _bind_fallocate()
-
-
-@contextlib.contextmanager
-def _failures(action: str, path: str) -> Iterator[None]:
-    try:
-        yield
-    except OSError as error:
-        if error.errno in NO_DESCRIPTOR:
-            allowed = resource.getrlimit(resource.RLIMIT_NOFILE)[0]
-            raise NoDescriptorError(
-                f"cannot {action} {path}: {error.strerror}, {allowed} are allowed ({REMEDY})"
-            ) from error
-        kind = DiskFullError if error.errno in _FULL else StorageError
-        raise kind(f"cannot {action} {path}: {error.strerror or error}") from error
-
-
-@contextlib.contextmanager
-def _failed_syncs(path: str) -> Iterator[None]:
-    """Treat every error as a failed sync, even a full disk: the unwritten data is lost from the cache too."""
-    try:
-        yield
-    except OSError as error:
-        raise SyncFailedError(f"cannot sync {path}: {error.strerror or error}") from error
-
-
-class OsFile:
-    """One open file. Only the loop's thread appends, truncates and closes."""
-
-    __slots__ = (
-        "_closed",
-        "_cuts",
-        "_disk",
-        "_in_use",
-        "_inode",
-        "_new",
-        "_nowait_works",
-        "_path",
-        "_reserved",
-        "_synced",
-        "descriptor",
-        "size",
-        "truncated",
-    )
-
-    def __init__(self, disk: OsDisk, path: str, fd: int, status: os.stat_result, *, new: bool) -> None:
-        self._disk = disk
-        self._path = path
-        self.descriptor = fd  # -1 while the idle file has no descriptor
-        self._inode = (status.st_dev, status.st_ino)
-        self.size = self._reserved = status.st_size
-        self._cuts = 0
-        self._synced = (status.st_size, 0)  # size and truncation count at the last sync, or at opening
-        self._new = new
-        self._nowait_works = _KNOWS_NOWAIT
-        self._in_use = 0
-        self._closed = False
-        self.truncated = bytearray(1)
-        """Set, and replaced, before the file shrinks. Regions keep the flag that was current when they were made."""
-
-    @property
-    def path(self) -> str:
-        return self._path
-
-    @property
-    def is_idle(self) -> bool:
-        """True when its descriptor may be closed: it is not in use, and everything in the file is synced."""
-        return self._in_use == 0 and self._synced == (self.size, self._cuts)
-
-    def rest(self) -> None:
-        """Close the descriptor until the file is used again."""
-        os.close(self.descriptor)
-        self.descriptor = -1
-
-    def _opened(self) -> int:
-        """Reopen an idle file and return its descriptor.
-
-        Raises:
-            NoDescriptorError: no descriptor is available.
-            StorageError: the file was closed, replaced or removed.
-        """
-        if self._closed:
-            raise StorageError(f"{self._path} is closed")
-        with _failures("open", self._path):
-            fd = self._disk.open_descriptor(self._path, _FILE_FLAGS)
-            status = os.fstat(fd)
-        if (status.st_dev, status.st_ino) != self._inode:
-            os.close(fd)
-            raise StorageError(f"{self._path} was replaced by another file")
-        self.descriptor = fd
-        self._disk.open_files.opened(self)
-        return fd
-
-    def append(self, buffers: Sequence[Bytes]) -> None:
-        fd = self.descriptor if self.descriptor >= 0 else self._opened()
-        try:
-            if len(buffers) == 1:
-                wanted = len(buffers[0])
-                written = os.write(fd, buffers[0])
-            else:
-                wanted = sum(map(len, buffers))
-                written = os.writev(fd, buffers)
-            if written != wanted:
-                self._append_rest(b"".join(buffers), written)
-        except OSError as error:
-            raise self._failed_write(error) from error
-        self.size += wanted
-
-    def _failed_write(self, error: OSError) -> StorageError:
-        self._cut_partial_write(error)
-        kind = DiskFullError if error.errno in _FULL else StorageError
-        return kind(f"cannot write to {self._path}: {error.strerror or error}")
-
-    def _append_rest(self, whole: Bytes, written: int) -> None:
-        """Complete a short write. If the disk is full, the next write raises the error."""
-        rest = memoryview(whole)[written:]
-        while rest:
-            rest = rest[os.write(self.descriptor, rest) :]
-
-    def _cut_partial_write(self, cause: OSError) -> None:
-        try:
-            os.ftruncate(self.descriptor, self.size)
-        except OSError as error:
-            raise StorageError(
-                f"cannot write to {self._path} ({cause.strerror or cause}), and cannot truncate the partial write: {error}"
-            ) from error
-
-    def read(self, position: int, count: int) -> bytes:
-        fd = self.descriptor if self.descriptor >= 0 else self._opened()
-        with _failures("read", self._path):
-            chunk = os.pread(fd, count, position)
-            if len(chunk) == count or not chunk:
-                return chunk
-            parts = [chunk]
-            missing = count - len(chunk)
-            while missing:
-                chunk = os.pread(fd, missing, position + count - missing)
-                if not chunk:
-                    break
-                parts.append(chunk)
-                missing -= len(chunk)
-            return b"".join(parts)
-
-    def read_cached(self, position: int, count: int) -> bytes | memoryview | None:
-        count = min(count, self.size - position)
-        if count <= 0:
-            return b""
-        if not self._nowait_works:
-            return self.read(position, count)
-        buffer = bytearray(count)
-        fd = self.descriptor if self.descriptor >= 0 else self._opened()
-        try:
-            got = os.preadv(fd, (buffer,), position, os.RWF_NOWAIT)
-        except BlockingIOError:
-            return None
-        except OSError as error:
-            if error.errno in _NO_NOWAIT:
-                self._nowait_works = False  # per file: other files may be on other file systems
-                return self.read(position, count)
-            raise StorageError(f"cannot read {self._path}: {error.strerror or error}") from error
-        return memoryview(buffer).toreadonly() if got == count else None
-
-    def truncate(self, size: int) -> None:
-        fd = self.descriptor if self.descriptor >= 0 else self._opened()
-        with _failures("truncate", self._path):
-            before = os.fstat(fd)
-            if size < before.st_size:
-                self.truncated[0] = 1
-                self.truncated = bytearray(1)
-            os.ftruncate(fd, size)
-            if before.st_size == size:
-                # Only reserved space was released. Keep the mtime: retention uses it for records without timestamps.
-                os.utime(fd, ns=(before.st_atime_ns, before.st_mtime_ns))
-        self.size = self._reserved = size
-        self._cuts += 1
-
-    def preallocate(self, size: int) -> None:
-        if size <= self._reserved or _fallocate is None:
-            return
-        fd = self.descriptor if self.descriptor >= 0 else self._opened()
-        # Ignore a failure (no space, not supported): the next call requests this range again.
-        if _fallocate(fd, _FALLOC_FL_KEEP_SIZE, self._reserved, size - self._reserved) == 0:
-            self._reserved = size
-
-    def close(self) -> None:
-        if not self._closed:
-            self._closed = True
-            if self._in_use == 0:
-                self._let_go_for_good()
-
-    def _let_go_for_good(self) -> None:
-        if self.descriptor >= 0:
-            self._disk.open_files.closed(self)
-            fd, self.descriptor = self.descriptor, -1
-            self._disk.close_descriptor(fd, self.size)
-
-    def hold(self) -> int:
-        """Return the descriptor and keep it open until `let_go`. Call only on the loop's thread."""
-        if self._closed and not self._in_use:
-            raise StorageError(f"{self._path} is closed")
-        fd = self.descriptor if self.descriptor >= 0 else self._opened()
-        if not self._in_use:
-            self._disk.open_files.hold_began()
-        self._in_use += 1
-        return fd
-
-    def let_go(self) -> None:
-        self._in_use -= 1
-        if not self._in_use:
-            self._disk.open_files.hold_ended()
-            if self._closed:
-                self._let_go_for_good()
-
-    def state(self) -> tuple[int, int]:
-        """Return the state that a sync started now would cover, to pass to `note_synced`."""
-        return self.size, self._cuts
-
-    def note_synced(self, state: tuple[int, int]) -> None:
-        self._synced = state
-
-    @property
-    def is_closed(self) -> bool:
-        return self._closed
-
-    @property
-    def is_new(self) -> bool:
-        """True until its directory entry is known to be durable."""
-        return self._new
-
-    def entry_is_durable(self) -> None:
-        self._new = False
 
 
 class OsLock:
@@ -333,14 +84,14 @@ class OsDisk:
         return os.open(path, flags, FILE_MODE)
 
     def open(self, path: str, *, create: bool = False) -> OsFile:
-        with _failures("open", path):
+        with failures("open", path):
             new = False
             try:
-                fd = self.open_descriptor(path, _FILE_FLAGS)
+                fd = self.open_descriptor(path, FILE_FLAGS)
             except FileNotFoundError:
                 if not create:
                     raise
-                fd = self.open_descriptor(path, _FILE_FLAGS | os.O_CREAT | os.O_EXCL)
+                fd = self.open_descriptor(path, FILE_FLAGS | os.O_CREAT | os.O_EXCL)
                 new = True
             status = os.fstat(fd)
             if not stat.S_ISREG(status.st_mode):
@@ -357,11 +108,11 @@ class OsDisk:
         return os.path.realpath(path) if os.path.islink(path) else path
 
     def list_dir(self, path: str) -> list[str]:
-        with _failures("list", path):
+        with failures("list", path):
             return sorted(self.spare.for_a_moment(lambda: os.listdir(path)))
 
     def make_dir(self, path: str) -> None:
-        with _failures("make the directory", path):
+        with failures("make the directory", path):
             missing = []
             parent = os.path.abspath(path)
             while not os.path.lexists(parent):
@@ -374,7 +125,7 @@ class OsDisk:
             raise StorageError(f"cannot make the directory {path}: something else has that name")
 
     def remove(self, path: str) -> None:
-        with _failures("remove", path), contextlib.suppress(FileNotFoundError):
+        with failures("remove", path), contextlib.suppress(FileNotFoundError):
             if os.stat(path, follow_symlinks=False).st_size < CLOSE_OFF_LOOP_BYTES:
                 os.unlink(path)
                 return
@@ -386,7 +137,7 @@ class OsDisk:
                 self._pool.submit(os.close, fd)
 
     def remove_tree(self, path: str) -> None:
-        with _failures("remove", path), contextlib.suppress(FileNotFoundError):
+        with failures("remove", path), contextlib.suppress(FileNotFoundError):
             if os.path.islink(path):
                 raise StorageError(f"cannot remove {path}: it is a symbolic link")
             with os.scandir(path) as listing:
@@ -399,15 +150,15 @@ class OsDisk:
             os.rmdir(path)
 
     def rename(self, source: str, target: str) -> None:
-        with _failures("rename", source):
+        with failures("rename", source):
             os.rename(source, target)
 
     def file_size(self, path: str) -> int:
-        with _failures("look up", path):
+        with failures("look up", path):
             return os.stat(path, follow_symlinks=False).st_size
 
     def modified_ms(self, path: str) -> int:
-        with _failures("look up", path):
+        with failures("look up", path):
             return os.stat(path, follow_symlinks=False).st_mtime_ns // 1_000_000
 
     def drop_cached(self, path: str) -> None:
@@ -421,24 +172,24 @@ class OsDisk:
                 os.close(fd)
 
     def free_bytes(self, path: str) -> int:
-        with _failures("look up", path):
+        with failures("look up", path):
             status = os.statvfs(path)
             return status.f_bavail * status.f_frsize
 
     def total_bytes(self, path: str) -> int:
-        with _failures("look up", path):
+        with failures("look up", path):
             status = os.statvfs(path)
             return status.f_blocks * status.f_frsize
 
     def read_file(self, path: str) -> bytes:
-        with _failures("read", path):
+        with failures("read", path):
             fd = self.spare.for_a_moment(lambda: os.open(path, os.O_RDONLY | os.O_NOFOLLOW | os.O_CLOEXEC))
             with open(fd, "rb", buffering=0) as file:
                 return file.read()
 
     def write_atomic(self, path: str, data: Bytes) -> None:
         new = f"{path}.tmp"
-        with _failures("write", path), _removed_on_failure(new):
+        with failures("write", path), _removed_on_failure(new):
             with os.fdopen(self.spare.for_a_moment(lambda: _open_anew(new, 0)), "wb") as file:
                 file.write(data)
                 file.flush()
@@ -449,7 +200,7 @@ class OsDisk:
     async def replace(self, path: str, data: Bytes) -> None:
         new = f"{path}.new"
         loop = asyncio.get_running_loop()
-        with _failures("write", path), _removed_on_failure(new):
+        with failures("write", path), _removed_on_failure(new):
             async with aiofiles.open(new, "wb", opener=self._open_anew, executor=self._pool) as file:
                 await file.write(data)
                 await file.flush()
@@ -464,18 +215,18 @@ class OsDisk:
         self.spare.for_a_moment(lambda: _sync_directory(os.path.dirname(target)))
 
     def sync_dir(self, path: str) -> None:
-        with _failed_syncs(f"the directory {path}"):
+        with failed_syncs(f"the directory {path}"):
             self.spare.for_a_moment(lambda: _sync_directory(path))
 
     async def sync_names(self, path: str) -> None:
         def sync() -> None:
-            with _failed_syncs(f"the directory {path}"):
+            with failed_syncs(f"the directory {path}"):
                 self.spare.for_a_moment(lambda: _sync_directory(path))
 
         await self._run(sync)
 
     def lock(self, path: str) -> OsLock:
-        with _failures("lock", path):
+        with failures("lock", path):
             fd = os.open(path, os.O_RDWR | os.O_CREAT | os.O_NOFOLLOW | os.O_CLOEXEC, FILE_MODE)
             try:
                 fcntl.flock(fd, fcntl.LOCK_EX | fcntl.LOCK_NB)
@@ -513,7 +264,7 @@ class OsDisk:
     def _sync_all(self, descriptors: Sequence[tuple[int, OsFile]], directories: Sequence[str]) -> None:
         sync_files(descriptors)
         for directory in directories:
-            with _failed_syncs(f"the directory {directory}"):
+            with failed_syncs(f"the directory {directory}"):
                 self.spare.for_a_moment(partial(_sync_directory, directory))
 
     async def read_cold(self, file: File, position: int, count: int) -> bytes:

@@ -71,7 +71,7 @@ def test_preallocated_space_does_not_count(disk, root):
 @pytest.fixture
 def nowait(monkeypatch):
     """Builds of Python for an old glibc lack the flag. Tests that use this fixture replace `preadv`."""
-    monkeypatch.setattr(module, "_KNOWS_NOWAIT", True)
+    monkeypatch.setattr("raftkafka.adapters.disk.os_file._KNOWS_NOWAIT", True)
     monkeypatch.setattr(os, "RWF_NOWAIT", 8, raising=False)
 
 

@@ -15,7 +15,8 @@ from random import Random, randbytes, random
 
 import pytest
 
-from raftkafka.adapters.disk.os_disk import OsDisk, OsFile
+from raftkafka.adapters.disk.os_disk import OsDisk
+from raftkafka.adapters.disk.os_file import OsFile
 from raftkafka.adapters.raft.consensus import RaftConsensus
 from raftkafka.model import cbor
 from raftkafka.model.errors import ApiError, DiskFullError, ErrorCode, StartupError, StorageError
@@ -225,7 +226,7 @@ async def test_a_disk_that_refuses_the_first_write_refuses_to_start(tmp_path, mo
         raise DiskFullError("no space left on device")
 
     with monkeypatch.context() as patch:
-        patch.setattr("raftkafka.adapters.disk.os_disk.OsFile.append", full)
+        patch.setattr("raftkafka.adapters.disk.os_file.OsFile.append", full)
         with pytest.raises(StartupError, match="no space left on device"):
             await cluster.make(1).start()
     assert cluster.fatal == [], "whoever starts it hears it by the exception"
