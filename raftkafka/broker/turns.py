@@ -141,15 +141,17 @@ class Turns:
             self._is_scheduled = True
             job.loop.call_soon(self._turn)
 
-    def run_if_time_left(self, step: Callable[[], object]) -> None:
-        """Run a short step without marks in the caller's callback, unless the turn is used up. It saves a job's switches."""
-        if self._left_s > 0:
-            began = self._now()
-            step()
-            self._left_s -= self._now() - began
-            if self._left_s < _RENEW_BELOW_S and not self._is_scheduled:
-                self._is_scheduled = True
-                asyncio.get_running_loop().call_soon(self._turn)
+    def run_if_time_left(self, step: Callable[[], object]) -> bool:
+        """Run a short step without marks in the caller's callback, which saves a job. False if the turn is used up."""
+        if self._left_s <= 0:
+            return False
+        began = self._now()
+        step()
+        self._left_s -= self._now() - began
+        if self._left_s < _RENEW_BELOW_S and not self._is_scheduled:
+            self._is_scheduled = True
+            asyncio.get_running_loop().call_soon(self._turn)
+        return True
 
     def is_due(self) -> bool:
         """Whether the running job has used up its first slice. Work that can simply end asks this instead of pausing."""

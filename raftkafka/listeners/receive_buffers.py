@@ -1,7 +1,7 @@
 """The memory into which connections receive. It passes large frames to the session without copying them. Layer 4.
 
-All connections of a node read into one shared buffer. A connection that cannot serve its bytes at once copies them if they
-are few, and otherwise takes that buffer over until it has. An idle connection therefore has no buffer. Buffers are anonymous
+All connections of a node read into one shared buffer. A connection copies its bytes if they are few, and otherwise takes
+that buffer over until it has served them. An idle connection therefore has no buffer. Buffers are anonymous
 mappings, whose pages are allocated lazily, so a peer that announces a large frame and never sends it costs almost nothing.
 Invariants: unread bytes are contiguous. A view that outlives its frame never shows the bytes of another connection.
 """
@@ -82,7 +82,7 @@ class BufferPool:
 
 
 class ReceiveBuffer:
-    """The unread bytes of one connection. A read calls `writable`, `written` and `keep`, before any other connection reads.
+    """The unread bytes of one connection. A read calls `writable` and `written` before any other connection reads.
 
     `unread()` is valid until the next `writable()`, which may move the bytes to the front unless they are pinned.
     `unread_bytes` is read-only. It is a plain attribute because every request reads it several times.
@@ -93,19 +93,21 @@ class ReceiveBuffer:
     def __init__(self, pool: BufferPool) -> None:
         self._pool = pool
         self._view = _EMPTY
-        self._borrowed: mmap.mmap | None = None  # behind `_view`, unless that is a copy or the shared buffer
+        self._borrowed: mmap.mmap | None = None  # behind `_view`, unless that is a copy
         self._start = self.unread_bytes = 0
         self._frame_bytes = 0  # the size of the first frame, if it was found incomplete
 
     def unread(self) -> memoryview:
         start = self._start
+        if not start and self._borrowed is None:
+            return self._view  # a copy has exactly these bytes
         return self._view[start : start + self.unread_bytes]
 
     def writable(self, max_bytes: int = BUFFER_BYTES, is_pinned: bool = False) -> memoryview:
         """The free space to receive into. It is never empty, so the caller must limit the unread bytes."""
         pool, unread = self._pool, self.unread_bytes
         if not unread:
-            return pool.shared[:max_bytes]
+            return pool.shared if max_bytes >= pool.buffer_bytes else pool.shared[:max_bytes]
         if self._borrowed is None:
             pool.shared[:unread] = self.unread()
             return pool.shared[unread : unread + max_bytes]
@@ -116,19 +118,14 @@ class ReceiveBuffer:
         return self._view[self._start + unread : self._start + min(size, unread + max_bytes)]
 
     def written(self, count: int) -> None:
+        self.unread_bytes = unread = self.unread_bytes + count
         if self._borrowed is None:
-            self._view, self._start = self._pool.shared, 0
-        self.unread_bytes += count
-
-    def keep(self) -> None:
-        """Take the unread bytes out of the shared buffer."""
-        pool = self._pool
-        if self._view is not pool.shared:
-            return
-        if self.unread_bytes > pool.copied_max_bytes:
-            self._borrowed = pool.lend_shared(self)
-        else:
-            self._view, self._start = memoryview(bytearray(self.unread())), 0
+            pool, self._start = self._pool, 0
+            if unread <= pool.copied_max_bytes:
+                self._view = memoryview(bytearray(pool.shared[:unread]))
+            else:
+                self._view = pool.shared
+                self._borrowed = pool.lend_shared(self)
 
     def consume(self, count: int) -> None:
         self._frame_bytes = 0

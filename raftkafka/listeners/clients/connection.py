@@ -2,7 +2,7 @@
 
 Layer 4. Invariants: a fault affects only its own connection. Received bytes are bounded. All work that may pause is one
 job of `broker.turns`, so a connection does one thing at a time: while a request is paused, no other request is decoded and
-no response is encoded. A read serves the shortcut for Produce at once, and wakes the job for everything else.
+no response is encoded. A read only wakes the job, or joins the round of the producers.
 
 Every connection ends in the same steps, which `_change` takes (ADR 42):
 
@@ -151,25 +151,21 @@ class ServerConnection(asyncio.BufferedProtocol):
         return self._buffer.writable(self._reads.read_max_bytes, self._job.worker is not None)
 
     def buffer_updated(self, nbytes: int) -> None:
-        buffer, busy_poll = self._buffer, self._busy_poll
-        if busy_poll is not None:
-            busy_poll.woke()
+        buffer = self._buffer
         buffer.written(nbytes)
-        may_read_on = nbytes < READ_MIN_BYTES or self._reads.spend(nbytes)
-        if self._exchange.expects_produce and self._job.function is None:
-            try:
-                self._turns.run_if_time_left(self._exchange.take_shortcut)
-            except Exception:  # noqa: BLE001 - a bug is logged and closes only this connection
-                self._on_bug()
-            if not buffer.unread_bytes and not self._responses.sendable_bytes:
-                if busy_poll is not None and not self._responses.slots:
-                    busy_poll.rest()
-                return
-        buffer.keep()
-        if not may_read_on or buffer.unread_bytes >= self._read_ahead_bytes:
+        if (
+            nbytes >= READ_MIN_BYTES and not self._reads.spend(nbytes)
+        ) or buffer.unread_bytes >= self._read_ahead_bytes:
             self._set_stalled(True)
             if buffer.unread_bytes >= LIGHT_BYTES:
                 self.report_held()
+        elif (produce_round := self._exchange.round) is not None:
+            if not produce_round.members:
+                produce_round.schedule()
+            produce_round.members.append(self._exchange)
+            return
+        if self._busy_poll is not None:
+            self._busy_poll.woke()
         self._turns.wake(self._job, self._serve)
 
     def _set_stalled(self, stalled: bool) -> None:
@@ -227,7 +223,7 @@ class ServerConnection(asyncio.BufferedProtocol):
             elif responses.sendable_bytes:
                 self._outlet.send()
         except Exception:  # noqa: BLE001 - a bug is logged and closes only this connection
-            self._on_bug()
+            self.on_bug()
             has_requests_left = False
         if has_requests_left:
             if not exchange.is_full():  # otherwise the end of each wait wakes the job
@@ -242,7 +238,7 @@ class ServerConnection(asyncio.BufferedProtocol):
         if self._busy_poll is not None and not self._turns.new and not responses.slots:
             self._busy_poll.rest()
 
-    def _on_bug(self) -> None:
+    def on_bug(self) -> None:
         _LOG.exception("closing %s: its request failed by a fault of this node", self._context.client_address)
         self.abort()
 

@@ -17,6 +17,7 @@ from raftkafka.broker.requests.pending import Pending
 from raftkafka.listeners.clients.authentication import SASL_APIS, ConnectionAuthentication, may_precede_node_login
 from raftkafka.listeners.clients.hold import Hold
 from raftkafka.listeners.clients.outlet import Outlet
+from raftkafka.listeners.clients.produce_round import ProduceRound, ProduceStep, Writes
 from raftkafka.listeners.clients.request_order import WRITES, is_same_api
 from raftkafka.listeners.clients.responses import ResponseQueue, Slot
 from raftkafka.listeners.clients.surroundings import ConnectionSurroundings
@@ -69,6 +70,8 @@ class Owner(Protocol):
 
     def report_held(self) -> None: ...
 
+    def on_bug(self) -> None: ...
+
     def close(self) -> None: ...
 
 
@@ -100,8 +103,7 @@ class Exchange:
         "answered",
         "appending_bytes",
         "authentication",
-        "expects_produce",
-        "has_request",
+        "has_request", "round",
         "speaks_kafka",
         "waits",
     )  # fmt: skip
@@ -141,8 +143,8 @@ class Exchange:
         self.appending_bytes = 0
         self.speaks_kafka = False
         self.has_request = False
-        self.expects_produce = False
-        """The shortcut has taken the last request, so it is worth a try when the next one arrives."""
+        self.round: ProduceRound | None = None
+        """Set while the shortcut has taken the last request. The next one then joins this round."""
         self.active_at = self._now()
 
     def is_full(self) -> bool:
@@ -193,7 +195,8 @@ class Exchange:
         if not self.has_request and not self._session.opened:
             self._choose_protocol()
         while not self.is_full():
-            if not self.take_shortcut(in_job=True) and (is_left := self._take_one(buffer.unread())) is not None:
+            view = buffer.unread()
+            if not self._take_shortcut(view) and (is_left := self._take_one(view)) is not None:
                 return is_left
             if not buffer.unread_bytes:
                 return False
@@ -201,27 +204,54 @@ class Exchange:
                 break
         return True
 
-    def take_shortcut(self, in_job: bool = False) -> bool:
-        """Serve the leading requests if they are for the shortcut. It does not pause.
-
-        The first request and one after a hold go to the dispatch, which notes the client and ends the hold. The job sends
-        the responses of all its steps together. Outside of it, they are written at once.
-        """
+    def _take_shortcut(self, view: memoryview) -> bool:
+        """The first request and one after a hold go to the dispatch, which notes the client and ends the hold."""
         shortcut, session, responses = self._shortcut, self._session, self._responses
-        if shortcut is None or session.bare_tokens or not self.has_request or self._hold.passed:
+        self.round = None
+        if shortcut is None or not is_same_api(view, Produce.api_key) or session.bare_tokens or self._hold.passed:
             return False
-        now = self._now()
-        if now >= self._login.served_until or (not in_job and self.is_full()):
+        assert self._shared.produce_round is not None
+        step = self._shared.produce_round.step
+        if not self.has_request or not step.begin() or step.began >= self._login.served_until:
             return False
         frames_max = self._settings.in_flight_max - len(responses.slots)
-        consumed, ready = shortcut.take(self._buffer.unread(), session.request_max_bytes, frames_max, now)
+        consumed, ready = shortcut.take(view, session.request_max_bytes, frames_max, step)
         if not consumed:
             return False
+        step.end()
         self._buffer.consume(consumed)
-        self.active_at, self.expects_produce = now, True
-        if ready and (in_job or responses.slots or responses.bytes or not self._outlet.write(ready)):
+        self.active_at, self.round = step.began, self._shared.produce_round
+        if ready:
             responses.add(shortcut.READY, (ready,))
         return True
+
+    def take_in_round(self, step: ProduceStep, writes: Writes) -> None:
+        """As `_take_shortcut`. Its other conditions still hold, because no request has been decoded since."""
+        shortcut, buffer, responses, outlet = self._shortcut, self._buffer, self._responses, self._outlet
+        frames_max = self._settings.in_flight_max
+        if self.waits or responses.slots or responses.bytes or outlet.backlog_bytes:
+            frames_max = 0 if self.is_full() else frames_max - len(responses.slots)
+        if self.round is None or shortcut is None or step.began >= self._login.served_until:
+            self.leave_round()
+            return
+        try:
+            consumed, ready = shortcut.take(buffer.unread(), self._session.request_max_bytes, frames_max, step)
+        except Exception:  # noqa: BLE001 - a bug is logged and closes only this connection
+            self._owner.on_bug()
+            return
+        if consumed:
+            buffer.consume(consumed)
+            self.active_at = step.began
+        if ready and (responses.slots or responses.bytes or outlet.backlog_bytes):
+            responses.add(shortcut.READY, (ready,))
+        elif ready:
+            writes.append((outlet.write, ready))
+        if buffer.unread_bytes or responses.sendable_bytes:
+            self._owner.wake()
+
+    def leave_round(self) -> None:
+        if self._buffer.unread_bytes:
+            self._owner.wake()
 
     def _take_one(self, view: memoryview) -> bool | None:
         """None if bytes were consumed. Otherwise the result of `take`."""
@@ -239,7 +269,6 @@ class Exchange:
         if requests and type(request := requests[0].request) is Produce:
             _release_records(request)
         self._buffer.consume(consumed)
-        self.expects_produce = False
         if self._context.appending is not None:
             self._await_append(requests[0], consumed)
         return None
@@ -323,9 +352,9 @@ class Exchange:
             names=shared.names if shared.names_for is None else shared.names_for(self._context),
             listener=shared.listener,
         )
-        if shared.plain_writes is not None and produce_shortcut.is_available():
+        if shared.produce_round is not None and produce_shortcut.is_available():
             self._shortcut = produce_shortcut.ProduceShortcut(
-                shared.plain_writes,
+                shared.produce_round.step.writes,
                 self._context,
                 responses=self._responses,
                 probe=shared.probe,

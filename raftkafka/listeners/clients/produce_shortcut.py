@@ -16,6 +16,7 @@ from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.produce.commits import Commits
 from raftkafka.broker.produce.plain_writes import API, FailedRows, PlainWrites
 from raftkafka.compiled import COMPILED
+from raftkafka.listeners.clients.produce_round import STEP_COST, ProduceStep
 from raftkafka.listeners.clients.responses import ResponseQueue
 from raftkafka.model.api.produce import Produce, ProducePartitionResponse
 from raftkafka.model.context import RequestContext
@@ -29,8 +30,6 @@ from raftkafka.wire.session import Incoming
 if IS_COMPILED:
     from raftkafka.compiled.append._append import append_frame
 
-STEP_COST: Final = 1 << 20
-"""A step cannot pause, so it begins no frame beyond this cost: 1 MiB, or 64 rows."""
 REST_FRAMES: Final = 16
 """After records were decompressed in vain, so many requests go straight to the dispatch, which has threads for them."""
 
@@ -52,7 +51,6 @@ class ProduceShortcut:
     __slots__ = (
         "_close",
         "_context",
-        "_has_started",
         "_hooks",
         "_resting",
         "now",
@@ -81,56 +79,48 @@ class ProduceShortcut:
         self.now = asyncio.get_running_loop().time
         self._close = close
         self._context = context
-        self._has_started = False
         self._resting = 0
         writable, may_continue = partial(writes.writable, context), partial(writes.may_continue, context)
         self._hooks = writable, may_continue, unfold_by_library, writes.room, StorageError
 
-    def take(self, view: memoryview, size_max: int, frames_max: int, began: float) -> tuple[int, bytes]:
+    def take(self, view: memoryview, size_max: int, frames_max: int, step: ProduceStep) -> tuple[int, bytes]:
         """Serve the leading plain frames. Return their size, and the responses that follow those in the queue."""
         writes, context, size = self.writes, self._context, len(view)
-        if size < 6 or view[5] or not writes.has_lease():  # the low byte of the API key
+        if self._resting:
+            self._resting -= 1
             return 0, b""
-        if self._resting or not self._has_started:
-            self._has_started = writes.has_started()
-            self._resting = max(0, self._resting - 1)
-            if self._resting or not self._has_started:
-                return 0, b""
         quotas = writes.quotas
         if is_metered := quotas.active and quotas.limits_writes(context):
             if not quotas.has_headroom(context, size):
                 return 0, b""
             spent_s = quotas.spent_s()
-        at = frames = answered = batch_bytes = cost = 0
-        ready, now_ms, watcher, on_final = b"", writes.now_ms(), writes.watcher, None
-        while at < size and frames < frames_max and cost < STEP_COST:
-            if not (taken := append_frame(self._hooks, context.client_id, view, at, size_max, now_ms)):
+        at = batch_bytes = 0
+        ready, watcher, on_final = b"", writes.watcher, None
+        while at < size and frames_max > 0 and step.cost < STEP_COST:
+            if not (taken := append_frame(self._hooks, context.client_id, view, at, size_max, step.now_ms)):
                 if taken is False:
-                    self._resting = REST_FRAMES
+                    self._resting, step.cost = REST_FRAMES, STEP_COST
                 break
             if watcher is not None:
                 on_final = watcher.appended(context, bytes(view[at : taken[0]]))
             at, response, more_bytes, more_cost, unsettled = taken
-            frames += 1
+            frames_max -= 1
+            step.frames += 1
             batch_bytes += more_bytes
-            cost += more_cost
+            step.cost += more_cost
             if unsettled is None:
                 ready += response
-                answered += 1
+                step.answered += 1
                 if on_final is not None:
                     on_final(())
                 continue
             if ready:
                 self.responses.add(READY, (ready,))
                 ready = b""
-            if not self._settle(response, unsettled, began, on_final):
+            if not self._settle(response, unsettled, step.began, on_final):
                 break
-        if frames:
-            self.probe.kafka_request(API, frames)
-            if answered:
-                self.probe.request(API, _NONE, (self.now() - began) / frames, answered)
-            if is_metered:
-                quotas.charge(context, batch_bytes, quotas.spent_s() - spent_s)
+        if is_metered and at:
+            quotas.charge(context, batch_bytes, quotas.spent_s() - spent_s)
         return at, ready
 
     def detach(self) -> None:

@@ -13,6 +13,7 @@ from raftkafka.listeners.budgets import ConnectionBudgets
 from raftkafka.listeners.clients.arrivals import Arrivals
 from raftkafka.listeners.clients.connection import ServerConnection
 from raftkafka.listeners.clients.hold import Gate
+from raftkafka.listeners.clients.produce_round import ProduceRound
 from raftkafka.listeners.clients.surroundings import ConnectionSurroundings, Dispatch
 from raftkafka.listeners.listening_socket import ListeningSocket
 from raftkafka.listeners.log_limit import LimitedLog
@@ -90,7 +91,7 @@ class BrokerServer:
             refusals=Refusals(),
             names_for=names_for,
             on_closed=on_closed,
-            plain_writes=plain_writes,
+            produce_round=None if plain_writes is None else ProduceRound(plain_writes, probe, busy_poll),
             gate=gate,
             sender=sender,
             # With TLS the rate limit delays the handshake, which is the expensive step.

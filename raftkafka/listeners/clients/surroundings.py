@@ -7,11 +7,11 @@ from collections.abc import Callable
 from typing import Any, Protocol
 
 from raftkafka.broker.access.audit import Refusals
-from raftkafka.broker.produce.plain_writes import PlainWrites
 from raftkafka.broker.requests.pending import Outcome
 from raftkafka.listeners.budgets import ConnectionBudgets
 from raftkafka.listeners.clients.arrivals import Arrivals
 from raftkafka.listeners.clients.hold import Gate
+from raftkafka.listeners.clients.produce_round import ProduceRound
 from raftkafka.listeners.listening_socket import ListeningSocket
 from raftkafka.listeners.log_limit import LimitedLog
 from raftkafka.model.api import Request
@@ -63,7 +63,7 @@ class ConnectionSurroundings:
     arrivals: Arrivals | None
     on_closed: Callable[[RequestContext, str], None] | None
     """Called with the reason for which the node closed the connection, or with an empty string."""
-    plain_writes: PlainWrites | None
+    produce_round: ProduceRound | None
     """None where every Produce request must reach the dispatch."""
     gate: Gate | None
     """None where no request waits for the node."""

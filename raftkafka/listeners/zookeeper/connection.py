@@ -174,7 +174,6 @@ class ZooKeeperConnection(asyncio.BufferedProtocol):
 
     def buffer_updated(self, nbytes: int) -> None:
         self._buffer.written(nbytes)
-        self._buffer.keep()
         self._heard_s = self._loop.time()
         if self._session_id:
             self._shared.service.heard(self)

@@ -99,7 +99,12 @@ class Client(NullProbe):
 
     async def settle(self):
         connection = self.connection
-        while turns().new or connection._job.function is not None or connection._exchange._appending is not None:
+        while (
+            turns().new
+            or (self.server._surroundings.produce_round and self.server._surroundings.produce_round.members)
+            or connection._job.function is not None
+            or connection._exchange._appending is not None
+        ):
             await asyncio.sleep(0)
 
     def rows(self, version=9):
@@ -324,7 +329,9 @@ async def test_no_reference_is_kept_or_lost():
         before = [*map(sys.getrefcount, counted)]
         for rows in (plain(0), plain(0, 1, 2, 3), plain(0, 99), plain(0, 0), plain(0, 1, 5)):
             with memoryview(bytearray(frame(rows, acks=1))) as view:  # its end raises while a buffer is exported
-                client.connection._exchange._shortcut.take(view, 1 << 20, 10, 0.0)
+                step = client.server._surroundings.produce_round.step
+                assert step.begin()
+                client.connection._exchange._shortcut.take(view, 1 << 20, 10, step)
         assert [*map(sys.getrefcount, counted)] == before
         assert [each.log.log_end_offset for each in node.partitions] == [5, 4, 4, 4, 3, 3]
 
@@ -358,7 +365,7 @@ async def test_a_transaction_continues_without_the_dispatch_only_if_nothing_is_t
             node, may_write=lambda context, kind, name: name == "orders" or obstacle != "right"
         )
         if obstacle == "queued":
-            client.server._surroundings.plain_writes._verifying["billing"] = None
+            client.server._surroundings.produce_round.step.writes._verifying["billing"] = None
         second = {"mixed": in_transaction(1, 1, 8), "not open": in_transaction(2, 0)}.get(
             obstacle, in_transaction(1, 1)
         )

@@ -30,7 +30,6 @@ def read(buffer, stream, *options):
     assert count
     free[:count] = stream[:count]
     buffer.written(count)
-    buffer.keep()
     return stream[count:]
 
 
