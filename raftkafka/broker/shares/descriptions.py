@@ -9,7 +9,6 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Sequence
 from dataclasses import replace
-from functools import partial
 from typing import Final, cast
 
 from raftkafka.broker.membership.metadata_store import MetadataStore
@@ -134,7 +133,11 @@ class ShareDescriptions:
                 some = tuple(places[at : at + ROWS_MAX])
                 request = DescribeSharePartitions(group_id=group_id, partitions=some, include_records=include_records)
                 try:
-                    response = await self._ask(leader, request)
+                    if leader == self._node_id:
+                        response = await self.describe(request)
+                    else:
+                        asked = self._peers.request(leader, request, timeout_s=2 * TIMEOUT_S + 1, purpose=PURPOSE)
+                        response = cast(DescribeSharePartitionsResponse, await asked)
                 except (PeerUnavailableError, ApiError):
                     return
                 found.update({TopicIdPartition(each.topic_id, each.partition): each for each in response.partitions})
@@ -142,21 +145,6 @@ class ShareDescriptions:
         leaders = await in_slices(self._by_leader, keys)
         await asyncio.gather(*[ask(*each) for each in leaders.items()])
         return found
-
-    async def _ask(self, leader: NodeId, request: DescribeSharePartitions) -> DescribeSharePartitionsResponse:
-        """A quick failure gets a second try: an idle connection to a node that has restarted fails only when used."""
-        if leader == self._node_id:
-            return await self.describe(request)
-        send = partial(self._peers.request, leader, request, timeout_s=2 * TIMEOUT_S + 1, purpose=PURPOSE)
-        now = asyncio.get_running_loop().time
-        began = now()
-        try:
-            response = await send()
-        except PeerUnavailableError:
-            if now() - began > TIMEOUT_S:
-                raise
-            response = await send()
-        return cast(DescribeSharePartitionsResponse, response)
 
     def _by_leader(self, keys: Sequence[TopicIdPartition]) -> dict[NodeId, list[SharePlace]]:
         leaders: dict[NodeId, list[SharePlace]] = {}
