@@ -1,14 +1,16 @@
 """Keeps the garbage collector from stalling the event loop, by freezing objects that survive a slow collection.
 
 Layer 5. A full collection visits every live object. Ten thousand partitions are half a million objects, which takes
-0.2 s each time the process grows by a quarter. The survivors are long-lived, so they are frozen (`gc.freeze`). Invariant:
-cycles among frozen objects are collected eventually, because `frozen_cycles` runs every THAW_INTERVAL_S.
+0.2 s each time the process grows by a quarter. Its survivors are therefore frozen (`gc.freeze`). Reference counts
+still free frozen objects, so whatever comes and goes must break its own cycles (ADR 39). Invariant: a cycle that was
+overlooked cannot grow the heap without bound, because a heap that has doubled is collected as a whole.
 """
 
 from __future__ import annotations
 
 import asyncio
 import gc
+import logging
 import sys
 import time
 from asyncio.tasks import sleep
@@ -17,8 +19,8 @@ from typing import Any, Final
 
 from raftkafka.broker import background
 from raftkafka.broker.task_kinds import TaskKind
-from raftkafka.broker.turns import in_slices
-from raftkafka.node.frozen_cycles import collect_frozen, count_unfrozen
+
+_log = logging.getLogger("raftkafka.node")
 
 LONG_S: Final = 0.002
 """A longer collection of any generation freezes its survivors. The next older one would examine several times as many."""
@@ -29,11 +31,13 @@ LOOK_S: Final = 0.05
 """CPython counts allocations minus deallocations, so young objects pile up unnoticed while they replace old ones."""
 BUSY_S: Final = 0.02
 """The processor time between two counts of the pile, so that an idle node rarely counts."""
-THAW_INTERVAL_S: Final = 3_600.0
+WEIGH_EVERY_S: Final = 3_600.0
+GROWTH_MAX: Final = 2
+"""The frozen objects are examined if the heap is this many times its lowest size since the last examination."""
 
 
 class Collector:
-    """Call `start` in a running loop. `now` is the processor time of the calling thread, in seconds."""
+    """The node's policy for garbage collection. `now` is the processor time of the calling thread, in seconds."""
 
     def __init__(self, *, now: Callable[[], float] = time.thread_time) -> None:
         self._now = now
@@ -59,29 +63,39 @@ class Collector:
         """Runs on the thread that happens to collect."""
         if phase == "start":
             self._began = self._now()
-        elif self._now() - self._began > LONG_S and not _is_thawing():
+        elif self._now() - self._began > LONG_S:
             gc.freeze()
 
     async def _run(self) -> None:
         fewest, counted_at = 0, self._now()
+        lowest_blocks = sys.maxsize  # a node loads its partitions before it is first weighed
         while True:
-            for _ in range(round(THAW_INTERVAL_S / LOOK_S)):
+            for _ in range(round(WEIGH_EVERY_S / LOOK_S)):
                 await sleep(LOOK_S)
-                if self._now() - counted_at < BUSY_S or _is_thawing():
+                if self._now() - counted_at < BUSY_S:
                     continue
-                unfrozen, counted_at = count_unfrozen(), self._now()
+                unfrozen, counted_at = _count_unfrozen(), self._now()
                 fewest = min(fewest, unfrozen)
                 if unfrozen > fewest + PILE_MAX:
                     gc.collect()
-                    fewest = count_unfrozen()
-            await thaw()
+                    fewest = _count_unfrozen()
+            if sys.getallocatedblocks() > GROWTH_MAX * lowest_blocks:
+                _collect_frozen()
+                lowest_blocks = sys.maxsize
+            lowest_blocks = min(lowest_blocks, sys.getallocatedblocks())
 
 
-def _is_thawing() -> bool:
-    """Whether `thaw` is sorting objects into the generations. A freeze or a full collection would mix them again."""
-    return gc.get_threshold()[2] > MIDDLE_PER_FULL
+def _collect_frozen() -> None:
+    began = time.perf_counter()
+    gc.unfreeze()
+    freed = gc.collect()
+    gc.freeze()
+    _log.info("the heap has doubled; a full collection freed %d objects in %.2f s", freed, time.perf_counter() - began)
 
 
-async def thaw() -> None:
-    """Collect the cycles among the frozen objects."""
-    await in_slices(collect_frozen, [sys.modules, asyncio.get_running_loop(), *asyncio.all_tasks()])
+def _count_unfrozen() -> int:
+    """The list of objects is used up within one call that runs no bytecode.
+
+    Paused work or another thread may be building a tuple, which fails if it resumes while the list refers to the tuple.
+    """
+    return next(map(len, map(gc.get_objects, [None])))

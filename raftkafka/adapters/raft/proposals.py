@@ -64,15 +64,15 @@ class Proposals:
         began = loop.time()
         timer: asyncio.TimerHandle
 
-        def expire() -> None:
+        def expire(again: Callable[..., None]) -> None:  # a closure that names itself would be a reference cycle
             nonlocal timer
             waited_s = loop.time() - began
             if waited_s < SLOW_COMMIT_MAX_S and is_under_way():
-                timer = loop.call_later(timeout_s, expire)
+                timer = loop.call_later(timeout_s, again, again)
             elif not future.done():
                 future.set_exception(OutcomeUnknownError(f"not committed within {waited_s:.1f} s"))
 
-        timer = loop.call_later(timeout_s, expire)
+        timer = loop.call_later(timeout_s, expire, expire)
         try:
             return await future
         finally:

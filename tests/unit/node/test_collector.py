@@ -1,9 +1,10 @@
-"""A long garbage collection happens only once: its survivors are frozen, and examined again later."""
+"""A long garbage collection happens only once: its survivors are frozen, and examined again if the heap doubles."""
 
 from __future__ import annotations
 
 import asyncio
 import gc
+import weakref
 from collections.abc import Iterator
 
 import pytest
@@ -60,29 +61,20 @@ async def test_what_a_long_collection_leaves_is_set_aside(generation):
         collector.stop()
 
 
-async def test_a_long_collection_freezes_nothing_while_a_thaw_sorts_objects(monkeypatch):
-    clock, frozen = Clock(), []
-    clock.step_s = 2 * LONG_S
-    collector = Collector(now=clock)
-    collector.start()
-    try:
-        monkeypatch.setattr(gc, "freeze", lambda: frozen.append(gc.get_threshold()[2]))
-        await module.thaw()
-    finally:
-        collector.stop()
-    assert sum(threshold > module.MIDDLE_PER_FULL for threshold in frozen) <= 1, "only the thaw itself, at its end"
-
-
-async def test_frozen_objects_are_examined_again_and_again(monkeypatch):
-    runs = asyncio.Queue()
-    monkeypatch.setattr(module, "THAW_INTERVAL_S", 0.002)
+async def test_a_frozen_cycle_is_collected_only_once_the_heap_has_doubled(monkeypatch):
+    weighed, blocks = asyncio.Event(), 0
+    monkeypatch.setattr(module, "WEIGH_EVERY_S", 0.001)
     monkeypatch.setattr(module, "LOOK_S", 0.001)
-    monkeypatch.setattr(module, "collect_frozen", runs.put_nowait)
-    collector = Collector()
+    monkeypatch.setattr("sys.getallocatedblocks", lambda: weighed.set() or blocks)
+    cycle, collector = Clock(), Collector()
+    cycle.itself = cycle
     collector.start()
+    cycle = weakref.ref(cycle)
     try:
-        for _ in range(2):
-            assert asyncio.current_task() in await runs.get()
+        for blocks in (1_500, 1_000, 2_000, 2_001):
+            weighed.clear()
+            await weighed.wait()
+            assert (cycle() is None) == (blocks > 2_000)
     finally:
         collector.stop()
 

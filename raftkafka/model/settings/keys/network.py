@@ -95,7 +95,7 @@ KEYS: Final = (
         "socket.receive.ring.bytes",
         "network.receive_ring_bytes",
         integer(4096),
-        "size of each connection's receive buffer",
+        "size of the receive buffers that connections share; at most 4 MiB is used",
         ours=True,
     ),
     row(
