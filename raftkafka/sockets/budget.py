@@ -76,4 +76,5 @@ class SocketBudget:
     def enforce(self) -> None:
         """Close the excess. The origin with the most sockets loses its oldest, so a flood displaces only itself."""
         while self._provisional_count > self.room + self._reserve:
-            next(iter(max(islice(self._provisional.values(), ORIGINS_COMPARED), key=len))).abort()
+            most = max(islice(self._provisional.values(), ORIGINS_COMPARED), key=len)
+            next(iter(most)).abort()

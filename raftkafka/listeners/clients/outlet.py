@@ -35,7 +35,7 @@ class Outlet:
 
     __slots__ = (
         "_progress", "_responses", "_sender", "_transport", "_transport_max_bytes", "_wake", "backlog_bytes",
-        "is_closed", "is_lent",
+        "is_closed", "is_lent", "write",
     )  # fmt: skip
 
     def __init__(
@@ -56,6 +56,8 @@ class Outlet:
 
     def attach(self, transport: asyncio.Transport) -> None:
         self._transport = transport
+        self.write: Callable[[bytes], None] = transport.write
+        """Sends a small response without the queue, which must be empty, like the backlog."""
         transport.set_write_buffer_limits(high=self._transport_max_bytes)
 
     def detach(self) -> None:
@@ -76,13 +78,6 @@ class Outlet:
             return 0
         return self._transport.get_write_buffer_size() or self.backlog_bytes
 
-    def write(self, content: bytes) -> bool:
-        """Send a small response that no other precedes, without the queue. False if it has to be queued."""
-        if self.backlog_bytes or self.is_closed:
-            return False
-        self._transport.write(content)  # type: ignore[union-attr]
-        return True
-
     def send(self) -> None:
         """Responses that are ready together leave together, and large ones in pieces. It may pause."""
         responses = self._responses
@@ -90,7 +85,7 @@ class Outlet:
             self._send_in_steps()
         else:
             out: list[Any] = responses.take_all()
-            self._transport.write(b"".join(out))  # type: ignore[union-attr]
+            self.write(b"".join(out))
 
     def _send_in_steps(self) -> None:
         responses = self._responses

@@ -21,7 +21,7 @@ from raftkafka.wire.busy_poll import BusyPoll
 STEP_COST: Final = 1 << 20
 """A step cannot pause, so it begins no frame beyond this cost: 1 MiB, or 64 rows."""
 
-Writes = list[tuple[Callable[[bytes], object], bytes]]
+Writes = list[tuple[Callable[[bytes], None], bytes]]
 
 
 class ProduceStep:

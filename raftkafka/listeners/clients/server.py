@@ -59,7 +59,6 @@ class BrokerServer:
         plain_writes: PlainWrites | None = None,
         gate: Gate | None = None,
         sender: Sender | None = None,
-        new_group: Callable[[]] | None = None,
     ) -> None:
         if tls is not None and not tls.suits_workers:
             sender = None
