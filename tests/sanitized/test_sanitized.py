@@ -8,7 +8,7 @@ import pytest
 from raftkafka import compiled
 from tests.fuzz.compiled.building import ROOT
 
-pytestmark = pytest.mark.long
+pytestmark = [pytest.mark.long, pytest.mark.timeout(600)]  # the first test builds the modules
 
 NODE = """
 import subprocess, sys
