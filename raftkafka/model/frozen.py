@@ -51,8 +51,3 @@ def _repr_of(names: tuple[str, ...]) -> Any:
         return f"{type(self).__qualname__}({', '.join([f'{name}={getattr(self, name)!r}' for name in names])})"
 
     return __repr__
-
-
-def frozen_tuple(cls: type[_T]) -> type[_T]:
-    """Has no effect, and goes with its last users."""
-    return cls

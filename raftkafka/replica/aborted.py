@@ -13,8 +13,6 @@ from operator import attrgetter
 from struct import Struct
 from typing import Final, NamedTuple
 
-from raftkafka.model.frozen import frozen_tuple
-
 ROW: Final = Struct(">2xqqqq")
 """A row of Kafka's `.txnindex` file: the version 0 in two bytes, then the fields of `Aborted`."""
 LONG_ROWS: Final = 256
@@ -24,7 +22,6 @@ _FIRST_OFFSET: Final = Struct(">10xq16x")
 _LAST_OFFSET: Final = attrgetter("last_offset")
 
 
-@frozen_tuple
 class Aborted(NamedTuple):
     """The offsets of the transaction's first record and of its marker, and the last stable offset after the marker."""
 

@@ -11,7 +11,6 @@ from typing import Final, NamedTuple
 
 from crc32c import crc32c
 
-from raftkafka.model.frozen import frozen_tuple
 from raftkafka.model.settings.values import INT64_MAX
 from raftkafka.record.header import CRC_START, HEADER_BYTES, LENGTH_OVERHEAD, MAGIC
 
@@ -25,7 +24,6 @@ _MAGIC_AT: Final = 16
 _MAGIC_BYTE: Final = bytes([MAGIC])
 
 
-@frozen_tuple
 class StoredBatch(NamedTuple):
     """The location of a batch in its buffer (`position` and `size` in bytes), and the header fields that the log needs.
 

@@ -9,7 +9,6 @@ from struct import Struct
 from typing import Final, NamedTuple
 
 from raftkafka.model.errors import ApiError, ErrorCode
-from raftkafka.model.frozen import frozen_tuple
 from raftkafka.model.ids import NO_TIMESTAMP, Offset, TimestampMs
 from raftkafka.record.header import HEADER, LENGTH_OVERHEAD, BatchHeader, set_log_append_time
 from raftkafka.storage.batches import content_ok, walk
@@ -18,7 +17,6 @@ NO_TIME: Final = int(NO_TIMESTAMP)
 _stamp: Final = Struct(">qii").pack_into  # base offset, length and leader epoch: the checksum does not cover them
 
 
-@frozen_tuple
 class Appended(NamedTuple):
     """The result of one append. `log_append_time_ms` is -1 unless the broker stamped its own time.
 

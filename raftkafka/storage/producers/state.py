@@ -26,7 +26,6 @@ from typing import Final, NamedTuple
 from crc32c import crc32c
 
 from raftkafka.model.errors import CorruptionError, DiskFullError, NoDescriptorError
-from raftkafka.model.frozen import frozen_tuple
 from raftkafka.model.slices import sliced
 from raftkafka.ports.disk import Disk, File
 from raftkafka.record.header import CONTROL, HEADER_BYTES, TRANSACTIONAL, Buffer
@@ -49,7 +48,6 @@ _HEAD: Final = Struct(">hI")
 _COUNT: Final = Struct(">i")
 
 
-@frozen_tuple
 class Row(NamedTuple):
     """One batch of a producer. `last_offset` is -1 if the producer is known only from a marker."""
 
