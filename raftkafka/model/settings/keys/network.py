@@ -65,7 +65,7 @@ KEYS: Final = (
         "otel.traces.exporter",
         "tracing.exporter",
         parsers.traces_exporter,
-        "`otlp` sends traces to an OpenTelemetry collector over HTTP, which needs `raftkafka[otel]`; see tracing.md",
+        "`otlp` sends traces to an OpenTelemetry collector over HTTP, which needs `raftkafka[otel]`; see [tracing](../operations/tracing.md)",
         ours=True,
     ),
     row(

@@ -60,7 +60,7 @@ KEYS: Final = (
         "http.listener",
         "http_listener",
         parsers.optional_listener,
-        "address for metrics, health checks, the JSON API and the console (see [http.md](http.md)); `none` disables it",
+        "address for metrics, health checks, the JSON API and the console (see [the HTTP API](http.md)); `none` disables it",
         ours=True,
     ),
     row(
@@ -90,7 +90,7 @@ KEYS: Final = (
         "authorizer.class.name",
         "authorizer.class_name",
         parsers.authorizer,
-        "`org.apache.kafka.metadata.authorizer.StandardAuthorizer` checks every request against the ACLs, see [security.md](../operations/security.md)",
+        "`org.apache.kafka.metadata.authorizer.StandardAuthorizer` checks every request against the ACLs, see [security](../operations/security.md)",
     ),
     row(
         "super.users",
