@@ -129,12 +129,12 @@ static int64_t check_row(Frame *frame, const Row *row, const Py_buffer *room)
 {
     int codec = row->batch.start[ATTRIBUTES_AT] & CODEC_MASK;
     int times = codec == 0 || codec == CODEC_LZ4 || codec == CODEC_SNAPPY ? 1 : LIBRARY_TIMES;
-    Py_ssize_t left = (room->len - frame->unfolded_bytes) / times;
+    Py_ssize_t left = Py_MAX(0, room->len - frame->unfolded_bytes) / times;
     int64_t unfolded = -1;
 
     /* The codecs at least halve typical records, so a larger batch is unlikely to fit. Some clients never state the
      * largest timestamp, and their batches should not be decompressed twice. */
-    if (codec && (row->batch.size > left / 2 || big_endian_64(row->batch.start + 35) < 0))
+    if (codec && (row->batch.size >= left / Py_MAX(2, times) || big_endian_64(row->batch.start + 35) < 0))
         return UNFOLD_DECLINED;
     if (times > 1) {
         PyObject *size = PyObject_CallFunction(
@@ -148,7 +148,8 @@ static int64_t check_row(Frame *frame, const Row *row, const Py_buffer *room)
             return unfolded;
     }
     unfolded = check_records(row->state, row->batch.start, row->batch.size, frame->now_ms, room->buf, left, unfolded);
-    frame->unfolded_bytes += Py_MAX(unfolded, 0) * times;
+    /* The library's input counts too, because it can be long and yield nothing. */
+    frame->unfolded_bytes += (Py_MAX(unfolded, 0) + (times > 1 ? row->batch.size : 0)) * times;
     return unfolded;
 }
 

@@ -2,6 +2,7 @@
 
 import asyncio
 import gc
+import gzip
 import sys
 import uuid
 import weakref
@@ -265,6 +266,7 @@ async def test_a_change_between_two_frames_refuses_the_second(name):
         client = await Client.connect(node)
         await client.send(frame(plain(0)))
         cause(node, node.partitions[0])
+        assert node.partitions[0].appender.segment.room_size, "without room, no rule in C is tried"
         await client.send(frame(plain(0)))
         assert (client.rows(), client.dispatched) == ([[(0, 2)], [(code, -1)]], 1)
 
@@ -380,3 +382,17 @@ async def test_another_client_id_reaches_the_dispatch_because_it_may_have_anothe
         client = await Client.connect(node)
         await client.send(frame(plain(0)), *[frame(plain(0)).replace(b"shop", b"mall")] * 3)
         assert (len(client.rows()), client.dispatched) == (4, 1)
+
+
+async def test_compressed_bytes_that_yield_nothing_count_against_the_work_of_a_frame():
+    def padded(batch):
+        packed = compressed(batch, 1) + gzip.compress(b"")[:3] + b"\x08" + bytes(6) + b"n" * 50_000 + b"\0\3" + bytes(9)
+        packed[8:12] = (len(packed) - 12).to_bytes(4)
+        set_attributes(packed, 0, 1)
+        return packed
+
+    async with running(4) as node:
+        client = await Client.connect(node)
+        for count, dispatched in ((1, 0), (4, 1)):
+            await client.send(frame([(at, padded(each)) for at, each in plain(*range(count))]))
+            assert client.dispatched == dispatched

@@ -282,6 +282,7 @@ def _make_internal(node, partition):
     partition.appender.read_only = write_refusal(partition.topic, partition.mirror)
 
 
+# `Log.reconfigure` would end the room, and C would then decline without looking at its rules.
 REFUSALS = {
     "follows": (lambda node, each: each.follow(next_state(each)), NOT_LEADER),
     "left": (lambda node, each: each.leave(), NOT_LEADER),
@@ -298,7 +299,7 @@ REFUSALS = {
     "log damaged": (_damage_log, STORAGE_ERROR),
     "internal": (_make_internal, ErrorCode.INVALID_TOPIC_EXCEPTION),
     "smaller limit": (
-        lambda node, each: each.log.reconfigure(replace(each.log.config, message_max_bytes=10)),
+        lambda node, each: each.appender.configure(replace(each.log.config, message_max_bytes=10)),
         ErrorCode.MESSAGE_TOO_LARGE,
     ),
 }
