@@ -151,6 +151,8 @@ class EpochHistory:
         if version != CHECKPOINT_VERSION or count != len(pairs):
             raise CorruptionError(f"leader epoch checkpoint of version {version} with {len(pairs)} of {count} entries")
         history = cls((LeaderEpoch(epoch), Offset(start)) for epoch, start in sliced(pairs))
+        if history.latest >= 1 << 31:
+            raise CorruptionError(f"leader epoch checkpoint with epoch {history.latest}")
         if len(history) != count:
             raise CorruptionError("leader epoch checkpoint is not in ascending order")
         return history

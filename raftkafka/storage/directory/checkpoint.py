@@ -12,6 +12,7 @@ from sys import intern
 from typing import Final
 
 from raftkafka.model.ids import Offset
+from raftkafka.model.settings.values import INT64_MAX
 from raftkafka.model.slices import sliced
 from raftkafka.ports.disk import Disk
 
@@ -46,7 +47,7 @@ def decode(content: bytes) -> dict[tuple[str, int], Offset] | None:
         offsets = {(intern(topic), int(partition)): Offset(int(offset)) for topic, partition, offset in rows}
     except (ValueError, IndexError):
         return None
-    if version != VERSION or count != len(offsets) or any(offset < 0 for offset in offsets.values()):
+    if version != VERSION or count != len(offsets) or any(not 0 <= offset <= INT64_MAX for offset in offsets.values()):
         return None
     return offsets
 

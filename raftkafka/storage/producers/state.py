@@ -35,7 +35,7 @@ from raftkafka.replica.producer_entry import HEAD, WRITTEN, with_batch
 from raftkafka.replica.producers import SEQUENCE_MAX, ProducerTable
 from raftkafka.storage.batches import StoredBatch, shape_at
 from raftkafka.storage.producers import abort_index
-from raftkafka.storage.segment.segment import NAME_DIGITS, Segment, file_name
+from raftkafka.storage.segment.segment import Segment, base_offsets, file_name
 from raftkafka.storage.steps import RunsSteps
 
 SNAPSHOT_SUFFIX: Final = ".snapshot"
@@ -112,8 +112,7 @@ def decode(content: bytes, end: int, *, may_pause: bool = False) -> ProducerTabl
 
 def snapshot_offsets(names: Iterable[str]) -> list[int]:
     """The offsets of the snapshots in a directory listing, in ascending order."""
-    stems = (name.removesuffix(SNAPSHOT_SUFFIX) for name in names if name.endswith(SNAPSHOT_SUFFIX))
-    return sorted(int(stem) for stem in stems if len(stem) == NAME_DIGITS and stem.isdecimal() and stem.isascii())
+    return base_offsets(names, SNAPSHOT_SUFFIX)
 
 
 def note_batch(table: ProducerTable, batch: StoredBatch, buffer: Buffer) -> Aborted | None:

@@ -12,6 +12,7 @@ from typing import Final
 from raftkafka.model.disk_room import DiskRoom
 from raftkafka.model.errors import CorruptionError, StorageError
 from raftkafka.model.ids import NO_TIMESTAMP
+from raftkafka.model.settings.values import INT64_MAX
 from raftkafka.ports.disk import Bytes, Disk, File
 from raftkafka.record.header import HEADER_BYTES
 from raftkafka.replica.append_state import SegmentEnd
@@ -39,10 +40,11 @@ def file_name(base_offset: int, suffix: str = LOG_SUFFIX) -> str:
     return f"{base_offset:0{NAME_DIGITS}d}{suffix}"
 
 
-def base_offsets(names: Iterable[str]) -> list[int]:
-    """The base offsets of the segments in a directory listing, in ascending order."""
-    stems = (name.removesuffix(LOG_SUFFIX) for name in names if name.endswith(LOG_SUFFIX))
-    return sorted(int(stem) for stem in stems if len(stem) == NAME_DIGITS and stem.isdecimal() and stem.isascii())
+def base_offsets(names: Iterable[str], suffix: str = LOG_SUFFIX) -> list[int]:
+    """The offsets in the names of a directory's segments, or of its files with another suffix, in ascending order."""
+    stems = (name.removesuffix(suffix) for name in names if name.endswith(suffix))
+    numbers = (int(stem) for stem in stems if len(stem) == NAME_DIGITS and stem.isdecimal() and stem.isascii())
+    return sorted(each for each in numbers if each <= INT64_MAX)
 
 
 class Segment(SegmentEnd):

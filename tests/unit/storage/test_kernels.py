@@ -14,16 +14,19 @@ from hypothesis import strategies as st
 
 from raftkafka.adapters.disk.os_disk import OsDisk
 from raftkafka.compiled import COMPILED
-from raftkafka.model.errors import ApiError, StorageError
+from raftkafka.model.errors import ApiError, CorruptionError, StorageError
 from raftkafka.record.build import encode_records
 from raftkafka.record.compression import compress
 from raftkafka.record.header import CRC_START, TRANSACTIONAL, set_attributes, stamp
 from raftkafka.record.markers import Marker, encode_marker
 from raftkafka.record.produced import check_produced
 from raftkafka.replica import append_state, producers
+from raftkafka.replica.epochs import EpochHistory
 from raftkafka.replica.producers import SEQUENCE_MAX
 from raftkafka.storage.append.appender import Appender
 from raftkafka.storage.append.compiled_appender import CompiledAppender
+from raftkafka.storage.directory import checkpoint
+from raftkafka.storage.segment.segment import base_offsets
 from tests.example_counts import examples
 
 pytestmark = pytest.mark.skipif(not append_state.IS_COMPILED, reason="no compiler was there")
@@ -216,3 +219,10 @@ def test_the_compiled_append_looks_up_no_attribute_by_name():
     sources = [*Path(append_state.__file__).parents[1].glob("compiled/append/*.[ch]")]
     assert sources
     assert [each.name for each in sources if re.search("[GS]etAttr|[cC]allMethod|PyMember_", each.read_text())] == []
+
+
+def test_no_file_yields_a_number_that_the_append_state_cannot_hold():
+    assert base_offsets([f"{each:020}.log" for each in (7, 1 << 63)]) == [7]
+    assert checkpoint.decode(b"0\n1\norders 0 %d\n" % (1 << 63)) is None
+    with pytest.raises(CorruptionError):
+        EpochHistory.decode(b"0\n1\n%d 0\n" % (1 << 63))
