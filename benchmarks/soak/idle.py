@@ -15,7 +15,8 @@ from benchmarks.crowd import connect, tls_context
 from benchmarks.figures import Figure, at_most
 from benchmarks.load.brokers import tls_stores
 from benchmarks.load.control import Control
-from benchmarks.nodes import all_ready, cluster
+from benchmarks.nodes import cluster
+from benchmarks.soak.churn import PATIENCE_S
 from benchmarks.soak.leaks import REST_S
 from benchmarks.soak.visitors import API_VERSIONS, Target, produce, produce_error, response
 
@@ -35,7 +36,7 @@ def measure(directory: Path, count: int, *, tls: bool) -> Figure:
     context = tls_context(authority if tls else None)
     room = {"max.connections": count + 100, "max.connections.per.ip": count + 100, "connections.max.idle.ms": 3_600_000}
     with cluster(1, parent=directory, with_tls_port=True, **stores, **room) as nodes, ExitStack() as stack:
-        asyncio.run(all_ready(nodes))
+        asyncio.run(nodes[0].ready(PATIENCE_S))
         node, links = nodes[0], list[socket.socket]()
         before_mb = node.resident_mb()
         while len(links) < count:
