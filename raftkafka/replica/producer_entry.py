@@ -11,6 +11,9 @@ from itertools import starmap
 from struct import Struct
 from typing import Final, NamedTuple
 
+SEQUENCE_MAX: Final = (1 << 31) - 1
+"""Sequence numbers wrap to 0 after this value."""
+
 BATCHES_REMEMBERED: Final = 5
 """Kafka's NUM_BATCHES_TO_RETAIN: the most batches that an idempotent producer may have in flight."""
 
@@ -56,6 +59,11 @@ class ProducerEntry(NamedTuple):
     @property
     def timestamp_ms(self) -> int:
         return max(self.batches[-1].timestamp_ms, self.marked_ms) if self.batches else self.marked_ms
+
+
+def sequence_after(sequence: int, records: int) -> int:
+    """`sequence` plus `records`, modulo 2^31 as in Kafka."""
+    return (sequence + records) & SEQUENCE_MAX
 
 
 def pack(entry: ProducerEntry) -> bytes:

@@ -24,6 +24,7 @@ from raftkafka.replica.aborted import Aborted
 from raftkafka.replica.append_state import Sequences
 from raftkafka.replica.producer_entry import (
     HEAD,
+    SEQUENCE_MAX,
     WRITTEN,
     Entries,
     Written,
@@ -31,12 +32,10 @@ from raftkafka.replica.producer_entry import (
     newest_of,
     open_from_of,
     pack,
+    sequence_after,
     unpack,
     with_batch,
 )
-
-SEQUENCE_MAX: Final = (1 << 31) - 1
-"""Sequence numbers wrap to 0 after this value."""
 
 PRODUCERS_MAX: Final = 10_000
 """The most producer ids per partition. The longest-idle producer is evicted first."""
@@ -76,11 +75,6 @@ class Duplicate(NamedTuple):
     first_offset: int
     last_offset: int
     timestamp_ms: int
-
-
-def sequence_after(sequence: int, records: int) -> int:
-    """`sequence` plus `records`, modulo 2^31 as in Kafka."""
-    return (sequence + records) & SEQUENCE_MAX
 
 
 class ProducerTable(Sequences):

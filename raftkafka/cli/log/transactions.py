@@ -13,7 +13,7 @@ from typing import Any, Final
 from raftkafka.model.errors import CorruptionError, ProtocolError
 from raftkafka.model.kafka_types import FlexibleReader, Reader
 from raftkafka.record.iterate import Record
-from raftkafka.replica.producers import SEQUENCE_MAX
+from raftkafka.replica.producer_entry import SEQUENCE_MAX
 from raftkafka.storage.producers import abort_index
 from raftkafka.storage.producers import state as producer_state
 

@@ -21,8 +21,7 @@ from raftkafka.model.ids import NO_PRODUCER_ID, LeaderEpoch, ProducerId, TopicId
 from raftkafka.record.build import encode_records
 from raftkafka.record.header import HEADER_BYTES, TRANSACTIONAL, read_header, set_attributes, set_producer
 from raftkafka.record.layout import RecordFields
-from raftkafka.replica.producer_entry import BATCHES_REMEMBERED
-from raftkafka.replica.producers import sequence_after
+from raftkafka.replica.producer_entry import BATCHES_REMEMBERED, sequence_after
 
 PRODUCER_EPOCH_MAX: Final = (1 << 15) - 1
 

@@ -31,8 +31,8 @@ from raftkafka.ports.disk import Disk, File
 from raftkafka.record.header import CONTROL, HEADER_BYTES, TRANSACTIONAL, Buffer
 from raftkafka.record.markers import read_marker
 from raftkafka.replica.aborted import Aborted, AbortedTransactions
-from raftkafka.replica.producer_entry import HEAD, WRITTEN, with_batch
-from raftkafka.replica.producers import SEQUENCE_MAX, ProducerTable
+from raftkafka.replica.producer_entry import HEAD, SEQUENCE_MAX, WRITTEN, with_batch
+from raftkafka.replica.producers import ProducerTable
 from raftkafka.storage.batches import StoredBatch, shape_at
 from raftkafka.storage.producers import abort_index
 from raftkafka.storage.segment.segment import Segment, base_offsets, file_name

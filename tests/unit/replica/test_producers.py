@@ -5,7 +5,8 @@ import pytest
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.record.build import encode_values
 from raftkafka.record.header import read_header
-from raftkafka.replica.producers import PRODUCERS_MAX, SEQUENCE_MAX, UNDO_MAX, Duplicate, ProducerTable
+from raftkafka.replica.producer_entry import SEQUENCE_MAX
+from raftkafka.replica.producers import PRODUCERS_MAX, UNDO_MAX, Duplicate, ProducerTable
 
 
 def header(producer_id, epoch, sequence, count=1):

@@ -22,7 +22,7 @@ from raftkafka.record.markers import Marker, encode_marker
 from raftkafka.record.produced import check_produced
 from raftkafka.replica import append_state, producers
 from raftkafka.replica.epochs import EpochHistory
-from raftkafka.replica.producers import SEQUENCE_MAX
+from raftkafka.replica.producer_entry import SEQUENCE_MAX
 from raftkafka.storage.append.appender import Appender
 from raftkafka.storage.append.compiled_appender import CompiledAppender
 from raftkafka.storage.directory import checkpoint

@@ -10,7 +10,8 @@ from hypothesis import strategies as st
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.record.build import encode_values
 from raftkafka.record.header import iter_headers, stamp
-from raftkafka.replica.producers import SEQUENCE_MAX, ProducerTable
+from raftkafka.replica.producer_entry import SEQUENCE_MAX
+from raftkafka.replica.producers import ProducerTable
 from raftkafka.storage.producers.state import decode, encode, snapshot_offsets
 from tests.example_counts import examples
 
