@@ -28,27 +28,28 @@ def read_cached_run(disk: Disk, stretch: Stretch, *, as_region: bool) -> RunRead
     file: Any
     file, position, size, rules = stretch
     if runs.IS_COMPILED and (read := _runs.read_cached((file.descriptor, position, size, rules), not as_region)):
-        return _with_region(disk, stretch, read) if as_region else read
+        return _with_region(disk, stretch, read, time.monotonic()) if as_region else read
     chunk = file.read_cached(position, size)
     return None if chunk is None else runs.verified(chunk, rules)
 
 
-def _with_region(disk: Disk, stretch: Stretch, read: RunRead) -> RunRead:
+def _with_region(disk: Disk, stretch: Stretch, read: RunRead, verified_at: float) -> RunRead:
     """Put a region in the place of records that were verified and not kept."""
     file: Any
     (file, position, _, rules), (run, records) = stretch, read
     if records or not run[0]:
         return read
-    return run, FileRegion(disk, file, position, run[0], rules, verified_at=time.monotonic())
+    return run, FileRegion(disk, file, position, run[0], rules, verified_at=verified_at)
 
 
 class RunReading:
     """One call of `Disk.read_runs`. A worker reads what is cached, and one of `device_threads` the rest."""
 
-    __slots__ = ("_device_threads", "_disk", "_held", "_job", "_reads", "_result", "_stretches")
+    __slots__ = ("_began_at", "_device_threads", "_disk", "_held", "_job", "_reads", "_result", "_stretches")
 
     def __init__(self, disk: Disk, stretches: Sequence[Stretch], device_threads: SyncThreads) -> None:
         self._disk = disk
+        self._began_at = time.monotonic()  # a cached stretch may be verified long before a cold one
         self._stretches = stretches
         self._device_threads = device_threads
         self._held: list[Any] = []
@@ -113,7 +114,10 @@ class RunReading:
         elif failure is None:
             pairs = zip(self._stretches, self._reads, strict=True)
             self._result.set_result(
-                [_with_region(self._disk, stretch, read) if type(read) is tuple else read for stretch, read in pairs]
+                [
+                    _with_region(self._disk, stretch, read, self._began_at) if type(read) is tuple else read
+                    for stretch, read in pairs
+                ]
             )
         else:
             self._result.set_exception(failure)

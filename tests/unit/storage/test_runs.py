@@ -7,6 +7,7 @@ import os
 import random
 import struct
 import tempfile
+import time
 from contextlib import closing
 
 import pytest
@@ -16,7 +17,7 @@ from hypothesis import strategies as st
 
 from raftkafka.adapters.disk.os_disk import OsDisk
 from raftkafka.replica.epochs import EpochHistory
-from raftkafka.storage.read.runs import rules_of, sound_run_in_python
+from raftkafka.storage.read.runs import IS_COMPILED, rules_of, sound_run_in_python
 from tests.example_counts import examples
 
 _runs = pytest.importorskip("raftkafka.compiled.io._runs")
@@ -104,3 +105,13 @@ async def test_each_stretch_reports_its_own_failure(tmp_path):
 def test_malformed_rules_are_refused(rules):
     with pytest.raises(ValueError, match="malformed"):
         _runs.sound_run(b"", rules)
+
+
+@pytest.mark.skipif(not IS_COMPILED, reason="only compiled reads give regions")
+async def test_the_age_of_a_region_includes_the_wait_for_the_other_reads(tmp_path):
+    size = (tmp_path / "log").write_bytes(batch(0, 1, 5))
+    with closing(OsDisk()) as disk, closing(disk.open(str(tmp_path / "log"))) as file:
+        reading = disk.read_runs([(file, 0, size, rules_of(0, 1, 0, EPOCHS))], as_regions=True)
+        submitted_at = time.monotonic()
+        [(_, region)] = await reading
+        assert region.verified_at <= submitted_at
