@@ -17,6 +17,7 @@ from raftkafka.sockets.poller import Callback, new_poller
 
 SCRATCH_BYTES: Final = 64 << 10
 LINGER_S: Final = 30.0
+DISCARDED_MAX_BYTES: Final = 16 << 20
 
 
 class SocketGroup:
@@ -52,16 +53,27 @@ class SocketGroup:
 class AcceptedSocket:
     """One accepted socket. Its current user sets `on_abort`, to learn that the budget has closed it."""
 
-    __slots__ = ("_is_closed", "_is_lent", "group", "lingering", "on_abort", "origin", "peer", "socket")
+    __slots__ = (
+        "_discarded_bytes",
+        "_is_closed",
+        "_is_lent",
+        "group",
+        "lingering",
+        "on_abort",
+        "origin",
+        "peer",
+        "socket",
+    )
 
     def __init__(self, connection: socket.socket, peer: tuple[Any, ...], group: SocketGroup) -> None:
         self.socket = connection
         self.peer = peer
         self.group = group
-        self.origin = group, peer[0]
+        self.origin = id(group), peer[0]
         self.on_abort: Callable[[], object] | None = None
         self.lingering: asyncio.TimerHandle | None = None
         self._is_closed = self._is_lent = False
+        self._discarded_bytes = 0
         connection.setblocking(False)
         with suppress(OSError):  # on macOS this fails if the client has already reset the connection
             connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
@@ -99,12 +111,14 @@ class AcceptedSocket:
             self.close()
             return
         self.lingering = asyncio.get_running_loop().call_later(LINGER_S, self.close)
-        self.group.budget.add_provisional(self)
+        self.group.budget.add_lingering(self)
         self.watch(self._discard, None)
 
     def _discard(self) -> None:
         try:
-            if not self.socket.recv_into(self.group.scratch):
+            count = self.socket.recv_into(self.group.scratch)
+            self._discarded_bytes += count
+            if not count or self._discarded_bytes > DISCARDED_MAX_BYTES:
                 self.close()
         except BlockingIOError:
             pass

@@ -82,6 +82,8 @@ class SocketServer:
             else:
                 self._handshakes.begin(accepted, self._start)
             self._group.budget.enforce()  # last, so that a refused client displaces no other socket
+            if not self._group.budget.room:
+                return  # in the small reserve, each socket must be served before newer ones displace it
 
     def _start(self, accepted: AcceptedSocket, stream: Stream) -> None:
         if self._admits_all:

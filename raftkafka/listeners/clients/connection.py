@@ -51,9 +51,9 @@ class ServerConnection(asyncio.BufferedProtocol):
         "_complaints",
         "_context",
         "_exchange",
+        "_grace",
         "_has_ended",
         "_is_changing",
-        "_is_half_closed",
         "_is_released",
         "_job",
         "_loop",
@@ -102,7 +102,7 @@ class ServerConnection(asyncio.BufferedProtocol):
         self._admitted = False
         self._stalled = False  # reading is paused
         self._has_ended = False  # no more bytes arrive
-        self._is_half_closed = False  # all requests are dispatched too, and only responses are missing
+        self._grace: asyncio.TimerHandle | None = None  # runs from the end of the input
         self._is_released = False
         self._is_changing = False  # the job must end with `_change`
         self._muted: asyncio.TimerHandle | None = None  # reading resumes when it fires (KIP-219)
@@ -228,8 +228,8 @@ class ServerConnection(asyncio.BufferedProtocol):
         if has_requests_left:
             if not exchange.is_full():  # otherwise the end of each wait wakes the job
                 self.wake()
-            else:
-                self._set_stalled(True)
+            else:  # a little reading ahead notices a client that leaves
+                self._set_stalled(self._buffer.unread_bytes >= self._read_ahead_bytes // 4)
         elif self._stalled and not self._job.is_woken:
             self._set_stalled(False)
             self.report_held()
@@ -282,9 +282,7 @@ class ServerConnection(asyncio.BufferedProtocol):
             self._shared.budgets.clients.note_half_closed(self)
             if self._transport is None or not self._responses.slots or self._context.is_node:
                 waits.add(CLOSING)
-            elif not self._is_half_closed:
-                self._is_half_closed = True
-                self._set_timer(HALF_CLOSED_S, self._on_half_closed_timer)
+            else:
                 self._end_sessions()
         if CLOSING in waits:
             if self._transport is None and APPENDING not in waits and not self._outlet.is_lent:
@@ -297,6 +295,8 @@ class ServerConnection(asyncio.BufferedProtocol):
                 # Replication and heartbeats must not queue behind the work of clients.
                 self._turns = self._turns.reserved
                 self._job = self._turns.job()
+        elif self._grace is None:
+            self._grace = self._loop.call_later(HALF_CLOSED_S, self._on_grace_over)
 
     def _end_sessions(self) -> None:
         """A client that sends no more cannot acknowledge records, so it must not keep or get their locks."""
@@ -306,7 +306,7 @@ class ServerConnection(asyncio.BufferedProtocol):
     def _release(self) -> None:
         shared, context = self._shared, self._context
         self._is_released = True
-        for timer in (self._timer, self._muted):
+        for timer in (self._timer, self._muted, self._grace):
             if timer is not None:
                 timer.cancel()
         self._exchange.release()
@@ -314,7 +314,7 @@ class ServerConnection(asyncio.BufferedProtocol):
         self._buffer.clear()
         if context.fetch_account is not None:
             context.fetch_account.close()
-        self._timer = self._muted = context.cut = context.fetch_account = None
+        self._timer = self._muted = self._grace = context.cut = context.fetch_account = None
         self._end_sessions()
         shared.budgets.held.forget(self)
         shared.socket.remove(self)
@@ -324,7 +324,7 @@ class ServerConnection(asyncio.BufferedProtocol):
         if shared.on_closed is not None:
             shared.on_closed(context, self._complaints.last)
 
-    # Deadlines, which share one coarse timer
+    # Deadlines
 
     def _set_timer(self, delay_s: float, callback: Callable[[], None]) -> None:
         if self._timer is not None:
@@ -347,12 +347,13 @@ class ServerConnection(asyncio.BufferedProtocol):
         else:
             self._set_timer(left_s, self._on_timer)
 
-    def _on_half_closed_timer(self) -> None:
-        if (slots := self._responses.slots) and slots[0].incoming.api_key in _AWAITED:
-            self._set_timer(HALF_CLOSED_S, self._on_half_closed_timer)  # a write has a timeout of its own
-        else:
+    def _on_grace_over(self) -> None:
+        """Give up if only long polls are left. Writes, throttles and holds have deadlines of their own."""
+        slots, is_delayed = self._responses.slots, self._waits and self._buffer.unread_bytes
+        if slots and not is_delayed and not any(each.incoming.api_key in _AWAITED for each in slots):
             self.close()
-            self._on_timer()
+        else:
+            self._grace = self._loop.call_later(HALF_CLOSED_S, self._on_grace_over)
 
     # Memory
 

@@ -87,20 +87,22 @@ async def test_a_half_closed_client_gets_its_responses(serve, until, tls, visit,
     pending = Pending()
     server = await serve(lambda context, request: pending, tls=tls)
     half_close(client := await visit(server, produce(b"book") if is_write else Metadata()))
-    await until(lambda: any(each._is_half_closed for each in server._socket))
+    await until(lambda: any(each._grace for each in server._socket))
     await asyncio.sleep(0.005)
     pending.set_result(produced() if is_write else metadata("answered"))
     assert (TOPIC if is_write else b"answered") in await asyncio.to_thread(read, client)
 
 
-async def test_a_long_poll_does_not_keep_the_connection_of_a_client_that_has_left(
-    serve, until, tls, visit, monkeypatch
-):
+@pytest.mark.parametrize("count", [1, 5])
+@pytest.mark.parametrize("end", [half_close, reset])
+async def test_long_polls_do_not_keep_a_client_that_has_left(serve, until, tls, visit, end, count, monkeypatch):
     monkeypatch.setattr(connection, "HALF_CLOSED_S", 0.001)
-    pending = Pending()
-    server = await serve(lambda context, request: pending, tls=tls)
-    half_close(await visit(server, Fetch(partitions=())))
-    await until(lambda: pending.cancelled() and not server.connections)
+    polls = []
+    server = await serve(lambda context, request: polls.append(Pending()) or polls[-1], tls=tls, in_flight_max=2)
+    client = await visit(server, *[Fetch(partitions=())] * count)
+    await until(lambda: polls)
+    end(client)
+    await until(lambda: all(each.cancelled() for each in polls) and not server.connections)
 
 
 @pytest.mark.parametrize("limit", ["connections_max", "connections_per_ip_max"])
@@ -108,7 +110,7 @@ async def test_a_half_closed_connection_yields_to_a_new_one(serve, until, tls, v
     pending = Pending()
     server = await serve(lambda _, request: pending if type(request) is Produce else metadata(), tls=tls, **{limit: 1})
     half_close(await visit(server, produce(b"book")))
-    await until(lambda: any(each._is_half_closed for each in server._socket))
+    await until(lambda: any(each._grace for each in server._socket))
     assert await asyncio.to_thread(read, await visit(server, Metadata()), 1)
     await until(pending.cancelled)
 
