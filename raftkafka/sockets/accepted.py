@@ -7,7 +7,10 @@ and never while a thread has borrowed it, because the next connection may get it
 from __future__ import annotations
 
 import asyncio
+import fcntl
 import socket
+import sys
+import termios
 from collections.abc import Callable
 from contextlib import suppress
 from typing import Any, Final
@@ -97,6 +100,12 @@ class AcceptedSocket:
         self._is_lent = False
         if self._is_closed:
             self.socket.close()
+
+    def queued_bytes(self) -> int:
+        """What the kernel has taken and the peer has not acknowledged. 0 if the socket is closed or does not tell."""
+        with suppress(OSError, ValueError):
+            return int.from_bytes(fcntl.ioctl(self.socket, termios.TIOCOUTQ, bytes(4)), sys.byteorder)
+        return 0
 
     def shut_down(self, how: int) -> None:
         with suppress(OSError):  # the peer has reset the connection

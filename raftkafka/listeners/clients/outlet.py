@@ -126,6 +126,8 @@ class Outlet:
             return False  # out of threads; the transport needs none
         self.is_lent, self.backlog_bytes = True, responses.sendable_bytes
         responses.take_all()
+        if self._progress is None:
+            self._watch_progress(0)
         return True
 
     def _on_sent(self, transport: SocketTransport, unsent_bytes: int, failure: Exception | None) -> None:
@@ -151,13 +153,15 @@ class Outlet:
     def pause_writing(self) -> None:
         self.backlog_bytes = self._transport_max_bytes
         if self._progress is None:
-            self._watch_progress(self.unsent_bytes)
+            self._watch_progress(0)
 
     def _watch_progress(self, before_bytes: int) -> None:
-        """The transport resumes only when a whole write is sent. A slow client must not count as stalled until then."""
+        """A full socket takes more only after megabytes have left. A slow client must not count as stalled until then."""
         self._progress = None
         if self.backlog_bytes and self._responses.reserved:
             unsent_bytes = self.unsent_bytes
+            if isinstance(self._transport, SocketTransport):
+                unsent_bytes += self._transport.accepted.queued_bytes()
             if unsent_bytes < before_bytes:
                 self._responses.note_progress()
             self._progress = asyncio.get_running_loop().call_later(PROGRESS_EVERY_S, self._watch_progress, unsent_bytes)

@@ -18,6 +18,7 @@ from raftkafka.adapters.disk.os_disk import OsDisk
 from raftkafka.adapters.workers.sender import SENDER
 from raftkafka.adapters.workers.threads import THREADS_MAX, workers
 from raftkafka.broker.fetch.memory import FetchMemory, Reservation
+from raftkafka.listeners.clients import outlet
 from raftkafka.model.api.fetch import Fetch, FetchPartitionResponse, FetchResponse
 from raftkafka.model.errors import StorageError
 from raftkafka.model.file_region import TRUSTED_S, FileRegion
@@ -310,3 +311,27 @@ async def test_an_error_of_the_file_is_reported_with_its_path(tmp_path):
     disk.close()
     assert isinstance(failure, StorageError)
     assert str(scene.path) in str(failure)
+
+
+@pytest.mark.long
+@both_ways
+async def test_a_reader_counts_as_moving_before_its_socket_takes_more(serve, scene, until, monkeypatch, sender):
+    moves, loop = [], asyncio.get_running_loop()
+    monkeypatch.setattr(Reservation, "moved", lambda self: moves.append(self))
+    monkeypatch.setattr(outlet, "PROGRESS_EVERY_S", 0.01)
+    server = await serve(scene.dispatch, sender=sender)
+    scene.answers.append([CONTENT] * 40)
+    request = ClientSession(response_max_bytes=1).encode_request(1, "test", Fetch(partitions=()))
+    with socket.socket() as client:
+        client.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 32_000)
+        client.connect(("127.0.0.1", server.port))
+        client.sendall(b"".join([PREFACE, *request]))
+        client.setblocking(False)
+        await loop.sock_recv(client, 1)
+        while moves:  # a client that reads nothing stops moving
+            moves.clear()
+            await asyncio.sleep(0.3)
+        for _ in range(20):
+            await loop.sock_recv(client, 10_000)
+            await asyncio.sleep(0.02)
+        await until(lambda: moves)
