@@ -10,7 +10,7 @@ _PREAMBLE: Final = """\
 # Metrics
 
 Every node serves these metrics in the Prometheus text format, by default at `http://127.0.0.1:9644/metrics` (`http.listener`).
-It also serves the standard `process_*` metrics. Counters reset when the node restarts. [ops](../../ops/README.md) has alerts and dashboards.
+It also serves the standard `process_*` metrics. Counters reset when the node restarts. [Monitoring](../../ops/README.md) has alerts and dashboards.
 
 A node exports series for at most 2000 partitions, 2000 committed offsets, 2000 start offsets of share groups and 2000 mirrored topics. The
 `*_without_series` metrics count the rest. The series of a deleted topic or group disappear at the next scrape. Apart from
