@@ -6,8 +6,8 @@ import asyncio
 import resource
 import socket
 import time
-from collections.abc import Sequence
-from contextlib import ExitStack
+from collections.abc import Iterator, Sequence
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from typing import Final
 
@@ -15,7 +15,7 @@ from benchmarks.crowd import connect, tls_context
 from benchmarks.figures import Figure, at_most
 from benchmarks.load.brokers import tls_stores
 from benchmarks.load.control import Control
-from benchmarks.nodes import cluster
+from benchmarks.nodes import NodeProcess, cluster
 from benchmarks.soak.churn import PATIENCE_S
 from benchmarks.soak.leaks import REST_S
 from benchmarks.soak.visitors import API_VERSIONS, Target, produce, produce_error, response
@@ -38,6 +38,7 @@ def measure(directory: Path, count: int, *, tls: bool) -> Figure:
     with cluster(1, parent=directory, with_tls_port=True, **stores, **room) as nodes, ExitStack() as stack:
         asyncio.run(nodes[0].ready(PATIENCE_S))
         node, links = nodes[0], list[socket.socket]()
+        stack.enter_context(_explained(node, links))
         before_mb = node.resident_mb()
         while len(links) < count:
             target = Target(node.tls_port if tls else node.port, context, f"idle-{len(links)}", 0)
@@ -57,6 +58,16 @@ def measure(directory: Path, count: int, *, tls: bool) -> Figure:
     name = f"soak: {count:,} idle connections, {'TLS' if tls else 'plaintext'}"
     remarks = {"before_mb": round(before_mb), "after_mb": round(after_mb)}
     return at_most(COST_MAX_KB, name, "kB each", (after_mb - before_mb) * 1_000 / count, remarks)
+
+
+@contextmanager
+def _explained(node: NodeProcess, links: Sequence[socket.socket]) -> Iterator[None]:
+    try:
+        yield
+    except OSError as error:
+        log = (node.properties.parent / "node.log").read_text(errors="replace")
+        error.add_note(f"{len(links)} connections were open; the end of the node's log:\n{log[-3000:]}")
+        raise
 
 
 def _write(links: Sequence[socket.socket], target: Target) -> None:
