@@ -48,13 +48,12 @@ def measure(directory: Path, count: int, *, tls: bool) -> Figure:
                 control.create(target.topic, 1, {})
             until = min(count, len(links) + _PER_TOPIC)
             while more := min(_AT_ONCE, until - len(links)):
-                links += [stack.enter_context(connect(target.port, context)) for _ in range(more)]
+                links += [_greeted(stack.enter_context(connect(target.port, context))) for _ in range(more)]
                 _write(links[-more:], target)
         time.sleep(REST_S)
         after_mb = node.resident_mb()
         for link in links:  # a connection that the node has closed would cost nothing
-            link.sendall(API_VERSIONS)
-            response(link)
+            _greeted(link)
     name = f"soak: {count:,} idle connections, {'TLS' if tls else 'plaintext'}"
     remarks = {"before_mb": round(before_mb), "after_mb": round(after_mb)}
     return at_most(COST_MAX_KB, name, "kB each", (after_mb - before_mb) * 1_000 / count, remarks)
@@ -68,6 +67,13 @@ def _explained(node: NodeProcess, links: Sequence[socket.socket]) -> Iterator[No
         log = (node.properties.parent / "node.log").read_text(errors="replace")
         error.add_note(f"{len(links)} connections were open; the end of the node's log:\n{log[-3000:]}")
         raise
+
+
+def _greeted(link: socket.socket) -> socket.socket:
+    """A client's first request has a deadline, which 20 large writes can miss on a busy machine."""
+    link.sendall(API_VERSIONS)
+    response(link)
+    return link
 
 
 def _write(links: Sequence[socket.socket], target: Target) -> None:
