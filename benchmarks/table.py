@@ -31,7 +31,7 @@ def comparisons(figures: Sequence[Figure]) -> str:
 
 
 def capacities(figures: Sequence[Figure]) -> str:
-    """raftkafka's rates in the scenario `ceiling`, with a column for each variant. docs/operations/sizing.md has this table."""
+    """raftkafka's rates in the scenario `ceiling`, with a column for each variant."""
     cells = {
         (f"{each.remarks['workload']}, {each.remarks['measured_in']}", each.remarks["variant"]): each.remarks["ours"]
         for each in figures

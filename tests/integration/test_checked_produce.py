@@ -119,8 +119,9 @@ def test_the_allowance_of_the_event_loop_depends_on_the_codec(link, monkeypatch,
     slices, run_slice, topic = [], checking._run_slice, f"allowance-{codec}-{sum(sizes)}"
     monkeypatch.setattr(checking, "_run_slice", lambda *given: slices.append(1) or run_slice(*given))
     link.create(topic, {}, partitions=len(sizes))
-    link.send(produce_frame(topic, *[of(bytes(size), codec) for size in sizes]))
-    assert link.produced() == [(0, 0)] * len(sizes)
+    for offset, some in enumerate([[1] * len(sizes), sizes]):  # the shortcut does not begin a segment
+        link.send(produce_frame(topic, *[of(bytes(size), codec) for size in some]))
+        assert link.produced() == [(0, offset)] * len(sizes)
     assert bool(slices) == in_thread
 
 
