@@ -28,6 +28,10 @@ _OPTIONS: Final = (
 )
 
 
+def _library(name: str) -> str:
+    return subprocess.check_output(["gcc", f"-print-file-name={name}"], text=True).strip()
+
+
 def _environment(reports: Path) -> dict[str, str]:
     names = [f"raftkafka.compiled.{name}" for name in compiled.modules()]
     paths = [str(Path(__file__).with_name("startup")), os.environ.get("PYTHONPATH")]
@@ -36,7 +40,8 @@ def _environment(reports: Path) -> dict[str, str]:
         "SANITIZED_LOADS": str(reports / "loads"),
         "PYTHONPATH": os.pathsep.join(filter(None, paths)),
         "PYTHONMALLOC": "malloc",  # Python's own allocator would hide objects from AddressSanitizer
-        "LD_PRELOAD": subprocess.check_output(["gcc", "-print-file-name=libasan.so"], text=True).strip(),
+        # The sanitizer looks for the C++ runtime only at its start, and greenlet throws exceptions.
+        "LD_PRELOAD": " ".join([_library("libasan.so"), _library("libstdc++.so.6")]),
         "ASAN_OPTIONS": ":".join([*_OPTIONS, f"log_path={reports / 'report'}"]),
     }
 
