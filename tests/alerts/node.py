@@ -9,7 +9,7 @@ from unittest.mock import patch
 from raftkafka.broker.logs.log_dirs import LogDirs
 from raftkafka.cli.main import run
 
-_delete_old_segments = LogDirs.cleanup.delete_old_segments
+_delete_old_segments = LogDirs.delete_old_segments
 
 
 def _with_bug(self: LogDirs) -> object:
