@@ -5,14 +5,9 @@ Their twins are in `compiled/append/_rules.h`. A new condition belongs in both f
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import NO_EPOCH, LeaderEpoch, Offset
 from raftkafka.replica.append_state import AppendState
-
-if TYPE_CHECKING:
-    from raftkafka.replica.leader import LeaderState
 
 
 def check_writer(state: AppendState, epoch: LeaderEpoch, needs_isr: bool, is_client: bool) -> None:
@@ -23,16 +18,16 @@ def check_writer(state: AppendState, epoch: LeaderEpoch, needs_isr: bool, is_cli
     """
     if is_client and state.read_only is not None:
         raise ApiError(state.read_only.code, state.read_only.message)
-    leader = check_leader(state, epoch)
+    check_leader(state, epoch)
     if needs_isr and not state.can_commit:
         raise ApiError(
             ErrorCode.NOT_ENOUGH_REPLICAS,
-            f"{state} has {len(leader.isr)} in-sync replicas of the {leader.least_isr} that it needs",
+            f"{state} has {len(state.leader.isr)} in-sync replicas of the {state.leader.least_isr} that it needs",
         )
 
 
-def check_leader(state: AppendState, epoch: LeaderEpoch) -> LeaderState:
-    """The leader's state, if this replica is online and leads in the requested epoch (I2).
+def check_leader(state: AppendState, epoch: LeaderEpoch) -> None:
+    """Check that this replica is online and leads in the requested epoch (I2).
 
     Raises:
         ApiError: KAFKA_STORAGE_ERROR, NOT_LEADER_OR_FOLLOWER, or as `check_epoch`.
@@ -43,7 +38,6 @@ def check_leader(state: AppendState, epoch: LeaderEpoch) -> LeaderState:
         raise ApiError(ErrorCode.NOT_LEADER_OR_FOLLOWER)
     if epoch != NO_EPOCH:
         check_epoch(state, epoch)
-    return state.leader
 
 
 def check_epoch(state: AppendState, epoch: LeaderEpoch) -> None:

@@ -16,16 +16,13 @@ from raftkafka.compiled import load
 from raftkafka.model.errors import ApiError, CorruptionError, StorageError
 from raftkafka.model.ids import LeaderEpoch, Offset
 
-if TYPE_CHECKING:
-    from raftkafka.replica.leader import LeaderState
-
 
 class AppendState:
     """The state of one replica. `Appender` is its subclass, and `Partition` and `LeaderState` share that object."""
 
     # Who may write
-    leader: LeaderState | None
-    """None unless this replica leads."""
+    leader: Any
+    """The `LeaderState`, or None unless this replica leads. `Appender` declares the type."""
     leader_epoch: LeaderEpoch
     read_only: ApiError | None
     """The answer to a client's write, if only a coordinator or a link may write here."""

@@ -299,8 +299,10 @@ class Partition:
     # Checks
 
     def check_leader(self, current_leader_epoch: LeaderEpoch) -> LeaderState:
-        """As `append_rules.check_leader`."""
-        return append_rules.check_leader(self.appender, current_leader_epoch)
+        """The leader's state. Raises as `append_rules.check_leader`."""
+        append_rules.check_leader(self.appender, current_leader_epoch)
+        assert self.appender.leader is not None
+        return self.appender.leader
 
     def check_follower(self, current_leader_epoch: LeaderEpoch) -> None:
         """Whether this replica, which does not lead, may serve a consumer (KIP-392).

@@ -26,6 +26,7 @@ from raftkafka.record.markers import Marker, encode_marker
 from raftkafka.record.produced import check_produced
 from raftkafka.record.size_limit import check_size
 from raftkafka.replica.append_state import AppendState
+from raftkafka.replica.leader import LeaderState
 from raftkafka.replica.producers import Duplicate, ProducerTable
 from raftkafka.storage.append.appending import Appended, check_fetched, headers_of, stamp_produced
 from raftkafka.storage.batches import BATCH_BYTES_MAX, walk
@@ -56,6 +57,7 @@ class Appender(AppendState):
         "syncing_offset",
     )
 
+    leader: LeaderState | None
     segment: Segment
     producers: ProducerTable
 
