@@ -77,11 +77,16 @@ class OsDisk:
         """Open a long-lived descriptor, closing idle files if necessary."""
         self.open_files.make_room()
         try:
-            return os.open(path, flags, FILE_MODE)
+            fd = os.open(path, flags, FILE_MODE)
         except OSError as error:
             if error.errno not in NO_DESCRIPTOR or not self.open_files.give_back(SPARE):
                 raise
-        return os.open(path, flags, FILE_MODE)
+            fd = os.open(path, flags, FILE_MODE)
+        if hasattr(os, "O_NOATIME"):
+            # Otherwise the first read after each append changes the inode, and waits for the file system's journal.
+            with contextlib.suppress(OSError):  # another user owns the file
+                fcntl.fcntl(fd, fcntl.F_SETFL, flags | os.O_NOATIME)
+        return fd
 
     def open(self, path: str, *, create: bool = False) -> OsFile:
         with failures("open", path):
