@@ -103,6 +103,8 @@ class EpochHistory:
         After DeleteRecords the log may start inside a batch. That batch begins before the history and belongs to its
         first epoch.
         """
+        if self._starts and offset >= self._starts[-1]:
+            return self.latest, None
         above = bisect_right(self._starts, offset)
         epoch = self._epochs[max(above - 1, 0)] if self._epochs else NO_EPOCH
         return epoch, self._starts[above] if above < len(self._starts) else None

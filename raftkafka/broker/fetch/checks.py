@@ -57,10 +57,10 @@ class FetchChecks:
         if partition is None or wanted.topic_id not in self.store.image.topics:
             known = self.store.image.partition(row.key) is not None
             raise ApiError(ErrorCode.NOT_LEADER_OR_FOLLOWER if known else ErrorCode.UNKNOWN_TOPIC_ID)
-        if rack_id and not replica and partition.leader is None:
+        if rack_id and not replica and partition.appender.leader is None:
             # KIP-392: a follower serves a rack-aware consumer the records that it knows to be committed.
             partition.check_follower(wanted.current_leader_epoch)
-            if partition.high_watermark < wanted.fetch_offset <= partition.log.log_end_offset:
+            if partition.appender.high_watermark < wanted.fetch_offset <= partition.appender.log_end_offset:
                 raise ApiError(ErrorCode.OFFSET_NOT_AVAILABLE)
             return partition
         leader = partition.check_leader(wanted.current_leader_epoch)
@@ -79,15 +79,15 @@ class FetchChecks:
             topic_id=wanted.topic_id,
             partition=wanted.partition,
             error_code=code,
-            log_start_offset=partition.log.log_start_offset if partition is not None else wanted.log_start_offset,
+            log_start_offset=partition.appender.log_start_offset if partition is not None else wanted.log_start_offset,
             current_leader=state.leader if state is not None else NO_NODE,
             current_leader_epoch=state.leader_epoch if state is not None else wanted.current_leader_epoch,
         )
 
     def told(self, row: FetchRow, node_id: NodeId) -> None:
         """Record that the outgoing response carries `row.sent_watermark` to the follower."""
-        if self.select_replica is not None and row.partition is not None and row.partition.leader is not None:
-            follower = row.partition.leader.follower(node_id)
+        if self.select_replica is not None and row.partition is not None and row.partition.appender.leader is not None:
+            follower = row.partition.appender.leader.follower(node_id)
             if follower is not None:
                 follower.told_watermark = row.sent_watermark
 
@@ -97,7 +97,7 @@ def diverging(partition: Partition, wanted: FetchPartition) -> EpochEndOffset | 
     if wanted.last_fetched_epoch < 0:
         return None
     log = partition.log
-    epoch, end_offset = log.epochs.end_offset_for(wanted.last_fetched_epoch, log.log_end_offset)
+    epoch, end_offset = log.epochs.end_offset_for(wanted.last_fetched_epoch, log.appender.log_end_offset)
     if epoch < wanted.last_fetched_epoch or end_offset < wanted.fetch_offset:
         return EpochEndOffset(epoch=epoch, end_offset=end_offset)
     return None

@@ -59,13 +59,18 @@ class Answers:
         for response in sliced(answer.partitions):
             key: Any = response.topic_id, response.partition  # equal to a TopicIdPartition, and faster to make
             partition, wanted = partitions.get(key), rows.get(key)
-            if partition is None or wanted is None or partition.leader is not None or partition.offline is not None:
+            if (
+                partition is None
+                or wanted is None
+                or partition.appender.leader is not None
+                or partition.appender.offline is not None
+            ):
                 continue
             touched[partition.topic_partition] = None
-            if wanted.current_leader_epoch != partition.leader_epoch:
+            if wanted.current_leader_epoch != partition.appender.leader_epoch:
                 continue
             try:
-                if wanted.fetch_offset != partition.log.log_end_offset:
+                if wanted.fetch_offset != partition.appender.log_end_offset:
                     if wanted.fetch_offset == BEYOND_END:
                         self._make_room(partition, response)
                 elif response.error_code or response.diverging_epoch is not None:
@@ -89,7 +94,7 @@ class Answers:
                     followed.back_off(partition, ErrorCode.KAFKA_STORAGE_ERROR)
                     return appended
                 try:
-                    if log.log_start_offset == log.log_end_offset:
+                    if log.appender.log_start_offset == log.appender.log_end_offset:
                         _begin_with_batch(partition, piece)
                     count = log.append_as_follower(piece, now_ms=now_ms).bytes
                 except ApiError as error:
@@ -108,15 +113,15 @@ class Answers:
         if followed.refusals:
             followed.refusals.pop(partition.topic_partition, None)
         partition.set_follower_watermark(response.high_watermark)
-        if response.log_start_offset > log.log_start_offset:
+        if response.log_start_offset > log.appender.log_start_offset:
             log.cleanup.advance_log_start(response.log_start_offset)
         return appended
 
     def _is_same_after_pause(self, partition: Partition) -> bool:
         log = partition.log
-        before = partition.leader_epoch, log.log_end_offset
+        before = partition.appender.leader_epoch, log.appender.log_end_offset
         pause()
-        is_same = partition.log is log and (partition.leader_epoch, log.log_end_offset) == before
+        is_same = partition.log is log and (partition.appender.leader_epoch, log.appender.log_end_offset) == before
         return is_same and self._followed.follows(partition)
 
     def _failed(self, partition: Partition, error: CorruptionError | StorageError) -> None:
@@ -135,8 +140,8 @@ class Answers:
         if response.error_code is not ErrorCode.OFFSET_OUT_OF_RANGE:
             return
         # The leader has not compared the logs, so they may diverge above the high watermark.
-        partition.log.cleanup.advance_log_start(min(response.log_start_offset, partition.high_watermark))
-        if partition.log.log_end_offset < response.log_start_offset:
+        partition.log.cleanup.advance_log_start(min(response.log_start_offset, partition.appender.high_watermark))
+        if partition.appender.log_end_offset < response.log_start_offset:
             self._start_again(partition, response)
 
     def _correct(self, partition: Partition, response: FetchPartitionResponse) -> None:
@@ -149,22 +154,26 @@ class Answers:
 
     def _truncate(self, partition: Partition, diverging: EpochEndOffset) -> None:
         log = partition.log
-        cut = follower.truncation_offset(epochs=log.epochs, log_end_offset=log.log_end_offset, diverging=diverging)
+        cut = follower.truncation_offset(
+            epochs=log.epochs, log_end_offset=log.appender.log_end_offset, diverging=diverging
+        )
         # After a partial truncation the logs still diverge, so the leader's next response leads here again.
         cut = log.truncation.step_towards(cut, most=SEGMENTS_AT_ONCE)
         if not self._truncations.is_ready(partition, cut):
             self._followed.back_off(partition, ErrorCode.NOT_LEADER_OR_FOLLOWER)  # asks again soon, then less often
             return
-        _log.info("%s: diverges from the leader, truncating from offset %d to %d", partition, log.log_end_offset, cut)
-        if cut < partition.high_watermark:
+        _log.info(
+            "%s: diverges from the leader, truncating from offset %d to %d", partition, log.appender.log_end_offset, cut
+        )
+        if cut < partition.appender.high_watermark:
             _log.warning(
                 "%s: the leader lacks committed records, so offsets %d to %d are lost. This follows an unclean "
                 "election, a power loss without syncs, or a start from an older copy of a disk",
                 partition,
                 cut,
-                partition.high_watermark - 1,
+                partition.appender.high_watermark - 1,
             )
-        if cut < log.log_start_offset:
+        if cut < log.appender.log_start_offset:
             log.truncation.truncate_fully_and_start_at(cut)
         else:
             log.truncation.truncate_to(cut)
@@ -174,19 +183,21 @@ class Answers:
     def _start_again(self, partition: Partition, response: FetchPartitionResponse) -> None:
         log = partition.log
         start = follower.restart_offset(
-            log_start_offset=log.log_start_offset,
-            log_end_offset=log.log_end_offset,
+            log_start_offset=log.appender.log_start_offset,
+            log_end_offset=log.appender.log_end_offset,
             leader_log_start_offset=response.log_start_offset,
         )
         if start is None:
             self._followed.back_off(partition, ErrorCode.OFFSET_OUT_OF_RANGE)
             return
-        if start > log.log_end_offset and log.cleanup.discard_oldest(now_ms=self._now_ms(), most=SEGMENTS_AT_ONCE):
+        if start > log.appender.log_end_offset and log.cleanup.discard_oldest(
+            now_ms=self._now_ms(), most=SEGMENTS_AT_ONCE
+        ):
             partition.truncated()
             self._followed.refusals.pop(partition.topic_partition, None)
             self._followed.back_off(partition, ErrorCode.NOT_LEADER_OR_FOLLOWER)  # asks again soon
             return
-        end = log.log_end_offset
+        end = log.appender.log_end_offset
         log.truncation.truncate_fully_and_start_at(start)
         partition.truncated()
         _log.warning("%s: the leader no longer has offset %d, starting again at %d", partition, end, start)
@@ -206,6 +217,6 @@ def _pieces(records: bytes | memoryview) -> Iterator[bytes | memoryview]:
 def _begin_with_batch(partition: Partition, records: bytes | memoryview) -> None:
     """Let an empty log begin where the first batch does: the leader's log start may lie within it (DeleteRecords, KAFKA-6975)."""
     log, first = partition.log, next(walk(records), None)
-    if first is not None and first.base_offset < log.log_end_offset <= first.last_offset:
+    if first is not None and first.base_offset < log.appender.log_end_offset <= first.last_offset:
         log.truncation.truncate_fully_and_start_at(Offset(first.base_offset))
         partition.truncated()

@@ -93,7 +93,7 @@ class Followed:
     def follows(self, partition: Partition) -> bool:
         """False if the partition was removed, or has moved to another leader, since the request."""
         is_listed = self.partitions.get(partition.topic_partition) is partition
-        return is_listed and partition.leader is None and partition.offline is None
+        return is_listed and partition.appender.leader is None and partition.appender.offline is None
 
     def is_moving_in(self, partition: Partition) -> bool:
         """Whether a reassignment adds this replica, and no write waits for it yet."""
@@ -127,7 +127,7 @@ class Followed:
     def _examine(self, key: TopicIdPartition, now: float) -> bool:
         """List the partition in the next request if it has changed. Returns True if it has unsynced records."""
         session, partition = self.session, self.partitions.get(key)
-        if partition is None or partition.offline is not None or key in self.pausing:
+        if partition is None or partition.appender.offline is not None or key in self.pausing:
             session.forget(key)
             return False
         if partition.lacks_space:
@@ -140,7 +140,7 @@ class Followed:
             session.forget(key)
             return False
         # Without a session, the leader would answer each fetch at once with the log start that is not saved yet.
-        awaits_save = session.refused and self._durable_start(partition) < partition.log.log_start_offset
+        awaits_save = session.refused and self._durable_start(partition) < partition.appender.log_start_offset
         if awaits_save or (self.is_moving_in(partition) and partition.space.holds_up_copies()):
             self.pausing.begin(key, until=now + LOOK_S)
             session.forget(key)
@@ -148,29 +148,29 @@ class Followed:
         log, row = partition.log, session.rows.get(key)
         if (
             row is None
-            or row.fetch_offset != log.log_end_offset
-            or row.flushed_offset != log.flushed_offset
-            or row.log_start_offset != log.log_start_offset
-            or row.current_leader_epoch != partition.leader_epoch
+            or row.fetch_offset != log.appender.log_end_offset
+            or row.flushed_offset != log.appender.flushed_offset
+            or row.log_start_offset != log.appender.log_start_offset
+            or row.current_leader_epoch != partition.appender.leader_epoch
             or row.last_fetched_epoch != log.epochs.latest
         ):
             changed = self._position(partition)
             # A new log start counts only once it is saved.
-            if changed.log_start_offset == log.log_start_offset or changed != row:
+            if changed.log_start_offset == log.appender.log_start_offset or changed != row:
                 session.ask(key, changed)
                 self.rows.append(changed)
-        return self.reports_syncs and log.flushed_offset < log.log_end_offset
+        return self.reports_syncs and log.appender.flushed_offset < log.appender.log_end_offset
 
     def _position(self, partition: Partition) -> FetchPartition:
         log, (topic_id, index) = partition.log, partition.topic_partition
         return FetchPartition(
             topic_id=topic_id,
             partition=index,
-            current_leader_epoch=partition.leader_epoch,
-            fetch_offset=log.log_end_offset,
+            current_leader_epoch=partition.appender.leader_epoch,
+            fetch_offset=log.appender.log_end_offset,
             last_fetched_epoch=log.epochs.latest,
             log_start_offset=self._durable_start(partition),
-            flushed_offset=log.flushed_offset,
+            flushed_offset=log.appender.flushed_offset,
             max_bytes=self._settings.fetch_max_bytes,
         )
 

@@ -22,17 +22,17 @@ def note_progress(replicas: ReplicaTable, session: FetchSession, request: Fetch)
         row = rows.get((wanted.topic_id, wanted.partition))
         if row is not None and (partition := replicas.get(row.key)) is not None:
             _note(row, partition, request)
-            keeps_up = keeps_up and wanted.fetch_offset >= partition.high_watermark
+            keeps_up = keeps_up and wanted.fetch_offset >= partition.appender.high_watermark
     return keeps_up
 
 
 def note_idle(row: FetchRow, partition: Partition, request: Fetch) -> None:
     """Treat an unlisted partition as requested again: the follower is alive and at the same offset."""
-    leader = partition.leader
+    leader = partition.appender.leader
     follower = None if leader is None else leader.follower(request.replica_id)
     if follower is None:
         return
-    if follower.fetch_offset >= 0 and row.noted_epoch == partition.leader_epoch:
+    if follower.fetch_offset >= 0 and row.noted_epoch == partition.appender.leader_epoch:
         partition.on_replica_waits(request.replica_id, broker_epoch=request.replica_epoch)
     else:
         # The follower may have learned of its replica before this node did. Its fetch offset was then not recorded, and
@@ -41,22 +41,22 @@ def note_idle(row: FetchRow, partition: Partition, request: Fetch) -> None:
 
 
 def _note(row: FetchRow, partition: Partition, request: Fetch) -> None:
-    wanted, leader = row.asked, partition.leader
+    wanted, leader = row.asked, partition.appender.leader
     if (
         leader is None
-        or partition.offline is not None
-        or wanted.current_leader_epoch != partition.leader_epoch
+        or partition.appender.offline is not None
+        or wanted.current_leader_epoch != partition.appender.leader_epoch
         or request.replica_id not in leader.replicas
     ):
         return
-    if wanted.fetch_offset > partition.log.log_end_offset:
+    if wanted.fetch_offset > partition.appender.log_end_offset:
         if wanted.fetch_offset == BEYOND_END:
             partition.follower_starts.report(request.replica_id, wanted.log_start_offset)
         return
     # Only this node has written the records of its own epoch, so a log that ends in it does not diverge.
-    if wanted.last_fetched_epoch != partition.leader_epoch and diverging(partition, wanted) is not None:
+    if wanted.last_fetched_epoch != partition.appender.leader_epoch and diverging(partition, wanted) is not None:
         return
-    row.noted_epoch = partition.leader_epoch
+    row.noted_epoch = partition.appender.leader_epoch
     partition.on_replica_fetch(
         request.replica_id,
         fetch_offset=wanted.fetch_offset,

@@ -245,6 +245,8 @@ class ProducerState:
 
     def begin_sync(self) -> list[File]:
         """The snapshots that no sync has covered, to be synced with the log's files."""
+        if not self._unsynced:
+            return []
         self.close()
         # If no descriptor is free, the snapshots wait for the next sync. Records have priority.
         with suppress(NoDescriptorError):
@@ -254,6 +256,8 @@ class ProducerState:
 
     def end_sync(self, files: Sequence[File]) -> None:
         """`files` were synced; a snapshot written or removed meanwhile is not among them."""
+        if not self._syncing:
+            return
         for offset, file in list(self._syncing.items()):
             if file in files:
                 file.close()

@@ -7,10 +7,10 @@ batch at or above the end offset is returned. A plan is void once its log was tr
 from __future__ import annotations
 
 from collections.abc import Sequence
+from dataclasses import dataclass
 from typing import Any, Final
 
 from raftkafka.model.errors import CorruptionError, StorageError
-from raftkafka.model.frozen import frozen, mutable
 from raftkafka.model.ids import Offset
 from raftkafka.ports.disk import Disk, RunRead
 from raftkafka.record.header import HEADER_BYTES
@@ -24,7 +24,8 @@ Place = tuple[Segment, int, int]
 """A segment, the position of a batch in it, and the offset at which that batch begins unless it follows a gap."""
 
 
-@frozen
+# Every row of a fetch makes this and a `PlannedRead`. Keywords would triple the time of their constructors.
+@dataclass(slots=True)
 class ReadResult:
     """Zero or more consecutive whole batches. A sequential reader continues at `next_offset`."""
 
@@ -62,7 +63,7 @@ class Hints:
         return CorruptionError(f"{segment.path} is damaged at position {position}")
 
 
-@mutable
+@dataclass(slots=True)
 class PlannedRead:
     """The batches of one segment from `offset` on, not yet read. Callers set only `max_bytes`."""
 
@@ -124,9 +125,7 @@ class PlannedRead:
             return self._nothing(following)
         segment, stop = self.segment, self.position + size
         self.hints.remember(next_offset, (segment, stop, next_offset))
-        return ReadResult(
-            records=records, first_offset=first_offset, next_offset=next_offset, ends_segment=stop >= segment.size
-        )
+        return ReadResult(records, first_offset, next_offset, stop >= segment.size)
 
     def _nothing(self, unfit_bytes: int) -> ReadResult:
         return ReadResult(records=b"", first_offset=self.offset, next_offset=self.offset, unfit_bytes=unfit_bytes)

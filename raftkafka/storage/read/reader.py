@@ -60,7 +60,7 @@ class LogReader:
         self._hints.changes += 1
 
     def plan(self, offset: int, end: int) -> PlannedRead | None:
-        """As `Log.plan_read`; None when the page cache (or the indexes in memory) cannot answer."""
+        """As `LogReads.plan_read`; None when the page cache (or the indexes in memory) cannot answer."""
         place = self._hints.places.get(offset) if offset < end else self._end_of_log(offset)
         if place is None and (place := self._search_cached(offset)) is None:
             return None
@@ -98,16 +98,9 @@ class LogReader:
         stop = segment.size
         if end < segment.next_offset and stop - position > SEARCH_BYTES:
             stop = self._position_of(end, segment, position)
-        return PlannedRead(
-            hints=self._hints,
-            changes=self._hints.changes,
-            offset=offset,
-            segment=segment,
-            position=position,
-            rules=rules_of(base_offset, end, segment.next_offset if segments.sparse else 0, self._epochs),
-            available_bytes=stop - position,
-            reaches_end=end <= segment.next_offset,
-        )
+        rules = rules_of(base_offset, end, segment.next_offset if segments.sparse else 0, self._epochs)
+        hints, reaches_end = self._hints, end <= segment.next_offset
+        return PlannedRead(hints, hints.changes, offset, segment, position, rules, stop - position, reaches_end)
 
     def _position_of(self, end: int, segment: Segment, start: int) -> int:
         """Where the batches below `end` stop. In doubt, the size of the segment: the read itself also stops at `end`."""

@@ -187,18 +187,26 @@ class Segments:
         """The files with unsynced bytes, oldest segment first."""
         if self.active.is_dirty:
             self._list_active()
-        return [file for segment in self._dirty for file in segment.begin_sync()]
+        files = []
+        for segment in self._dirty:
+            files += segment.begin_sync()
+        return files
 
     def end_sync(self, files: Sequence[File]) -> None:
         """`files` were synced; what was written or cut since `begin_sync` stays dirty."""
+        dirty = []
         for segment in self._dirty:
-            if segment.file in files:
+            if is_synced := segment.file in files:
                 segment.end_sync()
-                held = segment is self.active or (segment in self._loaded and segment in self._open_segments)
-                if not segment.is_dirty and not held:
-                    # Unloading was deferred until the segment was synced.
-                    segment.unload()
-        self._dirty = [segment for segment in self._dirty if segment.is_dirty]
+            if segment.is_dirty:
+                dirty.append(segment)
+            elif (
+                is_synced
+                and segment is not self.active
+                and not (segment in self._loaded and segment in self._open_segments)
+            ):
+                segment.unload()  # that was deferred until the segment was synced
+        self._dirty = dirty
 
     # Truncation
 
