@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import struct
 from collections import deque
+from collections.abc import Callable
 from typing import Any, Final, NamedTuple
 
 from raftkafka.model import cbor
@@ -38,7 +39,14 @@ ERROR_MESSAGE_MAX_CHARS: Final = 1_024
 
 _HEAD: Final = struct.Struct(">II")
 _UINT32_MAX: Final = (1 << 32) - 1
+_START: Final = struct.Struct(">4sI")
+_END: Final = struct.Struct(">BI")
+_FIXED_MIN: Final = _START.size + _END.size
+SEEN_MAX: Final = 256
+SEEN_BYTES_MAX: Final = 512
+"""The maximum number and size of the headers that a connection caches."""
 _NO_RECORDS: Final = memoryview(b"")
+_Seen = tuple[bytes, str, int, Api, Request, Callable[[Any, memoryview], Request]]
 _STRANGERS: Final = (
     (b"\x00", "a Kafka client"),
     (b"\x16\x03", "a TLS client"),
@@ -146,6 +154,7 @@ class ServerSession:
         self.bare_tokens = False
         """Only in Kafka's protocol, see `wire.kafka.session.KafkaSession`."""
         self._opened = False
+        self._seen: dict[bytes, _Seen] = {}
 
     @property
     def opened(self) -> bool:
@@ -162,6 +171,16 @@ class ServerSession:
             ProtocolError: the start of `view` violates the protocol; close the connection.
         """
         consumed, needed, size = 0, 0, len(view)
+        if limit == 1 and self._opened and size >= 8:
+            # Fast path for nearly all small requests: exactly one frame with a known header.
+            length, header_bytes = _HEAD.unpack_from(view)
+            records_at = 8 + header_bytes
+            consumed = 4 + length
+            if records_at <= consumed <= size and length <= self.request_max_bytes and header_bytes <= SEEN_BYTES_MAX:
+                repeated = self._repeated(view[8:records_at], view[records_at:consumed])
+                if repeated is not None:
+                    return Received([repeated], consumed, 0)
+            consumed = 0
         requests: list[Incoming] = []
         if not self._opened:
             if not _check_preface(view):
@@ -188,13 +207,50 @@ class ServerSession:
                     break
                 records_at = consumed + 8 + header_bytes
                 header, records = view[consumed + 8 : records_at], view[records_at:end]
-                requests.append(_request(header, records, self.rows_max))
+                requests.append(self._repeated(header, records) or self._decoded(header, records))
             except ProtocolError:
                 if consumed:
                     break
                 raise
             consumed = end
         return Received(requests, consumed, needed)
+
+    def _repeated(self, header: memoryview, records: memoryview) -> Incoming | None:
+        """Decode a request whose header matches a cached one except for correlation id and byte count; otherwise None."""
+        if not _FIXED_MIN <= len(header) <= SEEN_BYTES_MAX:
+            return None
+        whole = bytes(header)
+        seen = self._seen.get(whole[_START.size : -_END.size])
+        if seen is None:
+            return None
+        began, client_id, key, api, before, repeat = seen
+        (start, correlation_id), (kind, count) = (
+            _START.unpack_from(whole),
+            _END.unpack_from(whole, len(whole) - _END.size),
+        )
+        if start != began or kind != 0x1A or count != len(records):
+            return None
+        return Incoming(correlation_id, key, api.max_version, client_id, repeat(before, records), None, api)
+
+    def _decoded(self, header: memoryview, records: memoryview) -> Incoming:
+        incoming = _request(header, records, self.rows_max)
+        api, request = incoming.api, incoming.request
+        if request is None or api is None or api.repeat_request is None or api.pack_request is None:
+            return incoming
+        packed = api.pack_request(incoming.correlation_id, incoming.client_id, request)
+        # Cache only headers in our own encoding, where the variable fields have known positions.
+        if packed is not None and packed[0][8:] == header and len(header) <= SEEN_BYTES_MAX:
+            if len(self._seen) >= SEEN_MAX:
+                self._seen.clear()
+            self._seen[bytes(header[_START.size : -_END.size])] = (
+                bytes(header[:4]),
+                incoming.client_id,
+                incoming.api_key,
+                api,
+                api.repeat_request(request, _NO_RECORDS),
+                api.repeat_request,
+            )
+        return incoming
 
     def must_close(self, incoming: Incoming, error: ErrorCode) -> bool:
         """Native producers with acks=0 get no notice of errors."""

@@ -21,8 +21,8 @@ Buffer = bytes | bytearray | memoryview
 class Api:
     """The codec of one API. Its fast paths handle the most common form of a message, and return None for other forms.
 
-    `pack_request` takes the correlation id, client id and request.
-    `unpack_response` takes the header, records and expected correlation id.
+    `pack_request` takes the correlation id, client id and request. `repeat_request` takes an earlier request and the
+    records of a new one with the same header. `unpack_response` takes the header, records and expected correlation id.
     `unpack_request` takes the header of a request without records, and returns its correlation id and client id too.
     """
 
@@ -33,6 +33,7 @@ class Api:
     min_version: int = 0
     max_version: int = 0
     pack_request: Callable[[int, str, Any], list[Buffer] | None] | None = None
+    repeat_request: Callable[[Any, memoryview], Request] | None = None
     unpack_request: Callable[[memoryview], tuple[int, str, Request] | None] | None = None
     pack_response: Callable[[int, Any], list[Buffer] | None] | None = None
     unpack_response: Callable[[memoryview, memoryview, int], Response | None] | None = None

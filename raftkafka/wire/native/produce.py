@@ -23,7 +23,7 @@ _NONE: Final = ErrorCode.NONE
 _MESSAGE: Final = nullable(STRING)
 _RESPONSE: Final = Shape(ProduceResponse)
 
-# For one partition, `struct` writes the request, and writes and reads the response: fixed-width integers are valid
+# Requests and responses for one partition are written and read by one `struct` call: fixed-width integers are valid
 # CBOR. The frame of a successful response:
 _HEADER: Final = struct.Struct(">2sI4s16sBIsBQsBQ4s")
 _ONE: Final = struct.Struct(">II" + _HEADER.format[1:])
@@ -66,6 +66,19 @@ def _target(  # noqa: PLR0917 - positional, as the cache wants it
     """The bytes between the correlation id and byte count; the count itself, encoded as 0, is cut off."""
     body = [int(acks), timeout_ms, [[bytes(topic_id), int(partition), int(leader_epoch), 0]]]
     return cbor.encode(client_id) + cbor.encode(body)[:-1]
+
+
+def repeat_produce(before: Produce, records: memoryview) -> Produce:
+    one = before.partitions[0]
+    return Produce(
+        acks=before.acks,
+        timeout_ms=before.timeout_ms,
+        partitions=(
+            ProducePartition(
+                topic_id=one.topic_id, partition=one.partition, leader_epoch=one.leader_epoch, records=records
+            ),
+        ),
+    )
 
 
 def decode_produce(body: object, records: memoryview) -> Produce:
@@ -222,6 +235,7 @@ API: Final = Api(
     encode_request=encode_produce,
     decode_response=decode_produce_response,
     pack_request=pack_produce,
+    repeat_request=repeat_produce,
     pack_response=pack_produce_response,
     unpack_response=unpack_produce_response,
 )

@@ -21,7 +21,7 @@ from raftkafka.model.api.produce import Produce, ProducePartition, ProducePartit
 from raftkafka.model.errors import ApiError, ErrorCode, ProtocolError
 from raftkafka.model.ids import LeaderEpoch, NodeId, Offset, PartitionIndex, TopicId
 from raftkafka.wire.native.versions import API_VERSIONS_RESPONSE
-from raftkafka.wire.session import PREFACE, ROWS_MAX, ClientSession, ServerSession, _frame
+from raftkafka.wire.session import PREFACE, ROWS_MAX, SEEN_MAX, ClientSession, ServerSession, _frame
 from tests.example_counts import examples
 
 TOPIC = TopicId(bytes(range(16)))
@@ -126,7 +126,7 @@ def test_a_produce_like_one_before_is_read_like_the_first():
         assert (incoming.correlation_id, incoming.client_id, incoming.request) == (number, "c", request)
 
 
-def test_a_wrong_byte_count_is_refused_also_after_a_right_one():
+def test_a_header_seen_before_vouches_for_no_other_byte_count():
     ours, theirs = client(), opened()
     head, records = ours.encode_request(1, "c", produce(b"records"))
     theirs.receive(view(head + bytes(records)))
@@ -134,6 +134,13 @@ def test_a_wrong_byte_count_is_refused_also_after_a_right_one():
     lying[len(head) - 1] += 1
     with pytest.raises(ProtocolError):
         theirs.receive(lying)
+
+
+def test_what_a_connection_remembers_is_bounded():
+    ours, theirs = client(), opened()
+    for epoch in range(SEEN_MAX + 2):
+        theirs.receive(view(b"".join(ours.encode_request(1, "c", produce(b"records", timeout_ms=epoch)))))
+    assert len(theirs._seen) == 2
 
 
 def test_records_are_writable_views_of_what_was_received():
