@@ -16,7 +16,7 @@ enum { SERVED_FROM = 3, START_FROM = 5, ZSTD_FROM = 7, MESSAGES_FROM = 8, FLEXIB
 enum { UUID_BYTES = 16, ATTRIBUTES_AT = 22, ZSTD = 4 };
 enum { COUNT_BYTES_MAX = 5, HEAD_BYTES_MAX = 9 + COUNT_BYTES_MAX, ROW_BYTES_MAX = 36, TAIL_BYTES_MAX = 5 };
 /* The shortcut cannot pause. Within these limits, a frame takes it a few milliseconds. */
-enum { PLAIN_ELEMENTS_MAX = 1024, PLAIN_BYTES_MAX = 4 << 20 };
+enum { PLAIN_ELEMENTS_MAX = 512, PLAIN_BYTES_MAX = 4 << 20 };
 
 typedef struct {
     const uint8_t *at, *end;
