@@ -68,8 +68,8 @@ def both_brokers(directory: Path, *, tls: bool = False) -> Iterator[tuple[Broker
 
 
 def _broker(brokers: Brokers) -> Broker:
-    client = {"security.protocol": "SSL", "ssl.ca.location": str(brokers.authority)} if brokers.authority else {}
-    return Broker(f"127.0.0.1:{brokers.ports[0]}", brokers.pids[0], client)
+    client = brokers.client_settings()
+    return Broker(client.pop("bootstrap.servers"), brokers.pids[0], client)
 
 
 def compare(

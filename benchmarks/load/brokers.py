@@ -10,6 +10,7 @@ from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from typing import Final, NamedTuple
 
+from benchmarks.load import rights
 from benchmarks.load.workloads import Variant
 from benchmarks.nodes import all_ready, cluster, free_ports
 from benchmarks.processes import cpu_s, resident_mb
@@ -24,18 +25,39 @@ _PATIENT: Final = {
     "replica.lag.time.max.ms": "120000",
 }
 """Several JVMs starve each other while they compile. A leader that moved then would fail the run."""
+_KAFKAS_RIGHTS: Final = rights.SETTINGS | {
+    "listener.name.sasl_ssl.scram-sha-512.sasl.jaas.config": "org.apache.kafka.common.security.scram.ScramLoginModule required;"
+}
 _IDLE_CORES: Final = 0.25
 _IDLE_STEP_S: Final = 0.1
 _IDLE_STEPS_MAX: Final = 30
 
 
 class Brokers(NamedTuple):
-    """A running cluster as one variant sees it. `authority` is the certificate to trust if the ports use TLS."""
+    """A running cluster as one variant sees it. `authority` is the certificate to trust if the ports use TLS.
+
+    `ports` need no login. If there is a `login`, the measured clients use its ports instead.
+    """
 
     ports: Sequence[int]
     pids: Sequence[int]
     authority: Path | None
     topic_configs: Mapping[str, str]
+    login: rights.Login | None = None
+
+    @property
+    def client_ports(self) -> Sequence[int]:
+        return self.login.ports if self.login else self.ports
+
+    def client_settings(self) -> dict[str, str]:
+        """The settings with which librdkafka connects."""
+        settings = {"bootstrap.servers": ",".join(f"127.0.0.1:{port}" for port in self.client_ports)}
+        if self.authority:
+            settings |= {"security.protocol": "SSL", "ssl.ca.location": str(self.authority)}
+        if self.login:
+            settings |= {"security.protocol": "SASL_SSL", "sasl.mechanism": "SCRAM-SHA-512"}
+            settings |= {"sasl.username": rights.USER, "sasl.password": self.login.password}
+        return settings
 
     def resident_mb(self) -> float:
         return sum(map(resident_mb, self.pids))
@@ -56,11 +78,12 @@ class KafkaCluster(NamedTuple):
     tls_ports: Sequence[int]
     pids: Sequence[int]
     authority: Path
+    login: rights.Login | None
 
     def for_variant(self, variant: Variant) -> Brokers:
         configs = _topic_configs(variant) | ({"flush.messages": "1"} if variant.syncs else {})
         if variant.tls:
-            return Brokers(self.tls_ports, self.pids, self.authority, configs)
+            return Brokers(self.tls_ports, self.pids, self.authority, configs, self.login if variant.logins else None)
         return Brokers(self.plain_ports, self.pids, None, configs)
 
 
@@ -70,34 +93,46 @@ def raftkafka(
 ) -> Iterator[Brokers]:
     """The variant that syncs has the default flush policy. The others leave syncing to the kernel, as Kafka does."""
     authority, stores = tls_stores(directory) if variant.tls else (None, {})
-    chosen = {**stores, **({} if variant.syncs else {"log.flush.policy": "os"}), **settings}
-    protocol = "SSL" if variant.tls else "PLAINTEXT"
-    with cluster(variant.replicas, parent=directory, protocol=protocol, program=program, **chosen) as nodes:
+    policy = {} if variant.syncs else {"log.flush.policy": "os"}
+    chosen = {**stores, **policy, **(rights.SETTINGS if variant.logins else {}), **settings}
+    protocol = "SASL_SSL" if variant.logins else "SSL" if variant.tls else "PLAINTEXT"
+    with cluster(
+        variant.replicas, parent=directory, protocol=protocol, program=program, with_tls_port=variant.logins, **chosen
+    ) as nodes:
         asyncio.run(all_ready(nodes))
-        yield Brokers([node.port for node in nodes], [node.pid for node in nodes], authority, _topic_configs(variant))
+        ports, login = [node.port for node in nodes], None
+        if variant.logins:
+            assert authority is not None
+            tls_ports = [node.tls_port for node in nodes]
+            ports, login = tls_ports, rights.admit_user(tls_ports, authority, login_ports=ports)
+        yield Brokers(ports, [node.pid for node in nodes], authority, _topic_configs(variant), login)
 
 
 @contextmanager
-def apache_kafka(count: int, directory: Path, settings: Mapping[str, str]) -> Iterator[KafkaCluster]:
-    """Every node is a broker and a controller, like a node of raftkafka."""
+def apache_kafka(
+    count: int, directory: Path, settings: Mapping[str, str], *, logins: bool = False
+) -> Iterator[KafkaCluster]:
+    """Every node is a broker and a controller, like a node of raftkafka. `logins` turns the authorizer on."""
     if MISSING is not None:
         raise SystemExit(f"a comparison with Apache Kafka {MISSING}")
-    ports = free_ports(3 * count)
-    plain, tls, controllers = ports[::3], ports[1::3], ports[2::3]
+    ports = free_ports(4 * count)
+    plain, tls, sasl, controllers = (ports[at::4] for at in range(4))
     authority, stores = tls_stores(directory)
     shared = {
         **stores,
         **_DELETES_AT_ONCE,
         **(_PATIENT if count > 1 else {}),
+        **(_KAFKAS_RIGHTS if logins else {}),
         "ssl.keystore.type": "PEM",
         "ssl.truststore.type": "PEM",
-        "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,SSL:SSL,CONTROLLER:PLAINTEXT",
+        "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_SSL:SASL_SSL,CONTROLLER:PLAINTEXT",
         "controller.quorum.voters": ",".join(f"{at + 1}@127.0.0.1:{port}" for at, port in enumerate(controllers)),
     }
     with tempfile.TemporaryDirectory(dir=directory) as home, ExitStack() as running:
         nodes, processes = [], []
         for at in range(count):
             named = {"PLAINTEXT": plain[at], "SSL": tls[at], "CONTROLLER": controllers[at]}
+            named |= {"SASL_SSL": sasl[at]} if logins else {}
             listeners = ",".join(f"{name}://127.0.0.1:{port}" for name, port in named.items())
             own = {**shared, "node.id": str(at + 1), "listeners": listeners, **settings}
             nodes.append(ApacheKafka(Path(home, str(at + 1)), more=own))
@@ -106,9 +141,11 @@ def apache_kafka(count: int, directory: Path, settings: Mapping[str, str]) -> It
             running.callback(process.wait)
             running.callback(process.kill)
             processes.append(process)
-        for node, process, port in zip(nodes, processes, plain, strict=True):
-            node.wait_until_open(process, port)
-        yield KafkaCluster(plain, tls, [process.pid for process in processes], authority)
+        for node, process, plain_port, tls_port in zip(nodes, processes, plain, tls, strict=True):
+            node.wait_until_open(process, plain_port)
+            node.wait_until_open(process, tls_port)
+        login = rights.admit_user(tls, authority, login_ports=sasl) if logins else None
+        yield KafkaCluster(plain, tls, [process.pid for process in processes], authority, login)
 
 
 def _topic_configs(variant: Variant) -> dict[str, str]:

@@ -1,7 +1,8 @@
-"""The requests around a run: topics, their leaders and end offsets, and producer ids. They work on both brokers."""
+"""The requests around a run: topics, their leaders and end offsets, producer ids and users. They work on both brokers."""
 
 from __future__ import annotations
 
+import secrets
 import socket
 import ssl
 import time
@@ -13,8 +14,13 @@ from struct import iter_unpack, pack, unpack, unpack_from
 from typing import Final, TypeVar
 
 from benchmarks.load.script import PARTITION_FETCH_BYTES, Leaders, frame, text
+from raftkafka.model.rights import ITERATIONS_MIN, ScramMechanism
+from raftkafka.security.scram import salted_password
 
 TIMEOUT_S: Final = 120
+_PREFIXED: Final = 4
+_ALLOW: Final = 3
+_NO_TAGS: Final = b"\0"
 _T = TypeVar("_T")
 
 
@@ -81,9 +87,25 @@ class Control(ExitStack):
 
         return _retry(ask)
 
+    def set_password(self, user: str, password: str) -> None:
+        """Give the user a credential for SCRAM-SHA-512."""
+        mechanism, name, salt = ScramMechanism.SHA_512, _compact(user.encode()), secrets.token_bytes(16)
+        salted = salted_password(mechanism, password, salt, ITERATIONS_MIN)
+        row = name + pack(">bi", mechanism, ITERATIONS_MIN) + _compact(salt) + _compact(salted) + _NO_TAGS
+        body = _NO_TAGS + bytes([1, 2]) + row + _NO_TAGS  # no deletion and one upsertion
+        _retry(lambda: self._change("AlterUserScramCredentials", 51, 0, body, error_at=6 + len(name)))
+
+    def allow(self, user: str, operation: int, resource_type: int, prefix: str) -> None:
+        """Create an ACL for all resources whose names have the prefix. The numbers are those of Kafka's protocol."""
+        pattern = pack(">b", resource_type) + text(prefix) + pack(">b", _PREFIXED)
+        body = pack(">i", 1) + pattern + text(f"User:{user}") + text("*") + pack(">bb", operation, _ALLOW)
+        _retry(lambda: self._change("CreateAcls", 30, 1, body, error_at=8))
+
     def _change_topic(self, api_key: int, version: int, topic: str, body: bytes) -> None:
-        response = self._ask(self._ports[0], api_key, version, body)
-        _check(f"The change of topic {topic}", *unpack_from(">h", response, 8 + len(text(topic))))
+        self._change(f"The change of topic {topic}", api_key, version, body, error_at=8 + len(text(topic)))
+
+    def _change(self, what: str, api_key: int, version: int, body: bytes, *, error_at: int) -> None:
+        _check(what, *unpack_from(">h", self._ask(self._ports[0], api_key, version, body), error_at))
 
     def _ask(self, port: int, api_key: int, version: int, body: bytes) -> bytes:
         if port not in self._links:
@@ -93,8 +115,14 @@ class Control(ExitStack):
             self._links[port] = self.enter_context(link), self.enter_context(link.makefile("rb"))
         link, reader = self._links[port]
         link.sendall(frame(api_key, version, body))
-        (size,) = unpack(">i", reader.read(4))
-        return reader.read(size)[4:]
+        if not (size := reader.read(4)):
+            raise ConnectionError(f"the broker on port {port} has closed the connection")
+        return reader.read(*unpack(">i", size))[4:]
+
+
+def _compact(value: bytes) -> bytes:
+    """A field of a flexible version, of at most 126 bytes."""
+    return pack(">b", len(value) + 1) + value
 
 
 def _check(what: str, error: int) -> None:

@@ -2,26 +2,23 @@
 
 from __future__ import annotations
 
-import os
 import subprocess
 import time
 from collections.abc import Sequence
 from contextlib import suppress
 from functools import cache
-from hashlib import sha256
 from operator import sub
 from pathlib import Path
 from typing import Final, NamedTuple
 
-from benchmarks.load import script
+from benchmarks.compiling import compiled
+from benchmarks.load import rights, script
 from benchmarks.load.brokers import Brokers
 from benchmarks.load.control import Control
 from benchmarks.load.workloads import Shape
 from benchmarks.processes import compiler_s, compilers_first, cpu_s, stolen_s
 from benchmarks.warming import TIME_MAX_S, WarmUp, warm
 
-_SOURCES: Final = Path(__file__).parent
-_PROGRAMS: Final = _SOURCES.parents[1] / "build" / "load"
 KEPT_BYTES_MAX: Final = 128 << 20
 """A larger topic is deleted after each round, before the kernel writes it to disk during another broker's turn."""
 
@@ -87,10 +84,10 @@ class Load:
 
     def produce(self, seconds: float, bytes_max: int = script.PRODUCED_BYTES_MAX) -> Sample:
         if not self._topic:
-            self.create_topic(f"load-{time.monotonic_ns() // 1_000_000}")
+            self.create_topic(f"{rights.PREFIX}{time.monotonic_ns() // 1_000_000}")
         steps = script.to_produce(
             self._topic,
-            self._leaders,
+            self._targets(),
             self._shape,
             codec=self._codec,
             seconds=seconds,
@@ -105,7 +102,7 @@ class Load:
         return sample
 
     def fetch(self, seconds: float) -> Sample:
-        return self._run("fetch", script.to_fetch(self._topic, self._leaders, self._shape, seconds=seconds))[0]
+        return self._run("fetch", script.to_fetch(self._topic, self._targets(), self._shape, seconds=seconds))[0]
 
     def delete_topic(self) -> None:
         if self._topic:
@@ -113,9 +110,16 @@ class Load:
             self._topic = ""
             self._brokers.wait_until_idle()
 
+    def _targets(self) -> script.Leaders:
+        """The leaders by the ports that the C program uses."""
+        ports = dict(zip(self._brokers.ports, self._brokers.client_ports, strict=True))
+        return {ports[port]: partitions for port, partitions in self._leaders.items()}
+
     def _run(self, api: str, steps: bytes) -> tuple[Sample, int]:
         authority, pids = self._brokers.authority, self._brokers.pids
         command = [program(tls=authority is not None), api, *([authority] if authority else [])]
+        if login := self._brokers.login:
+            command += [rights.USER, login.password]
         pipe = subprocess.PIPE
         with subprocess.Popen(command, stdin=pipe, stdout=pipe, stderr=subprocess.STDOUT) as process:
             assert process.stdin is not None
@@ -140,14 +144,4 @@ def _times_s(pids: Sequence[int]) -> tuple[float, float, float]:
 
 @cache
 def program(*, tls: bool) -> Path:
-    """The executable. It is compiled again when a source file has changed."""
-    digest = sha256(b"".join(path.read_bytes() for path in sorted(_SOURCES.glob("*.[ch]")))).hexdigest()[:16]
-    path = _PROGRAMS / f"{'tls' if tls else 'plain'}-{digest}"
-    if not path.exists():
-        _PROGRAMS.mkdir(parents=True, exist_ok=True)
-        new = path.with_suffix(f".{os.getpid()}")
-        options = ["-DWITH_TLS", "-lssl", "-lcrypto"] if tls else []
-        compiler = [os.environ.get("CC", "cc"), "-O2", "-Wall", "-Wextra"]
-        subprocess.run([*compiler, "-o", new, *_SOURCES.glob("*.c"), *options], check=True)
-        new.replace(path)
-    return path
+    return compiled(Path(__file__).parent, *(("-DWITH_TLS", "-lssl", "-lcrypto") if tls else ()))

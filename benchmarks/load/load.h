@@ -7,6 +7,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
+enum { SILENCE_MS_MAX = 60000 };
+
 typedef struct {
     int socket;
     struct ssl_st *tls; /* NULL without TLS */
@@ -66,6 +68,9 @@ Partition *answered_partition(Connection *connection, const uint8_t *bytes);
 
 /* `authority` is the file with the certificate to trust, or NULL for a plain connection. */
 Link link_open(int port, const char *authority);
+
+/* Return when the broker has accepted the password. */
+void log_in(Link *link, const char *user, const char *password);
 
 /* These three never block. The first two return the number of bytes moved, and `link_flush` whether all have left. */
 size_t link_send(Link *link, const uint8_t *bytes, size_t size);

@@ -1,4 +1,4 @@
-/* The event loop of the load generator: load produce|fetch [AUTHORITY] < SCRIPT
+/* The event loop of the load generator: load produce|fetch [AUTHORITY [USER PASSWORD]] < SCRIPT
  *
  * It prints a line when all connections are open. At the end it prints the number of responses, batches and bytes, the
  * elapsed seconds and its own processor seconds. */
@@ -13,7 +13,7 @@
 
 #include "load.h"
 
-enum { RECEIVE_BYTES = 256 << 10, EVENTS_MAX = 64, SILENCE_MS_MAX = 60000, CORRELATION_ID = 8 };
+enum { RECEIVE_BYTES = 256 << 10, EVENTS_MAX = 64, CORRELATION_ID = 8 };
 
 static Run run;
 static const Api *api;
@@ -195,7 +195,7 @@ static void generate(Connection *connections, size_t count, double until_s, int6
 int main(int count, char **arguments)
 {
     if (count < 2)
-        fail("usage: load produce|fetch [AUTHORITY] < SCRIPT");
+        fail("usage: load produce|fetch [AUTHORITY [USER PASSWORD]] < SCRIPT");
     signal(SIGPIPE, SIG_IGN);
     api = strcmp(arguments[1], "produce") ? &FETCH : &PRODUCE;
     double duration_s = (double)read_number() / 1e3;
@@ -210,6 +210,8 @@ int main(int count, char **arguments)
     Connection *connections = allocate(connection_count, sizeof(Connection));
     for (size_t at = 0; at < connection_count; at++) {
         open_connection(&connections[at], arguments[2]);
+        if (count == 5)
+            log_in(&connections[at].link, arguments[3], arguments[4]);
         connections[at].next_partition = at;
     }
     puts("connected");

@@ -49,9 +49,13 @@ def shape_of(name: str) -> Shape:
 
 
 class Variant(NamedTuple):
-    """`syncs`: a write is on disk before it is acknowledged. `shapes` are those that run unless others are chosen."""
+    """`syncs`: a write is on disk before it is acknowledged. `shapes` are those that run unless others are chosen.
+
+    `logins` needs `tls`: the clients log in with SCRAM, and ACLs apply to them.
+    """
 
     tls: bool = False
+    logins: bool = False
     codec: str = "none"
     replicas: int = 1
     syncs: bool = False

@@ -12,7 +12,7 @@ import pytest
 from benchmarks.load.brokers import raftkafka
 from benchmarks.load.control import Control
 from benchmarks.load.generator import Load, LoadError
-from benchmarks.load.workloads import VARIANTS, Shape
+from benchmarks.load.workloads import VARIANTS, Shape, Variant
 
 pytestmark = [
     pytest.mark.release,
@@ -20,6 +20,7 @@ pytestmark = [
 ]
 
 SHAPE = Shape(partitions=7, connections=2, in_flight=3, per_request=2, records=300, record_bytes=900)
+WITH_LOGINS = Variant(tls=True, logins=True)
 
 
 @contextmanager
@@ -44,3 +45,18 @@ def test_an_error_code_fails_the_run(tmp_path):
         pytest.raises(LoadError, match="code 10"),
     ):
         load.produce(0.1)
+
+
+def test_a_user_who_has_logged_in_has_only_the_rights_of_its_acls(tmp_path):
+    with load_on(WITH_LOGINS, tmp_path) as load:
+        assert load.round(0.1, 0.1)["fetch"].megabytes > 0
+        load.create_topic("without-acl")
+        with pytest.raises(LoadError, match="code 29"):
+            load.produce(0.1)
+
+
+def test_a_refused_login_fails_the_run(tmp_path, monkeypatch):
+    with load_on(WITH_LOGINS, tmp_path) as load:
+        monkeypatch.setattr("benchmarks.load.rights.USER", "unknown")
+        with pytest.raises(LoadError, match="login failed with error code 58"):
+            load.produce(0.1)
