@@ -46,8 +46,10 @@ def capacities(figures: Sequence[Figure]) -> str:
 
 
 def _table(columns: Sequence[str], rows: Sequence[Sequence[str]]) -> str:
-    lines = [f"| {' | '.join(row)} |\n" for row in (columns, *rows)]
-    return "".join(["\n", lines[0], "|---" * len(columns) + "|\n", *lines[1:]]) if rows else ""
+    """Columns that are empty in all rows are left out."""
+    used = [at for at in range(len(columns)) if any(row[at] for row in rows)]
+    lines = [f"| {' | '.join(row[at] for at in used)} |\n" for row in (columns, *rows)]
+    return "".join(["\n", lines[0], "|---" * len(used) + "|\n", *lines[1:]]) if rows else ""
 
 
 def _row(figure: Figure) -> tuple[str, ...]:

@@ -1,0 +1,1 @@
+"""raftkafka beside Apache Kafka, each with its default settings: raftkafka syncs before it acknowledges, Kafka does not."""
