@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import argparse
 import asyncio
 import secrets
 import signal
@@ -19,6 +20,8 @@ from raftkafka.cli.up.processes import RK, launch, readiness_at, stop
 
 START_TIMEOUT_S: Final = 30
 STOP_TIMEOUT_S: Final = 20
+JOURNAL: Final = "write-journal"
+"""The name of the file in a log directory that a node syncs before it acknowledges. Older versions have none."""
 _ROOT: Final = Path(__file__).parent.parent
 
 
@@ -121,6 +124,16 @@ def cluster(
         finally:
             for node in nodes:
                 node.stop()
+
+
+def rk_in(venv: str) -> list[str]:
+    """An argument type: the `program` of the installation in a virtual environment.
+
+    Its nodes start through `rk`, because `python -m` would import the package in the working directory.
+    """
+    if not (path := Path(venv, "bin/rk").absolute()).exists():
+        raise argparse.ArgumentTypeError("name a virtual environment that has bin/rk")
+    return [str(path)]
 
 
 def bootstrap(nodes: list[NodeProcess]) -> str:
