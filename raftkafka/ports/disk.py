@@ -33,12 +33,25 @@ class File(Protocol):
         """The size of the content, without preallocated space."""
         ...
 
+    @property
+    def descriptor(self) -> int:
+        """For compiled code to read with, until the next call on the disk. Negative if the file has none."""
+        ...
+
     def append(self, buffers: Sequence[Bytes]) -> None:
         """Write all buffers at the end, in one call where possible.
 
         Raises:
             DiskFullError: nothing counts as appended; a partial write has been cut off again.
             StorageError: the device failed.
+        """
+        ...
+
+    def write_at(self, position: int, content: Bytes) -> None:
+        """Write to a file that was opened `in_place`, at a position up to its size.
+
+        Raises:
+            DiskFullError, StorageError: a part may have been written.
         """
         ...
 
@@ -71,8 +84,16 @@ class Lock(Protocol):
 
 
 class Disk(Protocol):
-    def open(self, path: str, *, create: bool = False) -> File:
-        """Open for reading and appending; no symbolic link is followed. `create` makes a missing file (mode 0600)."""
+    @property
+    def files_max(self) -> int:
+        """The most files that can have unsynced bytes at once."""
+        ...
+
+    def open(self, path: str, *, create: bool = False, in_place: bool = False) -> File:
+        """Open for reading and appending; no symbolic link is followed. `create` makes a missing file (mode 0600).
+
+        With `in_place`, the file can also be overwritten, and keeps its descriptor until it is closed.
+        """
         ...
 
     def exists(self, path: str) -> bool: ...

@@ -21,6 +21,10 @@ from tests.sync_then import SyncsThen
 
 LOST_BYTES_MIN = 16
 PAGE_BYTES = 4096
+SECTOR_BYTES = 512
+
+Operation = bytes | int | tuple[int, bytes]
+"""An append, a truncation, or a write at a position."""
 
 
 class Inode:
@@ -34,7 +38,7 @@ class Inode:
         self.durable = bytearray()
         self.first = 0
         self.has_lost_pages = False
-        self.pending: list[bytes | int] = []  # bytes: an append; a number: a truncation
+        self.pending: list[Operation] = []
 
     @property
     def last(self) -> int:
@@ -49,8 +53,9 @@ class Inode:
             self.first += count
 
     def fail_sync(self) -> None:
-        """The kernel marks the dirty pages clean: reads still return their data, but the disk holds zeros."""
-        self.pending = [bytes(len(each)) if isinstance(each, bytes) else each for each in self.pending]
+        """The kernel marks the dirty pages clean: reads still return their data, but the disk holds zeros or older bytes."""
+        lost = [bytes(len(each)) if isinstance(each, bytes) else each for each in self.pending]
+        self.pending = [(each[0] + len(each[1]), b"") if isinstance(each, tuple) else each for each in lost]
         self.sync()
         self.has_lost_pages = True
 
@@ -67,6 +72,9 @@ class Inode:
         if mode == "all":
             for operation in self.pending:
                 _replay(content, operation)
+        elif mode != "none" and any(isinstance(each, tuple) for each in self.pending):
+            for operation in self.pending:
+                _replay_partly(content, operation, random, mode)
         elif mode != "none" and self.pending:
             survivors = random.randint(0, len(self.pending))
             for operation in self.pending[:survivors]:
@@ -90,11 +98,32 @@ class Inode:
         self.has_lost_pages = False
 
 
-def _replay(content: bytearray, operation: bytes | int) -> None:
+def _replay(content: bytearray, operation: Operation) -> None:
     if isinstance(operation, bytes):
         content += operation
+    elif isinstance(operation, tuple):
+        position, written = operation
+        content += bytes(max(0, position - len(content)))
+        content[position : position + len(written)] = written
     else:
         del content[operation:]
+
+
+def _replay_partly(content: bytearray, operation: Operation, random: Random, mode: str) -> None:
+    """A write at a position reaches the disk up to any byte, or as any of its sectors."""
+    if not isinstance(operation, tuple):
+        if random.random() < 0.5:
+            _replay(content, operation)
+        return
+    position, written = operation
+    if mode == "some":
+        _replay(content, (position, written[: random.randint(0, len(written))]))
+        return
+    chance = random.choice((0.5, 0.9))
+    for start in range(position - position % SECTOR_BYTES, position + len(written), SECTOR_BYTES):
+        if random.random() < chance:
+            begin = max(start, position)
+            _replay(content, (begin, written[begin - position : start + SECTOR_BYTES - position]))
 
 
 class Directory:
@@ -250,6 +279,8 @@ class SimDisk:
 class SimFile:
     __slots__ = ("_path", "closed", "disk", "inode", "is_new", "process")
 
+    descriptor = -1
+
     def __init__(self, disk: ProcessDisk, path: str, inode: Inode, *, is_new: bool) -> None:
         self.disk = disk
         self.inode = inode
@@ -279,6 +310,16 @@ class SimFile:
         self.inode.modified_ms = self.disk.host.now_ms()
         self.inode.content += written
         self.inode.pending.append(written)
+
+    def write_at(self, position: int, content: Bytes) -> None:
+        self.check("write_at")
+        assert position <= self.size, self._path
+        written = bytes(content)
+        if beyond := written[self.size - position :]:
+            self.disk.host.reserve(beyond, self._path)
+        self.inode.modified_ms = self.disk.host.now_ms()
+        _replay(self.inode.content, (position, written))
+        self.inode.pending.append((position, written))
 
     def read(self, position: int, count: int) -> bytes:
         assert not self.closed, self._path
@@ -332,6 +373,8 @@ class _Unstoppable(asyncio.Future[None]):
 class ProcessDisk(SyncsThen):
     """`ports.disk.Disk` for one incarnation of a process."""
 
+    files_max = 1 << 20
+
     def __init__(self, host: SimDisk, process: Incarnation) -> None:
         self.host = host
         self.process = process
@@ -344,7 +387,7 @@ class ProcessDisk(SyncsThen):
         if not self.process.alive:
             raise DeadProcessError(self.process.host)
 
-    def open(self, path: str, *, create: bool = False) -> SimFile:
+    def open(self, path: str, *, create: bool = False, in_place: bool = False) -> SimFile:
         self.check("create" if create and not self.exists(path) else "", path)
         parent = self.host.directory(posixpath.dirname(path))
         name = posixpath.basename(path)

@@ -22,7 +22,7 @@ import aiofiles
 
 from raftkafka.adapters.disk.device_sync import sync_fully
 from raftkafka.adapters.disk.open_files import NO_DESCRIPTOR, OpenFiles, SpareDescriptor
-from raftkafka.adapters.disk.os_file import FILE_FLAGS, OsFile, failed_syncs, failures
+from raftkafka.adapters.disk.os_file import FILE_FLAGS, InPlaceFile, OsFile, failed_syncs, failures
 from raftkafka.adapters.disk.run_reading import RunReading, read_cached_run
 from raftkafka.adapters.disk.sync_threads import SyncThreads, ThreadWork, sync_files
 from raftkafka.adapters.system.thread_pool import ThreadPool
@@ -58,18 +58,19 @@ class OsLock:
 
 
 class OsDisk:
-    """The real disk. `threads` limits concurrent syncs and, separately, concurrent cold reads. `files_max` limits open
-    descriptors; idle files are closed to stay within it.
+    """The real disk. `threads` limits concurrent cold reads, and twice as many syncs can run. `files_max` limits
+    open descriptors; idle files are closed to stay within it.
     """
 
     def __init__(self, *, threads: int = 4, files_max: int | None = None) -> None:
         if files_max is None:
             soft = resource.getrlimit(resource.RLIMIT_NOFILE)[0]
             files_max = 1 << 20 if soft == resource.RLIM_INFINITY else soft // FILES_SHARE
+        self.files_max = files_max
         self.open_files = OpenFiles(files_max)
         self.spare = SpareDescriptor()
         self._pool = ThreadPool(threads, "disk", keeps_one=True)
-        self._syncs = SyncThreads(threads)
+        self._syncs = SyncThreads(2 * threads)  # so that a journal does not wait behind the syncs of segments
         self._readers = SyncThreads(threads, compiled=False)
         self._unsynced_directories: set[str] = set()
 
@@ -88,21 +89,21 @@ class OsDisk:
                 fcntl.fcntl(fd, fcntl.F_SETFL, flags | os.O_NOATIME)
         return fd
 
-    def open(self, path: str, *, create: bool = False) -> OsFile:
+    def open(self, path: str, *, create: bool = False, in_place: bool = False) -> OsFile:
         with failures("open", path):
-            new = False
+            new, flags = False, FILE_FLAGS & ~os.O_APPEND if in_place else FILE_FLAGS
             try:
-                fd = self.open_descriptor(path, FILE_FLAGS)
+                fd = self.open_descriptor(path, flags)
             except FileNotFoundError:
                 if not create:
                     raise
-                fd = self.open_descriptor(path, FILE_FLAGS | os.O_CREAT | os.O_EXCL)
+                fd = self.open_descriptor(path, flags | os.O_CREAT | os.O_EXCL)
                 new = True
             status = os.fstat(fd)
             if not stat.S_ISREG(status.st_mode):
                 os.close(fd)
                 raise StorageError(f"cannot open {path}: not a regular file")
-            file = OsFile(self, path, fd, status, new=new)
+            file = (InPlaceFile if in_place else OsFile)(self, path, fd, status, new=new)
             self.open_files.opened(file)
             return file
 

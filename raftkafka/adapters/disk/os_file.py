@@ -11,7 +11,13 @@ from collections.abc import Callable, Iterator, Sequence
 from typing import Final, Protocol
 
 from raftkafka.adapters.disk.open_files import NO_DESCRIPTOR, REMEDY, OpenFiles
-from raftkafka.model.errors import DiskFullError, NoDescriptorError, StorageError, SyncFailedError
+from raftkafka.model.errors import (
+    DiskFullError,
+    InvariantViolationError,
+    NoDescriptorError,
+    StorageError,
+    SyncFailedError,
+)
 from raftkafka.ports.disk import Bytes
 
 _FULL: Final = frozenset({errno.ENOSPC, errno.EDQUOT})
@@ -39,13 +45,15 @@ def failures(action: str, path: str) -> Iterator[None]:
     try:
         yield
     except OSError as error:
-        if error.errno in NO_DESCRIPTOR:
-            allowed = resource.getrlimit(resource.RLIMIT_NOFILE)[0]
-            raise NoDescriptorError(
-                f"cannot {action} {path}: {error.strerror}, {allowed} are allowed ({REMEDY})"
-            ) from error
-        kind = DiskFullError if error.errno in _FULL else StorageError
-        raise kind(f"cannot {action} {path}: {error.strerror or error}") from error
+        raise _failure(action, path, error) from error
+
+
+def _failure(action: str, path: str, error: OSError) -> StorageError:
+    if error.errno in NO_DESCRIPTOR:
+        allowed = resource.getrlimit(resource.RLIMIT_NOFILE)[0]
+        return NoDescriptorError(f"cannot {action} {path}: {error.strerror}, {allowed} are allowed ({REMEDY})")
+    kind = DiskFullError if error.errno in _FULL else StorageError
+    return kind(f"cannot {action} {path}: {error.strerror or error}")
 
 
 @contextlib.contextmanager
@@ -150,8 +158,7 @@ class OsFile:
 
     def _failed_write(self, error: OSError) -> StorageError:
         self._cut_partial_write(error)
-        kind = DiskFullError if error.errno in _FULL else StorageError
-        return kind(f"cannot write to {self._path}: {error.strerror or error}")
+        return _failure("write to", self._path, error)
 
     def _append_rest(self, whole: Bytes, written: int) -> None:
         """Complete a short write. If the disk is full, the next write raises the error."""
@@ -167,9 +174,12 @@ class OsFile:
                 f"cannot write to {self._path} ({cause.strerror or cause}), and cannot truncate the partial write: {error}"
             ) from error
 
+    def write_at(self, position: int, content: Bytes) -> None:
+        raise InvariantViolationError(f"{self._path} is open only for appending")
+
     def read(self, position: int, count: int) -> bytes:
         fd = self.descriptor if self.descriptor >= 0 else self._opened()
-        with failures("read", self._path):
+        try:
             chunk = os.pread(fd, count, position)
             if len(chunk) == count or not chunk:
                 return chunk
@@ -182,6 +192,8 @@ class OsFile:
                 parts.append(chunk)
                 missing -= len(chunk)
             return b"".join(parts)
+        except OSError as error:
+            raise _failure("read", self._path, error) from error
 
     def read_cached(self, position: int, count: int) -> bytes | memoryview | None:
         count = min(count, self.size - position)
@@ -271,3 +283,32 @@ class OsFile:
 
     def entry_is_durable(self) -> None:
         self._new = False
+
+
+class InPlaceFile(OsFile):
+    """A file that can be overwritten. Its size does not show unsynced bytes, so it never gives up its descriptor."""
+
+    __slots__ = ()
+
+    @property
+    def is_idle(self) -> bool:
+        return False
+
+    def append(self, buffers: Sequence[Bytes]) -> None:
+        try:
+            self._write(self.size, b"".join(buffers))
+        except OSError as error:
+            raise self._failed_write(error) from error
+
+    def write_at(self, position: int, content: Bytes) -> None:
+        try:
+            self._write(position, content)
+        except OSError as error:
+            raise _failure("write to", self._path, error) from error
+
+    def _write(self, position: int, content: Bytes) -> None:
+        fd = self.descriptor if self.descriptor >= 0 else self._opened()
+        written = os.pwrite(fd, content, position)
+        while written < len(content):
+            written += os.pwrite(fd, memoryview(content)[written:], position + written)
+        self.size = max(self.size, position + written)
