@@ -6,7 +6,7 @@ heartbeats, are served between two turns. One greenlet runs new jobs one after t
 short jobs share the cost of the switch.
 
 Work that has had the least time goes first: it sinks one level whenever it has used the share of its level, and each
-level has a larger share. Invariant: a quarter of each turn goes to the lower levels in rotation, so no work starves.
+level has a larger share. Invariant: the lower levels get a quarter of the time, in rotation, so no work starves.
 """
 
 from __future__ import annotations
@@ -31,6 +31,10 @@ FIRST_SLICE_S: Final = 0.0002
 SHARES_S: Final = (*[FIRST_SLICE_S * 4**level for level in range(7)], 1.0)
 """The time that work gets at each level. In the last level it goes to the back of the queue instead of sinking."""
 _RENEW_BELOW_S: Final = TURN_S * 0.75
+GAP_TURNS: Final = 2
+"""After a turn with paused work, so many short turns serve only new work. A write passes several callbacks on its way to
+the disk and back, and would otherwise wait for a slice before each.
+"""
 BURST: Final = 32
 """With more new jobs than this, they no longer begin in order. Work from `start` always does."""
 IDLE_MAX: Final = 4
@@ -92,6 +96,7 @@ class Turns:
         self._rotation = deque(self._levels[1:])
         self._idle: list[greenlet] = []
         self._left_s = TURN_S
+        self._gap_turns, self._gap_until = 0, 0.0
         self._takes_newest = False
         self._is_scheduled = False
         # The current switch to a worker
@@ -170,8 +175,9 @@ class Turns:
     def _turn(self) -> None:
         new = self.new
         self._left_s = TURN_S
+        resumes = not self._gap_turns or self._now() >= self._gap_until
         try:
-            if self._paused:
+            if self._paused and resumes:
                 if new:
                     self._begin(0.0)  # even if one step of the other work takes a whole turn
                 while self._left_s > TURN_S * 0.75 and any(self._rotation):
@@ -181,11 +187,15 @@ class Turns:
             while True:
                 if new and self._left_s > 0:
                     self._begin(self._left_s)
-                elif self._paused and self._left_s > TURN_S / 4:  # the rest is for `start` in this iteration
+                elif self._paused and resumes and self._left_s > TURN_S * 0.75:
                     self._resume(next(filter(None, self._levels)))
                 else:
                     break
         finally:
+            if resumes and self._paused and not new:
+                self._gap_turns, self._gap_until = GAP_TURNS, self._now() + TURN_S / 4
+            elif self._gap_turns:
+                self._gap_turns -= 1
             if new or self._paused or self._left_s < _RENEW_BELOW_S:
                 asyncio.get_running_loop().call_soon(self._turn)
             else:
