@@ -17,8 +17,10 @@ from benchmarks.processes import cpu_s, resident_mb
 from raftkafka.cli.certs import issue_into
 from tests.conformance.apache_kafka import MISSING, ApacheKafka
 
-_DELETES_AT_ONCE: Final = {"log.segment.delete.delay.ms": "0"}
-"""Kafka would keep the files of a finished workload for a minute, and write them to disk during the next one."""
+_DELETES_AT_ONCE: Final = {"log.segment.delete.delay.ms": "1000"}
+"""Kafka would keep the files of a finished workload for a minute, and write them to disk during the next one. With
+0, its scheduler would never rest.
+"""
 _PATIENT: Final = {
     "broker.session.timeout.ms": "120000",
     "controller.quorum.fetch.timeout.ms": "60000",
