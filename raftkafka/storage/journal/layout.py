@@ -1,0 +1,104 @@
+"""The bytes of the file `write-journal`. Layer 2, pure.
+
+All numbers are big-endian. The first page has two copies of the *head*, at positions 0 and 2048. *Commits* fill the rest
+as a ring. The file is reused, so it also holds old commits and parts of them.
+
+    head    "RKWJ" | version u16 = 1 | journal id, 16 bytes | first live sequence u64 | CRC32C of these u32
+    commit  journal id | sequence u64 | first unsynced sequence u64 | size u32 | CRC32C u32 | entries of that size
+    entry   topic id, 16 bytes | partition u32 | segment's base offset u64 | position u32 | size u32 | the segment's bytes
+
+A commit's checksum covers its two sequences and its entries. All commits before the second were durable when it was written.
+The id is random and no client learns it, so the content of a record cannot pass for a commit.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from struct import Struct
+from typing import Final, NamedTuple
+
+from crc32c import crc32c
+
+from raftkafka.model.errors import StartupError
+
+JOURNAL_FILE: Final = "write-journal"
+PAGE_BYTES: Final = 4096
+ENTRY: Final = Struct(">16sIQII")
+ENTRY_KEY: Final = Struct(">16sI")
+ENTRY_PLACE: Final = Struct(">QII")
+"""The two halves of `ENTRY`."""
+COMMIT: Final = Struct(">16sQQII")
+
+_MAGIC: Final = b"RKWJ"
+_VERSION: Final = 1
+_HEAD: Final = Struct(">4sH16sQ")
+_SEQUENCES: Final = Struct(">QQ")
+_CRC: Final = Struct(">I")
+_COPY_BYTES: Final = PAGE_BYTES // 2
+
+
+class Head(NamedTuple):
+    """The commits from `first_live` on may be the only durable copy of their bytes. The older ones are ignored."""
+
+    journal_id: bytes
+    first_live: int
+
+
+def encode_head(head: Head) -> bytes:
+    """The first page. The copies lie in different sectors, so a torn write leaves at least one whole."""
+    fields = _HEAD.pack(_MAGIC, _VERSION, *head)
+    return (fields + _CRC.pack(crc32c(fields))).ljust(_COPY_BYTES, b"\0") * 2
+
+
+def decode_head(content: bytes, path: str) -> Head | None:
+    """The newer valid copy, or None if both are damaged.
+
+    Raises:
+        StartupError: a later release wrote the file.
+    """
+    heads = []
+    for at in (0, _COPY_BYTES):
+        fields, checksum = content[at : at + _HEAD.size], content[at + _HEAD.size : at + _HEAD.size + _CRC.size]
+        if fields.startswith(_MAGIC) and checksum == _CRC.pack(crc32c(fields)):
+            _, version, journal_id, first_live = _HEAD.unpack(fields)
+            if version != _VERSION:
+                raise StartupError(
+                    f"{path} has version {version}: start the release that wrote it, and stop it cleanly"
+                )
+            heads.append(Head(journal_id, first_live))
+    return max(heads, default=None)
+
+
+def commit_header(journal_id: bytes, sequence: int, unsynced_from: int, entries: memoryview) -> bytes:
+    return COMMIT.pack(journal_id, sequence, unsynced_from, len(entries), _checksum(sequence, unsynced_from, entries))
+
+
+def live_commits(content: bytes, head: Head) -> tuple[dict[int, memoryview], int]:
+    """The entries of each valid live commit by sequence, and the sequence below which all commits have been durable.
+
+    The search is by id, so damage hides no later commit.
+    """
+    found, durable_below, view = {}, head.first_live, memoryview(content)
+    at = content.find(head.journal_id, PAGE_BYTES)
+    while 0 <= at <= len(content) - COMMIT.size:
+        _, sequence, unsynced_from, size, checksum = COMMIT.unpack_from(content, at)
+        start, at = at + COMMIT.size, at + 1
+        if sequence >= head.first_live:
+            entries = view[start : start + size]
+            if _checksum(sequence, unsynced_from, entries) == checksum:
+                found[sequence], durable_below, at = entries, max(durable_below, unsynced_from), start + size
+        at = content.find(head.journal_id, at)
+    return found, durable_below
+
+
+def entries_of(commit: memoryview) -> Iterator[tuple[tuple[bytes, int], int, int, memoryview]]:
+    """The topic id and partition, base offset, position and bytes of each entry."""
+    at, end = 0, len(commit)
+    while at < end:
+        topic_id, partition, base_offset, position, size = ENTRY.unpack_from(commit, at)
+        at += ENTRY.size + size
+        yield (topic_id, partition), base_offset, position, commit[at - size : at]
+
+
+def _checksum(sequence: int, unsynced_from: int, entries: memoryview) -> int:
+    return crc32c(entries, crc32c(_SEQUENCES.pack(sequence, unsynced_from)))

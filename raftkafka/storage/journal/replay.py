@@ -1,0 +1,119 @@
+"""Writes the live entries of a journal back into their segments, after a node has stopped uncleanly.
+
+Layer 2. It runs before a log is recovered, and leaves the log as if its segments had been synced. Invariants: a replay
+creates no file and leaves no hole, so a deleted segment stays deleted. Repeating it changes nothing.
+
+A missing commit is damage if a later one says that it was durable. Otherwise it is torn, and neither it nor any later
+commit was acknowledged.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from itertools import count
+from typing import Any, NamedTuple
+
+from raftkafka.model.errors import CorruptionError
+from raftkafka.model.ids import TopicIdPartition
+from raftkafka.ports.disk import Disk
+from raftkafka.storage.journal.layout import JOURNAL_FILE, Head, decode_head, entries_of, live_commits
+from raftkafka.storage.journal.voids import Void, load_voids, valid_bytes
+from raftkafka.storage.segment.segment import file_name
+
+
+class Piece(NamedTuple):
+    """Consecutive bytes of one segment."""
+
+    base_offset: int
+    position: int
+    content: bytearray
+
+
+@dataclass(slots=True, kw_only=True)
+class Journaled:
+    """What a journal holds for the logs of its directory."""
+
+    head: Head | None = None
+    next_sequence: int = 1
+    pieces: dict[TopicIdPartition, list[Piece]] = field(default_factory=dict)
+    """For every log that has entries. The list is empty if the log is gone."""
+    damage: str | None = None
+    """Why acknowledged bytes may be missing."""
+
+
+def read_journal(disk: Disk, directory: str, paths: Mapping[TopicIdPartition, str]) -> Journaled | None:
+    """Read the journal of a log directory, if it has one. `paths` has the directories of its logs.
+
+    Raises:
+        StartupError: as `decode_head`.
+        StorageError: a read failed.
+    """
+    path = f"{directory}/{JOURNAL_FILE}"
+    if not disk.exists(path):
+        return None
+    content = disk.read_file(path)
+    head = decode_head(content, path)
+    if head is None:
+        return Journaled(damage=f"the head of {path} is damaged")
+    commits, durable_below = live_commits(content, head)
+    found = Journaled(head=head, next_sequence=max(commits, default=head.first_live) + 1)
+    end = next(each for each in count(durable_below) if each not in commits)
+    whole = sorted(each for each in commits if each < end)
+    if missing := end - head.first_live - len(whole):
+        found.damage = f"{path} is damaged, {missing} of its commits cannot be read"
+    logs: dict[Any, tuple[list[Piece], list[Void] | None]] = {}
+    for sequence in whole:
+        for key, base_offset, position, entry in entries_of(commits[sequence]):
+            if key not in logs:
+                log = TopicIdPartition(*key)  # type: ignore[arg-type]
+                logs[key] = found.pieces.setdefault(log, []), _voids(disk, paths.get(log), head, found)
+            pieces, voids = logs[key]
+            if voids is None:
+                continue
+            valid = entry[: valid_bytes(voids, sequence, base_offset, position, len(entry))] if voids else entry
+            last = pieces[-1] if pieces else None
+            if last is not None and last.base_offset == base_offset and last.position + len(last.content) == position:
+                last.content.extend(valid)
+            elif valid:
+                pieces.append(Piece(base_offset, position, bytearray(valid)))
+    return found
+
+
+def _voids(disk: Disk, path: str | None, head: Head, found: Journaled) -> list[Void] | None:
+    """None if nothing may be replayed into the log."""
+    try:
+        return None if path is None else load_voids(disk, disk.real_path(path), head)
+    except CorruptionError as error:
+        found.damage = str(error)
+        return None
+
+
+async def replay(disk: Disk, directory: str, pieces: list[Piece]) -> int:
+    """Make the pieces durable in the log in `directory`, and return the size of those that had to be written.
+
+    Raises:
+        CorruptionError: a segment ends before one of its pieces. The other pieces are durable.
+        StorageError: a disk operation failed.
+    """
+    written, short = 0, None
+    for base_offset in dict.fromkeys(piece.base_offset for piece in pieces):
+        path = f"{directory}/{file_name(base_offset)}"
+        if not disk.exists(path):
+            continue  # retention has deleted it
+        # After a failed sync, the page cache may hold bytes that are not on the disk.
+        disk.drop_cached(path)
+        file = disk.open(path, in_place=True)
+        try:
+            for _, position, content in (piece for piece in pieces if piece.base_offset == base_offset):
+                if position > file.size:
+                    short = f"{path} has {file.size} bytes, and the journal continues it at {position}"
+                elif await disk.read_cold(file, position, len(content)) != content:
+                    file.write_at(position, content)
+                    written += len(content)
+            await disk.sync([file])
+        finally:
+            file.close()
+    if short is not None:
+        raise CorruptionError(short)
+    return written
