@@ -87,6 +87,8 @@ class TaskKind(StrEnum):
     RECOVERY_CHECKPOINT = "recovery point checkpoint", Unit.TASK, _RESTARTS
     LOG_START_CHECKPOINT = "log start checkpoint", Unit.TASK, _RESTARTS
     HISTORY_CHECKPOINT = "history checkpoint", Unit.TASK, _RESTARTS
+    JOURNAL_CHECKPOINT = "journal checkpoint", Unit.TASK, _RESTARTS
+    JOURNAL_COMMIT = "journal commit", Unit.PARTITION
     FLUSH = "flush", Unit.TASK, _RESTARTS
     RETENTION = "retention", Unit.TASK, _RESTARTS
     COMPACTION = "compaction", Unit.TASK, _RESTARTS

@@ -29,7 +29,7 @@ class FeatureRange:
         return f"{self.lowest} to {self.highest}"
 
 
-SUPPORTED: Final = FeatureRange(lowest=1, highest=8)
+SUPPORTED: Final = FeatureRange(lowest=1, highest=9)
 """The levels of this version. A new command raises `highest` and names the level in `since_level`."""
 
 TRANSACTION_VERSION: Final = "transaction.version"
@@ -54,6 +54,9 @@ SHARE_GROUPS: Final = 7
 
 LINKS: Final = 8
 """The first level with links. An older leader would let clients write to a mirrored topic."""
+
+WRITE_JOURNAL: Final = 9
+"""The first level at which a log directory has a journal. An older node would not replay it, and would lose records."""
 
 
 class KafkaFeature(NamedTuple):

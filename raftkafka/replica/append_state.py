@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Any, Final
 from raftkafka.compiled import load
 from raftkafka.model.errors import ApiError, CorruptionError, StorageError
 from raftkafka.model.ids import LeaderEpoch, Offset
+from raftkafka.replica.uncommitted import Uncommitted
 
 
 class AppendState:
@@ -66,6 +67,16 @@ class AppendState:
     followers: dict[Any, None]
     """The waiting fetches of `FetchWaiters`, as are `consumers`."""
     consumers: dict[Any, None]
+    unsynced: dict[Any, Any]
+    """The requests of the directory's `JournalWriter`: partitions with their states."""
+    uncommitted: Uncommitted | None
+    """This leader's part of the backlog, if it has followers."""
+    waits: list[Any]
+    """The batches of the `CommitQueue`."""
+    journal_key: bytes
+    """What names the log in a journal entry."""
+    journaling: list[Offset]
+    """For each running commit of the journal with an entry of this log, the offset below which it makes records durable."""
     bytes_in: int
     """What this replica has appended as a leader since the start, as is `records_in`."""
     records_in: int
@@ -101,6 +112,17 @@ class SegmentEnd:
     write: Callable[[Sequence[Any]], None] | None
     """`File.append` of the segment's file, while there is room."""
 
+    file: Any
+    """The open file, or None. `Segment` declares the type."""
+    flushed_size: int
+    """The bytes that a sync of the file has made durable."""
+    takes_journal: bool
+    """True if the segment is active, and a replay could restore its next bytes: all else in the log is durable."""
+    journaled_size: int
+    """Where the next journal entry begins, unless `flushed_size` is larger."""
+    journal_sequence: int
+    """The last commit of the journal that has bytes of this segment."""
+
 
 class Sequences:
     """The part of a `ProducerTable` that changes with an ordinary batch."""
@@ -113,7 +135,15 @@ class Sequences:
     """With more producers than this, one is evicted."""
 
 
-TWINS: Final = AppendState, SegmentEnd, Sequences
+class Countdown:
+    """The part of a waiting request (`Commits`) that changes when one of its batches is committed."""
+
+    open: int
+    """The batches that still wait."""
+    has_lease: Callable[[], bool]
+
+
+TWINS: Final = AppendState, SegmentEnd, Sequences, Countdown
 IS_COMPILED: Final = load("append._append")
 if IS_COMPILED and not TYPE_CHECKING:
-    from raftkafka.compiled.append._append import AppendState, SegmentEnd, Sequences
+    from raftkafka.compiled.append._append import AppendState, Countdown, SegmentEnd, Sequences

@@ -23,6 +23,8 @@ from raftkafka.storage.cleanup.compaction import Compactor
 from raftkafka.storage.cleanup.log_cleanup import LogCleanup
 from raftkafka.storage.config import LogConfig
 from raftkafka.storage.epoch_file import EpochFile
+from raftkafka.storage.journal.layout import ENTRY_KEY
+from raftkafka.storage.journal.ring import Journal
 from raftkafka.storage.producers import abort_index
 from raftkafka.storage.producers.state import ProducerState
 from raftkafka.storage.read.log_reads import LogChangedError, LogReads
@@ -53,6 +55,7 @@ class Log:
         config: LogConfig,
         recovered: Recovered,
         open_segments: OpenSegments | None = None,
+        journal: Journal | None = None,
     ) -> None:
         self.topic_partition = topic_partition
         self.topic = topic
@@ -69,6 +72,7 @@ class Log:
             sparse=recovered.sparse,
             has_sparse_mark=recovered.has_sparse_mark,
             open_segments=open_segments,
+            journal=journal,
         )
         epoch_file = self._epoch_file = EpochFile(
             disk, directory, self.epochs, unsaved_from=recovered.epochs_unsaved_from
@@ -87,6 +91,7 @@ class Log:
         state = self.appender = appender_class()(
             str(self), recovered, config, segments=segments, epoch_file=epoch_file, producer_state=producers
         )
+        state.journal_key = ENTRY_KEY.pack(*topic_partition)
         reads = self.reads = LogReads(state, segments=segments, reader=LogReader(disk, segments, self.epochs))
         self.cleanup = LogCleanup(
             state, segments=segments, reads=reads, epoch_file=epoch_file, producers=producers, compactor=compactor
@@ -121,6 +126,7 @@ class Log:
         now_ms: TimestampMs,
         cleaned_until: Offset = NO_OFFSET,
         open_segments: OpenSegments | None = None,
+        journal: Journal | None = None,
         run: RunsSteps = at_once,
     ) -> Log:
         """Open the log in `directory`, or create it if the directory is empty.
@@ -150,6 +156,7 @@ class Log:
             config=config,
             recovered=recovered,
             open_segments=open_segments,
+            journal=journal,
         )
 
     def __str__(self) -> str:
@@ -229,7 +236,7 @@ class Log:
 
     @property
     def is_saved(self) -> bool:
-        """True if all records and epochs are durable, so closing the log does not wait for the disk."""
+        """True if all records and epochs are durable, though perhaps only in the journal."""
         return self.recovery_point >= self.log_end_offset
 
     def files_to_sync(self) -> tuple[list[File], Offset]:
@@ -246,6 +253,10 @@ class Log:
         state.wants_sync = self._segments.wants_sync
         self._epoch_file.end_sync(files)
         self._producers.end_sync(files)
+
+    def allow_journal(self) -> None:
+        """The names of all files were durable when the log was opened, so its first append needs no sync of its own."""
+        self._segments.resume_journal()
 
     def take_offline(self, error: StorageError) -> None:
         """Refuse further appends after a failed sync in the log directory, because unflushed records may be lost."""
@@ -280,3 +291,4 @@ def _before_swap(segments: Segments, producers: ProducerState, group: Sequence[S
     """Called before compaction replaces `group` with one segment."""
     producers.save_aborted(*group)
     segments.allow_gaps()
+    segments.void_closed(group)

@@ -277,6 +277,7 @@ async def test_new_records_are_delivered_at_offsets_that_the_log_has_lost(tmp_pa
         assert await a.ack((0, 2, RELEASE, RELEASE, ACCEPT)) is E.NONE
         await cluster.kill(1)
         os.truncate(segment, size)
+        (segment.parents[1] / "write-journal").unlink()
         await cluster.restart(1)
         await queue.put([b"new", b"new", b"new"])
         assert await (await queue.worker("b")).fetch() == [(0, 0, 2), (1, 3, 1)]

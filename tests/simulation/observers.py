@@ -62,7 +62,7 @@ def observing(first: World) -> Iterator[None]:
     elsewhere = {node.host: world for world in first.neighbors for node in world.nodes.values()}
     apply, restore, lead = MetadataStore.apply, MetadataStore.restore, Partition.lead
     publish = MetadataStore._publish
-    moved, append = Partition._watermark_moved, Log.append_as_follower
+    moved, append = Partition.watermark_moved, Log.append_as_follower
     damaged_batches: list[Damaged] = []
 
     def here() -> World:
@@ -131,7 +131,7 @@ def observing(first: World) -> Iterator[None]:
     MetadataStore.restore = observed_restore  # type: ignore[method-assign]
     MetadataStore._publish = observed_publish  # type: ignore[method-assign]
     Partition.lead = observed_lead  # type: ignore[method-assign]
-    Partition._watermark_moved = observed_move  # type: ignore[method-assign]
+    Partition.watermark_moved = observed_move  # type: ignore[method-assign]
     Log.append_as_follower = observed_append  # type: ignore[method-assign]
     try:
         yield
@@ -140,7 +140,7 @@ def observing(first: World) -> Iterator[None]:
         MetadataStore.restore = restore  # type: ignore[method-assign]
         MetadataStore._publish = publish  # type: ignore[method-assign]
         Partition.lead = lead  # type: ignore[method-assign]
-        Partition._watermark_moved = moved  # type: ignore[method-assign]
+        Partition.watermark_moved = moved  # type: ignore[method-assign]
         Log.append_as_follower = append  # type: ignore[method-assign]
 
 

@@ -26,6 +26,7 @@ from raftkafka.model.api.group_members import JoinGroup, JoinGroupProtocol
 from raftkafka.model.api.groups import ListGroups
 from raftkafka.model.api.producers import DescribeProducers, ProducersPartition
 from raftkafka.model.api.transactions import AddPartitionsToTxn, DescribeTransactions, ListTransactions, TxnTopic
+from raftkafka.storage.journal.layout import JOURNAL_FILE, PAGE_BYTES
 
 EXPIRED_DAYS = 8
 """More than the default retention of records, offsets and ids, and than the default age of a segment."""
@@ -48,6 +49,19 @@ def ordered(name: str, *order: str, before: Step | None = None, check: Step | No
 
 async def _write_unsynced(scene: Scene) -> None:
     await scene.operator.ask(replace(produce(writable(scene), batch(scene)), acks=1))
+
+
+async def _release_journal(scene: Scene) -> None:
+    def released() -> bytes:
+        with (scene.node.home / "logs" / JOURNAL_FILE).open("rb") as file:
+            return file.read(PAGE_BYTES)
+
+    await write_all(scene)
+    async with scene.measured():
+        await write_all(scene)
+        head = released()
+        await scene.node.order("duty", "recovery point checkpoint")
+    demand(released() != head, "the job has not done its work")
 
 
 def _checkpoint(name: str, file: str, before: Step = write_all) -> Row:
@@ -217,6 +231,7 @@ ROWS = [
     _checkpoint("high watermark checkpoint", "replication-offset-checkpoint"),
     _checkpoint("recovery point checkpoint", "recovery-point-offset-checkpoint"),
     _checkpoint("log start checkpoint", "log-start-offset-checkpoint", _trim),
+    job("journal checkpoint", _release_journal, "journal checkpoint", "journal commit"),
     ordered("flush", "flush", before=_write_unsynced),
     ordered("Raft's directory"),
     job("Raft snapshot", _snapshot),

@@ -1,4 +1,4 @@
-"""Group commit of one log directory: one sync of a log, off the loop, serves every append that waits for it.
+"""Syncs the logs of one log directory, each by itself. One sync, off the loop, serves every append that waits for it.
 
 Layer 3. A few syncs run at once, each for a group of partitions. The next one starts as soon as one ends, with the appends
 that arrived meanwhile. Invariants: a partition is in at most one sync. A failed sync is never retried: the data may be
@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from functools import partial
 from itertools import islice
 from typing import Final, Protocol
@@ -87,13 +87,20 @@ class Flusher:
             self._syncing[partition] = False
         for waiter in self._waiters:
             waiter.waiting.discard(partition)
+        if self._waiters:
+            self._release()
 
-    async def next_sync(self) -> None:
-        """Wait until everything requested so far has been synced (or has failed: then the partitions are offline)."""
-        syncing = self._syncing
-        if self._ready or syncing:
-            waiting = {*self._ready, *filter(syncing.get, syncing)}
-            self._waiters.append(_Waiter(done := self._loop.create_future(), waiting, set(syncing)))
+    async def next_sync(self, among: Collection[Flushable] | None = None) -> None:
+        """Wait until everything requested so far has been synced (or has failed: then the partitions are offline).
+
+        `among` limits the wait to some partitions.
+        """
+        if among is None:
+            among = [*self._ready, *self._syncing]
+        waiting = {each for each in among if each in self._ready or self._syncing.get(each)}
+        syncing = {each for each in among if each in self._syncing}
+        if waiting or syncing:
+            self._waiters.append(_Waiter(done := self._loop.create_future(), waiting, syncing))
             await done
 
     # Use callbacks: a task and its extra loop iterations would cost as much as the sync.

@@ -17,6 +17,8 @@ from typing import Final
 
 from raftkafka.broker.logs.disk_space import DiskSpace
 from raftkafka.broker.logs.flusher import Flusher
+from raftkafka.broker.logs.journal_upkeep import JournalUpkeep
+from raftkafka.broker.logs.journal_writer import JournalWriter
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.disk_room import DiskRoom
@@ -27,6 +29,7 @@ from raftkafka.ports.probe import LogDirectoryStatistics
 from raftkafka.storage.directory import checkpoint
 from raftkafka.storage.directory.inventory import ListedLog, LogName
 from raftkafka.storage.directory.log_directory import LogDirectory
+from raftkafka.storage.journal.ring import Journal
 
 _log = logging.getLogger("raftkafka.log")
 
@@ -48,6 +51,8 @@ class OpenLogDir:
 
     directory: LogDirectory
     flusher: Flusher
+    journal: Journal
+    writer: JournalWriter
     space: DiskSpace
     on_failure: Callable[[StorageError], None]
     found: dict[TopicIdPartition, str]
@@ -63,6 +68,7 @@ class OpenLogDir:
     partitions: dict[TopicIdPartition, Partition] = field(default_factory=dict)
     opening: int = 0
     failed: StorageError | None = None
+    upkeep: JournalUpkeep = field(init=False)
     stored: dict[str, _Offsets] = field(init=False)
     """The content of each checkpoint file. It is unknown, and missing here, after a write has failed."""
     written: set[str] = field(default_factory=set)
@@ -75,6 +81,11 @@ class OpenLogDir:
     def __post_init__(self) -> None:
         self.found_by_name = {(topic, int(key.partition)): key for key, topic in self.found.items()}
         self.stored = {file: dict(offsets) for file, offsets in self.unopened.items()}
+
+    def found_path(self, key: TopicIdPartition) -> str | None:
+        """The directory of a log that was here at the start, unless it has been removed since."""
+        topic = self.found.get(key)
+        return None if topic is None else self.directory.log_path(topic, key.partition)
 
     def strike(self, name: LogName) -> None:
         """Stop expecting this log in the directory."""
@@ -172,6 +183,7 @@ class OpenLogDir:
             raise refusal
 
     async def close(self, broker_epoch: BrokerEpoch) -> None:
+        await self.upkeep.close()
         if any(each.offline is not None for each in self.partitions.values()):
             return
         await in_slices(self._close_logs)

@@ -20,6 +20,8 @@ from raftkafka.broker.logs.disk_space import DiskSpace
 from raftkafka.broker.logs.flusher import Flusher
 from raftkafka.broker.logs.found_logs import FoundLogs, is_wanted
 from raftkafka.broker.logs.history_files import HistoryFiles
+from raftkafka.broker.logs.journal_upkeep import JournalUpkeep
+from raftkafka.broker.logs.journal_writer import JournalWriter
 from raftkafka.broker.logs.log_dir import OpenLogDir
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.task_kinds import TaskKind
@@ -34,6 +36,7 @@ from raftkafka.model.errors import (
     SyncFailedError,
     UnfitSettingsError,
 )
+from raftkafka.model.features import WRITE_JOURNAL
 from raftkafka.model.ids import (
     NO_BROKER_EPOCH,
     BrokerEpoch,
@@ -50,7 +53,9 @@ from raftkafka.ports.probe import LogDirectoryStatistics, Probe
 from raftkafka.replica.uncommitted import Backlog
 from raftkafka.storage.config import LogConfig, log_config
 from raftkafka.storage.directory import checkpoint
-from raftkafka.storage.directory.log_directory import LogDirectory, write_identity
+from raftkafka.storage.directory.log_directory import FoundLog, LogDirectory, write_identity
+from raftkafka.storage.journal.replay import Journaled, read_journal
+from raftkafka.storage.journal.ring import Journal
 from raftkafka.storage.log import Log
 from raftkafka.storage.segment.open_segments import OpenSegments
 
@@ -77,6 +82,7 @@ class LogDirs:
         isr_may_change: Callable[[Partition], None],
         went_offline: Callable[[], None],
         on_all_failed: Callable[[StorageError], None],
+        feature_level: Callable[[], int],
     ) -> None:
         """Lock and identify every directory.
 
@@ -93,6 +99,7 @@ class LogDirs:
         self._isr_may_change = isr_may_change
         self._went_offline = went_offline
         self._on_all_failed = on_all_failed
+        self._feature_level = feature_level
         self._dirs: list[OpenLogDir] = []
         self._open_segments = OpenSegments(settings.log.open_segments_max)
         self.backlog = Backlog()
@@ -153,9 +160,19 @@ class LogDirs:
             } - directory.inventory.logs.keys()
             offsets = {file: directory.read_offsets(file) for file in checkpoint.FILES}
             named = [*offsets[checkpoint.RECOVERY_POINT_FILE], *offsets[checkpoint.HIGH_WATERMARK_FILE]]
+
+            def fail(error: StorageError) -> None:
+                opened.fail(error)
+
+            disk, probe = self._disk, self._probe
+            flusher = Flusher(disk=disk, probe=probe, on_failure=fail)
+            journal = Journal(disk, path, size_max_bytes=self._settings.log.journal_bytes)
+            logs_max = disk.files_max // (2 * len(self._settings.log_dirs))
             opened = OpenLogDir(
                 directory=directory,
-                flusher=Flusher(disk=self._disk, probe=self._probe, on_failure=lambda error: opened.fail(error)),  # noqa: PLW0108
+                flusher=flusher,
+                journal=journal,
+                writer=JournalWriter(journal, flusher, disk=disk, probe=probe, logs_max=logs_max, on_failure=fail),
                 space=DiskSpace(self._disk, path, changed=self._went_offline),
                 on_failure=self._failed,
                 found={log.topic_partition: log.topic for log in found},
@@ -163,12 +180,35 @@ class LogDirs:
                 arrived=arrived,
                 unopened=offsets,
             )
+            opened.upkeep = JournalUpkeep(
+                journal,
+                self._read_journal(directory, found),
+                directory=opened,
+                writer=opened.writer,
+                flusher=flusher,
+                disk=disk,
+                is_wanted=self._wants_journal,
+                new_id=self._new_id,
+            )
             for key, topic in list(opened.found.items()):
                 self._dir_of[key] = self.found.newer_copy(key, topic, opened)
         except BaseException:
             directory.close()
             raise
         return opened
+
+    def _read_journal(self, directory: LogDirectory, found: list[FoundLog]) -> Journaled | None:
+        left = read_journal(self._disk, directory.path, {log.topic_partition: log.path for log in found})
+        if left is not None and left.damage is not None:
+            _log.error("%s: if the machine has lost power, records in %s may be missing", left.damage, directory.path)
+            directory.admit_loss()
+        return left
+
+    def _wants_journal(self) -> bool:
+        log = self._settings.log
+        return (
+            log.flush_policy is FlushPolicy.GROUP and log.journal_bytes > 0 and self._feature_level() >= WRITE_JOURNAL
+        )
 
     def image_is_current(self, image: Image) -> None:
         """Called once `image` includes the current registration."""
@@ -198,8 +238,8 @@ class LogDirs:
             write_identity(self._disk, opened.directory.path, opened.directory.identity)
         self.cluster_id = cluster_id
 
-    def flusher_of(self, partition: Partition) -> Flusher:
-        return self._dir_of[partition.topic_partition].flusher
+    def writer_of(self, partition: Partition) -> JournalWriter:
+        return self._dir_of[partition.topic_partition].writer
 
     # The interface that the reconciler uses
 
@@ -225,6 +265,7 @@ class LogDirs:
 
     async def _open_in(self, opened: OpenLogDir, key: TopicIdPartition, topic: Topic) -> Partition:
         settings = self._settings
+        await opened.upkeep.before_open(key, is_new=key not in opened.found)
         if key not in opened.found:
             await self.history.save(opened)
         path = await opened.directory.create(topic.name, key, since=self._broker_epoch)
@@ -248,13 +289,16 @@ class LogDirs:
             now_ms=self._clock.now_ms(),
             cleaned_until=offsets[checkpoint.CLEANER_FILE],
             open_segments=self._open_segments,
+            journal=opened.journal,
             run=in_slices,
         )
+        if opened.directory.was_clean or not existed:
+            log.allow_journal()
         partition = Partition(
             log=log,
             topic=topic.name,
             node_id=settings.node_id,
-            flusher=opened.flusher,
+            flusher=opened.writer,
             flush_policy=settings.log.flush_policy,
             high_watermark=offsets[checkpoint.HIGH_WATERMARK_FILE],
             now=self._now,
@@ -265,6 +309,7 @@ class LogDirs:
             space=opened.space,
             backlog=self.backlog,
         )
+        log.appender.unsynced = opened.writer.waiting
         opened.partitions[key] = partition
         opened.drop_offsets([name])
         if not log.is_saved:
@@ -323,7 +368,7 @@ class LogDirs:
         """
         opened = self._let_go(partition)
         opened.unfinished[partition.topic_partition] = partition.topic
-        await opened.flusher.next_sync()
+        await opened.upkeep.before_removal(partition)
         path = opened.directory.partition_path(partition.topic, partition.topic_partition.partition)
         partition.log.close(to_be_deleted=True)
         with opened.taking_offline(StorageError, unless=DiskFullError):
@@ -344,13 +389,12 @@ class LogDirs:
         opened = self._dir_of[partition.topic_partition]
         opened.partitions.pop(partition.topic_partition, None)
         opened.found.pop(partition.topic_partition, None)
-        opened.flusher.forget(partition)
         return opened
 
     async def set_aside(self, partition: Partition) -> None:
         """Take a damaged log out of use and keep its files for inspection; the next `open` creates an empty one."""
         opened = self._let_go(partition)
-        await opened.flusher.next_sync()
+        await opened.upkeep.before_removal(partition)
         path = opened.directory.partition_path(partition.topic, partition.topic_partition.partition)
         partition.log.close()
         with opened.taking_offline(StorageError):
@@ -361,6 +405,8 @@ class LogDirs:
     async def delete_strays(self, image: Image) -> None:
         """Delete the logs that the image does not assign to this broker: those found at the start, and unfinished ones."""
         for opened in self._online():
+            with suppress(StorageError):
+                await opened.upkeep.replay()  # some strays are kept
             strays = await in_slices(self._strays, opened, image)
             for start in range(0, len(strays), STRAYS_AT_ONCE):
                 if opened.failed is None:
@@ -420,6 +466,8 @@ class LogDirs:
 
     async def checkpoint_recovery_points(self) -> None:
         """Sync dirty logs, then record the offsets at which crash recovery can start."""
+        with suppress(StorageError):  # a full disk must not hold up the recovery points
+            await self._in_each(lambda opened: opened.upkeep.checkpoint())
         await self.flush_all()
         await self._in_each(OpenLogDir.write_recovery_points)
 
@@ -556,6 +604,7 @@ class LogDirs:
 
     def release(self) -> None:
         for opened in self._dirs:
+            opened.upkeep.stop()
             opened.space.close()
             opened.directory.close()
 

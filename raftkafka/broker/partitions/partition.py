@@ -44,7 +44,7 @@ _log = logging.getLogger("raftkafka.partition")
 
 
 class RequestsFlush(Protocol):
-    """The flusher of the log directory, as a partition sees it."""
+    """The journal writer of the log directory, as a partition sees it."""
 
     def request(self, partition: Partition) -> None: ...
 
@@ -88,7 +88,7 @@ class Partition:
         self.topic_partition: TopicIdPartition = log.topic_partition
         self.counters = PartitionCounters()
         self.waiting_fetches = FetchWaiters(self.appender.followers, self.appender.consumers)
-        self.waiting_commits = CommitQueue()
+        self.waiting_commits = CommitQueue(self.appender.waits)
         self.leader_id: NodeId = NO_NODE
         self.state: PartitionState | None = None
         self.min_insync_replicas = 1
@@ -105,7 +105,6 @@ class Partition:
         self._device_failed = device_failed
         self.space = space
         self._backlog = backlog
-        self._uncommitted: Uncommitted | None = None
         self._refusal: DiskFullError | None = None
         self.saved_log_start = log.log_start_offset
         """A log start that survives a crash. `replication.log_starts` raises it while this replica follows."""
@@ -173,7 +172,7 @@ class Partition:
                 self.leader.set_replicas(state.replicas)
                 self._reset_backlog(len(state.replicas) > 1)
             if self.leader.on_isr_committed(state.isr, state.partition_epoch, state.elr):
-                self._watermark_moved()
+                self.watermark_moved()
             self._isr_may_change(self)
             return
         # No other broker can have led between consecutive epochs, so pending commits stay valid.
@@ -210,7 +209,7 @@ class Partition:
         if self.leader is None or self.state is None:
             return
         if self.leader.set_min_insync_replicas(min(count, replication_factor(self.state))):
-            self._watermark_moved()
+            self.watermark_moved()
 
     def set_mirror(self, mirror: Mirror | None) -> None:
         """Adopt the topic's mark from the image."""
@@ -283,9 +282,9 @@ class Partition:
             self._went_offline()
 
     def _reset_backlog(self, has_followers: bool) -> None:
-        if self._uncommitted is not None:
-            self._uncommitted.commit(INT64_MAX)
-        self._uncommitted = (
+        if self.appender.uncommitted is not None:
+            self.appender.uncommitted.commit(INT64_MAX)
+        self.appender.uncommitted = (
             Uncommitted(self._backlog, self.appender.bytes_in) if has_followers and self.mirror is None else None
         )
 
@@ -454,15 +453,15 @@ class Partition:
     def announce(self) -> None:
         """Tell the flusher, the followers and the high watermark that the log has grown.
 
-        The shortcut skips this if only the high watermark has to move, so a new duty here needs a condition in
-        `is_settled` of `_shortcut.h`.
+        The shortcut skips this if only the high watermark has to move, or only the flusher has to be told. So a new duty
+        here needs a condition in `is_settled` of `_shortcut.h` and in `announce` of `_commits.h`.
         """
         state = self.appender
         if state.counts_flushed or state.wants_sync:
             self._flusher.request(self)
         # This runs for every batch, so it makes no call that would find nothing to do.
-        if self._uncommitted is not None:
-            self._uncommitted.add(state.log_end_offset, state.bytes_in)
+        if state.uncommitted is not None:
+            state.uncommitted.add(state.log_end_offset, state.bytes_in)
         if state.followers:
             self.waiting_fetches.log_end_moved()
         if not state.counts_flushed:
@@ -490,7 +489,7 @@ class Partition:
             now=self._now(),
         )
         if moved:
-            self._watermark_moved()
+            self.watermark_moved()
         if len(leader.isr) < len(leader.replicas):
             self._isr_may_change(self)
 
@@ -525,7 +524,7 @@ class Partition:
     def isr_refused(self, partition_epoch: PartitionEpoch) -> None:
         """The controller rejected the proposed ISR. `partition_epoch` is its current epoch."""
         if self.leader is not None and self.leader.on_isr_refused(partition_epoch=partition_epoch):
-            self._watermark_moved()
+            self.watermark_moved()
 
     def files_to_sync(self) -> tuple[list[File], Offset]:
         return self.log.files_to_sync()
@@ -537,12 +536,13 @@ class Partition:
 
     def _local_progress(self) -> None:
         if self.appender.leader is not None and append_rules.advance_watermark(self.appender):
-            self._watermark_moved()
+            self.watermark_moved()
 
-    def _watermark_moved(self) -> None:
+    def watermark_moved(self) -> None:
+        """Tell all that wait for the high watermark. A new duty here needs a condition in `end_journaling` of `_commits.h`."""
         high_watermark = self.appender.high_watermark
-        if self._uncommitted is not None:
-            self._uncommitted.commit(high_watermark)
+        if self.appender.uncommitted is not None:
+            self.appender.uncommitted.commit(high_watermark)
         self.waiting_commits.complete(high_watermark)
         self.waiting_fetches.watermark_moved()
 

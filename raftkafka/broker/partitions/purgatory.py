@@ -6,7 +6,6 @@ waits (I18: the outcome of a produce that was appended is then unknown, and the 
 
 from __future__ import annotations
 
-from collections import deque
 from collections.abc import Callable
 from typing import Any, Final, Protocol, TypeVar
 
@@ -21,8 +20,6 @@ _T = TypeVar("_T")
 _Wait = tuple[int, Callable[[Any, ErrorCode], None], Any]
 """The arguments of `CommitQueue.add`. A plain tuple, because every batch of a replicated topic needs one."""
 
-_NEVER_USED: Final[deque[_Wait]] = deque()
-"""Stays empty. A deque takes 760 bytes, and most replicas never have a waiting batch."""
 _NONE: Final = ErrorCode.NONE
 
 
@@ -31,37 +28,38 @@ class CommitQueue:
 
     __slots__ = ("waits",)
 
-    def __init__(self) -> None:
-        self.waits = _NEVER_USED
+    def __init__(self, waits: list[_Wait]) -> None:
+        """The list belongs to the append state."""
+        self.waits = waits
 
     def __len__(self) -> int:
         return len(self.waits)
 
     def add(self, last_offset: int, on_done: Callable[[_T, ErrorCode], None], token: _T) -> None:
         """Call `on_done(token, code)` when the high watermark has passed `last_offset`, or the wait has failed."""
-        if self.waits is _NEVER_USED:
-            self.waits = deque()
         self.waits.append((last_offset, on_done, token))
 
     def complete(self, high_watermark: Offset) -> None:
         """Answer every batch that lies wholly below the high watermark."""
         queue = self.waits
         while queue and queue[0][0] < high_watermark:
-            _, on_done, token = queue.popleft()
+            _, on_done, token = queue.pop(0)
             on_done(token, _NONE)
 
     def fail(self, code: ErrorCode) -> None:
         """Answer every batch with `code`."""
-        queue, self.waits = self.waits, _NEVER_USED
+        queue = self.waits.copy()
+        self.waits.clear()
         for _, on_done, token in queue:
             on_done(token, code)
 
-    def discard(self, on_done: Callable[[_T, ErrorCode], None], token: _T) -> None:
-        """Remove a wait that has timed out."""
+    def discard(self, on_done: Callable[[_T, ErrorCode], None], token: _T) -> bool:
+        """Remove a wait that has timed out. False if it has ended already."""
         for at, wait in enumerate(self.waits):
             if wait[2] == token and wait[1] == on_done:
                 del self.waits[at]
-                return
+                return True
+        return False
 
 
 class Watcher(Protocol):

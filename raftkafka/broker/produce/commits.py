@@ -7,10 +7,10 @@ that is not known to be committed is reported with an unknown outcome (I18).
 from __future__ import annotations
 
 import asyncio
-from abc import ABC, abstractmethod
+from abc import abstractmethod
 from collections.abc import Callable
 from math import inf
-from typing import Final
+from typing import Any, Final
 
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.partitions.purgatory import WAIT_MAX_S
@@ -19,6 +19,7 @@ from raftkafka.broker.turns import in_slices
 from raftkafka.model.api.produce import ProducePartitionResponse, ProduceResponse
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.slices import sliced_rows
+from raftkafka.replica.append_state import Countdown
 
 UNKNOWN_OUTCOME: Final = "appended, but not known to be committed: the outcome is unknown"
 
@@ -65,35 +66,39 @@ class PendingProduces:
             self._wake_at(due_at)
 
 
-class Commits(ABC):
-    """The batches of one request that wait for their commit. A row is known by its `position`."""
+class Commits(Countdown):
+    """The batches of one request that wait for their commit. A row is known by its `position`.
 
-    __slots__ = ("_all", "_open")
+    The object itself is the callback of their waits, so that compiled code can count it down without a call.
+    """
+
+    __slots__ = ("_all", "_rows")
 
     def __init__(self, waiting: PendingProduces) -> None:
-        self._all = waiting
-        self._open: dict[int, Partition] = {}
+        self._all, self.has_lease, self.open = waiting, waiting.has_lease, 0
+        self._rows: list[Any] = []
+        """Tuples that begin with a partition and a position. They include all rows that wait."""
 
     def await_commit(self, partition: Partition, position: int, end: int) -> None:
         """Row `position` waits for the high watermark of `partition` to reach `end`. It must still be below it."""
-        self._open[position] = partition
-        partition.waiting_commits.add(end - 1, self._done, position)
+        self._rows.append((partition, position))
+        self.open += 1
+        partition.waiting_commits.add(end - 1, self, position)
 
     def expire(self) -> None:
         """Time out the request. The batches stay in the log and may still be committed."""
-        for position in sliced_rows(list(self._open)):
-            if (partition := self._open.get(position)) is not None:
-                partition.waiting_commits.discard(self._done, position)
-                self._done(position, ErrorCode.REQUEST_TIMED_OUT)
+        for partition, position, *_ in sliced_rows(self._rows):
+            if partition.waiting_commits.discard(self, position):
+                self(position, ErrorCode.REQUEST_TIMED_OUT)
 
-    def _done(self, position: int, code: ErrorCode) -> None:
-        del self._open[position]
+    def __call__(self, position: int, code: ErrorCode) -> None:
+        self.open -= 1
         if code is not _NONE:
             self.fail(position, code, UNKNOWN_OUTCOME)
-        elif not self._all.has_lease():
+        elif not self.has_lease():
             # The lease expired while the batch waited for a sync: another broker may already lead.
             self.fail(position, ErrorCode.NOT_LEADER_OR_FOLLOWER, UNKNOWN_OUTCOME)
-        if not self._open and self._all.deadlines.pop(self, None) is not None:
+        if not self.open and self._all.deadlines.pop(self, None) is not None:
             self._finish()
 
     @abstractmethod
@@ -115,7 +120,7 @@ class PendingProduce(Commits):
         self._responses = responses
 
     def start(self, timeout_s: float) -> ProduceResponse | Pending[ProduceResponse]:
-        if not self._open:
+        if not self.open:
             return ProduceResponse(partitions=tuple(self._responses))
         self._answer: Pending[ProduceResponse] = Pending()
         self._all.add(self, timeout_s)

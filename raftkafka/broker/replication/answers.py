@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterator
 from typing import Any, Final
 
 from raftkafka.broker import background
-from raftkafka.broker.logs.flusher import Flusher
+from raftkafka.broker.logs.journal_writer import JournalWriter
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.replication.followed import BEYOND_END, Followed
 from raftkafka.broker.replication.truncations import Truncations
@@ -39,10 +39,10 @@ class Answers:
     """Applies the responses of one leader."""
 
     def __init__(
-        self, followed: Followed, *, flusher_of: Callable[[Partition], Flusher], now_ms: Callable[[], TimestampMs]
+        self, followed: Followed, *, writer_of: Callable[[Partition], JournalWriter], now_ms: Callable[[], TimestampMs]
     ) -> None:
         self._followed = followed
-        self._flusher_of = flusher_of
+        self._writer_of = writer_of
         self._now_ms = now_ms
         self._truncations = Truncations()
         self._whole_bytes = APPEND_BYTES if IS_COMPILED and COMPILED.get() else APPEND_BATCHES * HEADER_BYTES
@@ -106,7 +106,7 @@ class Answers:
                 if followed.throttle is not None:
                     followed.throttle.record(partition, count)
                 if followed.reports_syncs or log.appender.wants_sync:
-                    self._flusher_of(partition).request(partition)
+                    self._writer_of(partition).request(partition)
             if followed.session.refused:
                 # A full fetch is served in request order, so move served partitions to the end.
                 followed.partitions[partition.topic_partition] = followed.partitions.pop(partition.topic_partition)
@@ -132,6 +132,8 @@ class Answers:
         else:
             # The refused append changed nothing: the follower falls behind until there is space again.
             partition.disk_is_full(error)
+            if self._followed.reports_syncs:
+                self._writer_of(partition).request(partition)  # a refused truncation may have voided journal entries
             self._followed.back_off(partition, ErrorCode.KAFKA_STORAGE_ERROR)
 
     def _make_room(self, partition: Partition, response: FetchPartitionResponse) -> None:

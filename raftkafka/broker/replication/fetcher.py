@@ -13,7 +13,7 @@ from collections.abc import Callable
 from math import ceil
 
 from raftkafka.broker import background
-from raftkafka.broker.logs.flusher import Flusher
+from raftkafka.broker.logs.journal_writer import JournalWriter
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.replication.answers import Answers
 from raftkafka.broker.replication.followed import Followed
@@ -42,7 +42,7 @@ class LeaderFetcher:
         peers: Peers,
         settings: ReplicaSettings,
         flush_policy: FlushPolicy,
-        flusher_of: Callable[[Partition], Flusher],
+        writer_of: Callable[[Partition], JournalWriter],
         now_ms: Callable[[], TimestampMs],
         durable_start: Callable[[Partition], Offset],
         throttle: ReplicaThrottle | None = None,
@@ -51,7 +51,7 @@ class LeaderFetcher:
         self._leader_id = leader_id
         self._broker_epoch = broker_epoch
         self._settings = settings
-        self._flusher_of = flusher_of
+        self._writer_of = writer_of
         self._followed = Followed(
             node_id=node_id,
             settings=settings,
@@ -59,7 +59,7 @@ class LeaderFetcher:
             durable_start=durable_start,
         )
         self._followed.throttle = throttle
-        self._answers = Answers(self._followed, flusher_of=flusher_of, now_ms=now_ms)
+        self._answers = Answers(self._followed, writer_of=writer_of, now_ms=now_ms)
         timeout_s = settings.fetch_wait_max_ms / 1000 + settings.lag_time_max_ms / 2000
         self._link = LeaderLink(peers=peers, leader_id=leader_id, timeout_s=timeout_s, on_stuck=self._start_over)
         self._added = asyncio.Event()
@@ -197,10 +197,10 @@ class LeaderFetcher:
 
     async def _synced(self) -> None:
         """Wait until the appended records are durable, so that the next fetch can report that."""
-        # A partition that was deleted while the fetch was in flight has no flusher any more.
-        touched = filter(None, map(self._followed.partitions.get, self._followed.touched))
-        for flusher in dict.fromkeys(map(self._flusher_of, touched)):
-            await flusher.next_sync()
+        # A partition that was deleted while the fetch was in flight has no writer any more.
+        touched = list(filter(None, map(self._followed.partitions.get, self._followed.touched)))
+        for writer in dict.fromkeys(map(self._writer_of, touched)):
+            await writer.next_sync(touched)
 
 
 class Fetchers:

@@ -7,7 +7,7 @@
 #define PY_SSIZE_T_CLEAN
 #include <Python.h>
 
-#include "_shortcut.h"
+#include "_commits.h"
 
 static int has_arguments(Py_ssize_t given, Py_ssize_t expected)
 {
@@ -99,6 +99,78 @@ static PyObject *append_frame(PyObject *module, PyObject *const *arguments, Py_s
                   read_plain(&frame.cursor, size_max, &frame.plain) ? take_frame(&frame, arguments[1]) : NULL);
 }
 
+static PyObject *settle_rows(PyObject *module, PyObject *const *arguments, Py_ssize_t given)
+{
+    Countdown *request;
+    int has_errors = 0, result = 0;
+
+    (void)module;
+    if (!has_arguments(given, 4) || (request = expect(arguments[0], &Countdown_type)) == NULL ||
+        !expect(arguments[1], &PyList_Type))
+        return NULL;
+    for (Py_ssize_t at = 0; result >= 0 && at < PyList_GET_SIZE(arguments[1]); at++) {
+        PyObject *row = Py_NewRef(PyList_GET_ITEM(arguments[1], at));
+        has_errors |= result = settle_row(request, row, arguments[2] == Py_True, arguments[3]);
+        Py_DECREF(row);
+    }
+    return result < 0 ? NULL : PyBool_FromLong(has_errors);
+}
+
+static PyObject *gather(PyObject *module, PyObject *arguments)
+{
+    PyObject *rows, *unsaved, *sequence, *taken = NULL, *declined = NULL;
+    Py_ssize_t logs_max, size_max, used = 0;
+    int64_t number;
+    FileHooks hooks;
+    Py_buffer room;
+
+    (void)module;
+    if (!PyArg_ParseTuple(arguments, "OOO!O!nOnw*", &hooks.descriptor_of, &hooks.read, &PyList_Type, &rows,
+                          &PyDict_Type, &unsaved, &logs_max, &sequence, &size_max, &room))
+        return NULL;
+    int is_sound = as_number(sequence, &number) && (taken = PyList_New(0)) && (declined = PyList_New(0));
+    for (Py_ssize_t at = 0;
+         is_sound && at < PyList_GET_SIZE(rows) && Py_MAX(0, size_max) <= room.len - used - ENTRY_BYTES; at++) {
+        PyObject *row = Py_NewRef(PyList_GET_ITEM(rows, at));
+        AppendState *state = state_of(row);
+        int64_t size = state == NULL                         ? -1
+                       : PyDict_GET_SIZE(unsaved) < logs_max ? 1
+                                                             : PyDict_Contains(unsaved, PyTuple_GET_ITEM(row, 0));
+
+        if (size > 0 && (size = add_journal_entry(&hooks, state, (uint8_t *)room.buf + used, number, size_max)) > 0) {
+            used += size;
+            is_sound =
+                PyDict_SetItem(unsaved, PyTuple_GET_ITEM(row, 0), sequence) == 0 && PyList_Append(taken, row) == 0;
+        } else {
+            is_sound = size == 0 && PyList_Append(declined, PyTuple_GET_ITEM(row, 0)) == 0;
+        }
+        Py_DECREF(row);
+    }
+    PyObject *result = is_sound ? Py_BuildValue("nOO", used, taken, declined) : NULL;
+    Py_XDECREF(taken);
+    Py_XDECREF(declined);
+    return finish(&room, result);
+}
+
+static PyObject *end_commit(PyObject *module, PyObject *rows)
+{
+    PyObject *moved = expect(rows, &PyList_Type) ? PyList_New(0) : NULL;
+    Lease lease = {0};
+
+    (void)module;
+    for (Py_ssize_t at = 0; moved != NULL && at < PyList_GET_SIZE(rows); at++) {
+        PyObject *row = Py_NewRef(PyList_GET_ITEM(rows, at));
+        AppendState *state = state_of(row);
+        int has_work = state == NULL ? -1 : end_journaling(state, &lease);
+
+        if (has_work < 0 || (has_work && PyList_Append(moved, PyTuple_GET_ITEM(row, 0)) < 0))
+            Py_CLEAR(moved);
+        Py_DECREF(row);
+    }
+    Py_XDECREF(lease.asked);
+    return moved;
+}
+
 static PyObject *index_records(PyObject *module, PyObject *arguments)
 {
     SegmentEnd *segment;
@@ -128,6 +200,9 @@ static PyMethodDef functions[] = {
     {"append_produced", (PyCFunction)(void (*)(void))append_produced, METH_FASTCALL, NULL},
     {"append_fetched", (PyCFunction)(void (*)(void))append_fetched, METH_FASTCALL, NULL},
     {"append_frame", (PyCFunction)(void (*)(void))append_frame, METH_FASTCALL, NULL},
+    {"settle_rows", (PyCFunction)(void (*)(void))settle_rows, METH_FASTCALL, NULL},
+    {"gather", gather, METH_VARARGS, NULL},
+    {"end_commit", end_commit, METH_O, NULL},
     {"index", index_records, METH_VARARGS, NULL},
     {"note", note, METH_VARARGS, NULL},
     {NULL, NULL, 0, NULL},
@@ -148,7 +223,7 @@ PyMODINIT_FUNC PyInit__append(void)
     crc32c_prepare();
     if (module != NULL &&
         (PyModule_AddType(module, &SegmentEnd_type) < 0 || PyModule_AddType(module, &Sequences_type) < 0 ||
-         PyModule_AddType(module, &AppendState_type) < 0))
+         PyModule_AddType(module, &AppendState_type) < 0 || PyModule_AddType(module, &Countdown_type) < 0))
         Py_CLEAR(module);
     return module;
 }

@@ -2,8 +2,8 @@ from collections.abc import Callable
 from typing import Any, Literal
 
 from raftkafka.model.errors import StorageError
-from raftkafka.ports.disk import Bytes
-from raftkafka.replica.append_state import AppendState, SegmentEnd, Sequences
+from raftkafka.ports.disk import Bytes, File
+from raftkafka.replica.append_state import AppendState, Countdown, SegmentEnd, Sequences
 
 _Appended = tuple[int, int, int, int, int, int]
 _Hooks = tuple[
@@ -13,7 +13,8 @@ _Hooks = tuple[
     memoryview,  # the room for all decompressed records of a frame
     type[StorageError],
 ]
-_Unsettled = tuple[int, int, int, list[tuple[Any, int, int | StorageError]]]
+_Rows = list[tuple[Any, int, int | StorageError, AppendState]]
+_Unsettled = tuple[int, int, int, _Rows]
 
 def append_produced(
     state: AppendState, batch: memoryview, leader_epoch: int, now_ms: int, is_checked: bool, /
@@ -37,7 +38,28 @@ def append_frame(
 
     The result has the frame's end, its response as a success, the bytes of its batches, and its cost in bytes. Unless
     all rows are committed, it also has the version, acks, the timeout in ms, and the other rows. Such a row has its
-    partition, its position in the response, and the offset after it or the error of its write.
+    partition, its position in the response, the offset after it or the error of its write, and its state.
+    """
+
+def settle_rows(request: Countdown, rows: _Rows, waits: bool, announce: Callable[[Any], None], /) -> bool:
+    """Announce the rows that were written. With `waits`, `request` waits for their commits. True if a row has an error."""
+
+def gather(
+    descriptor_of: Callable[[File], int],
+    read: Callable[[File, int, int], bytes],
+    rows: list[tuple[Any, Any]],
+    unsaved: dict[Any, int],
+    logs_max: int,
+    sequence: int,
+    size_max: int,
+    room: memoryview,
+    /,
+) -> tuple[int, list[tuple[Any, Any]], list[Any]]:
+    """As `journal.entries.gather`. It reads a file through its descriptor, or calls `read` if that is negative."""
+
+def end_commit(rows: list[tuple[Any, Any]], /) -> list[Any]:
+    """As `journal.entries.end_commit`, but it counts down the requests that wait for other rows too. It leaves out the
+    partitions that have nothing else to announce.
     """
 
 def index(segment: SegmentEnd, records: Bytes, /) -> None:

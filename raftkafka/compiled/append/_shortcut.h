@@ -213,9 +213,9 @@ static int append_row(Frame *frame, const Row *row, Py_ssize_t position)
             return 1;
         }
     }
-    item =
-        Py_BuildValue("OnN", PyTuple_GET_ITEM(row->target, 1), position,
-                      is_done ? PyLong_FromLongLong(state->log_end_offset) : caught(frame->hooks[HOOK_STORAGE_ERROR]));
+    item = Py_BuildValue(
+        "OnNO", PyTuple_GET_ITEM(row->target, 1), position,
+        is_done ? PyLong_FromLongLong(state->log_end_offset) : caught(frame->hooks[HOOK_STORAGE_ERROR]), state);
     is_done = item != NULL && (frame->unsettled != NULL || (frame->unsettled = PyList_New(0)) != NULL) &&
               PyList_Append(frame->unsettled, item) == 0;
     Py_XDECREF(item);

@@ -13,7 +13,8 @@
     NUMBER(T, max_timestamp) NUMBER(T, max_timestamp_offset) \
     NUMBER(T, index_interval_bytes) NUMBER(T, until_index_bytes) NUMBER(T, indexed_timestamp) \
     OBJECT(T, offset_entries) OBJECT(T, time_entries) \
-    NUMBER(T, room_size) NUMBER(T, room_timestamp) NUMBER(T, room_offset) NUMBER(T, room_epoch) OBJECT(T, write)
+    NUMBER(T, room_size) NUMBER(T, room_timestamp) NUMBER(T, room_offset) NUMBER(T, room_epoch) OBJECT(T, write) \
+    OBJECT(T, file) NUMBER(T, flushed_size) FLAG(T, takes_journal) NUMBER(T, journaled_size) NUMBER(T, journal_sequence)
 
 #define SEQUENCES(OBJECT, NUMBER, FLAG, T) \
     OBJECT(T, packed) OBJECT(T, note_undo) NUMBER(T, end) NUMBER(T, until_checkpoint) NUMBER(T, capacity)
@@ -27,7 +28,10 @@
     NUMBER(T, log_start_offset) NUMBER(T, log_end_offset) NUMBER(T, flushed_offset) NUMBER(T, replicated_offset) \
     NUMBER(T, high_watermark) FLAG(T, counts_flushed) \
     FLAG(T, wants_sync) OBJECT(T, followers) OBJECT(T, consumers) \
+    OBJECT(T, unsynced) OBJECT(T, uncommitted) OBJECT(T, waits) OBJECT(T, journal_key) OBJECT(T, journaling) \
     NUMBER(T, bytes_in) NUMBER(T, records_in)
+
+#define COUNTDOWN(OBJECT, NUMBER, FLAG, T) NUMBER(T, open) OBJECT(T, has_lease)
 
 #define OBJECT_FIELD(T, name) PyObject *name;
 #define NUMBER_FIELD(T, name) long long name;
@@ -60,6 +64,7 @@
 DEFINE_STATE(SegmentEnd, SEGMENT_END);
 DEFINE_STATE(Sequences, SEQUENCES);
 DEFINE_STATE(AppendState, APPEND_STATE);
+DEFINE_STATE(Countdown, COUNTDOWN);
 
 /* Returns the object, or NULL with an exception if it has another type. */
 static inline void *expect(PyObject *given, PyTypeObject *type)

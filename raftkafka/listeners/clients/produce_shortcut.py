@@ -8,7 +8,7 @@ Invariant: the logs, the responses and the metrics are the same on both paths.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from functools import partial
 from typing import Final
 
@@ -23,17 +23,18 @@ from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ErrorCode, StorageError
 from raftkafka.ports.probe import Probe
 from raftkafka.record.packed import unfold_by_library
-from raftkafka.replica.append_state import IS_COMPILED
+from raftkafka.replica.append_state import IS_COMPILED, AppendState
 from raftkafka.wire.kafka import produce
 from raftkafka.wire.session import Incoming
 
 if IS_COMPILED:
-    from raftkafka.compiled.append._append import append_frame
+    from raftkafka.compiled.append._append import append_frame, settle_rows
 
 REST_FRAMES: Final = 16
 """After records were decompressed in vain, so many requests go straight to the dispatch, which has threads for them."""
 
-_Unsettled = tuple[int, int, int, list[tuple[Partition, int, int | StorageError]]]
+_Rows = list[tuple[Partition, int, int | StorageError, AppendState]]
+_Unsettled = tuple[int, int, int, _Rows]
 _Errors = dict[int, tuple[ErrorCode, str | None]]
 
 _NONE: Final = ErrorCode.NONE
@@ -133,32 +134,24 @@ class ProduceShortcut:
     ) -> bool:
         """Announce the rows of a frame, and queue its response. False if a write has failed."""
         version, acks, timeout_ms, rows = unsettled
-        answer = _Answer(self, response, version, began)
+        answer = _Answer(self, response, version, began, rows)
         if on_final is not None:
             answer.on_final = partial(_show_failed, on_final, rows)
-        failed = []
-        for partition, position, outcome in rows:
-            if not isinstance(outcome, int):
-                failed.append((partition, position, outcome))
-                continue
-            partition.announce()
-            if acks < 0 and partition.appender.high_watermark < outcome:
-                answer.await_commit(partition, position, outcome)
-        # Last, because a failed device ends the waits of its partitions, but would not end later ones.
-        for partition, position, error in failed:
-            partition.appender.note_failed_write(error)
-            refusal = partition.write_failed(error)
-            answer.fail(position, refusal.code, refusal.message)
+        # Failures come last, because a failed device ends the waits of its partitions, but would not end later ones.
+        if has_failed := settle_rows(answer, rows, acks < 0, Partition.announce):
+            for partition, position, outcome, _ in rows:
+                if not isinstance(outcome, int):
+                    partition.appender.note_failed_write(outcome)
+                    refusal = partition.write_failed(outcome)
+                    answer.fail(position, refusal.code, refusal.message)
         answer.queue(timeout_ms / 1000)
-        if failed and not acks:
+        if has_failed and not acks:
             self._close()  # so that the producer refreshes its metadata
-        return not failed
+        return not has_failed
 
 
-def _show_failed(
-    answered: Callable[[FailedRows], None], rows: Sequence[tuple[Partition, int, object]], errors: _Errors
-) -> None:
-    keys = {position: partition.topic_partition for partition, position, _ in rows}
+def _show_failed(answered: Callable[[FailedRows], None], rows: _Rows, errors: _Errors) -> None:
+    keys = {position: partition.topic_partition for partition, position, _, _ in rows}
     failed = [
         ProducePartitionResponse(
             topic_id=keys[at].topic_id, partition=keys[at].partition, error_code=code, error_message=message
@@ -173,8 +166,9 @@ class _Answer(Commits):
 
     __slots__ = ("_began", "_content", "_errors", "_frames", "_slot", "_version", "on_final")
 
-    def __init__(self, frames: ProduceShortcut, content: bytes, version: int, began: float) -> None:
+    def __init__(self, frames: ProduceShortcut, content: bytes, version: int, began: float, rows: _Rows) -> None:
         Commits.__init__(self, frames.writes.waiting)
+        self._rows = rows
         self._frames = frames
         self._content = content
         self._version = version
@@ -187,8 +181,8 @@ class _Answer(Commits):
 
     def queue(self, timeout_s: float) -> None:
         responses = self._frames.responses
-        if self._open:
-            self._slot = responses.reserve(READY, None, len(self._open))
+        if self.open:
+            self._slot = responses.reserve(READY, None, self.open)
             self._all.add(self, timeout_s)
         elif content := self._final():
             responses.add(READY, (content,))

@@ -56,7 +56,7 @@ def build_replication(
             peers=raft.peers,
             settings=settings.replica,
             flush_policy=settings.log.flush_policy,
-            flusher_of=log_dirs.flusher_of,
+            writer_of=log_dirs.writer_of,
             now_ms=given.clock.now_ms,
             durable_start=fetchers.log_starts.durable,
             throttle=throttles.follower,

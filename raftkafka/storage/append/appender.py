@@ -8,6 +8,7 @@ truncation (I1).
 from __future__ import annotations
 
 from collections.abc import Sequence
+from typing import Any, Final
 
 from raftkafka.model.errors import (
     ApiError,
@@ -37,6 +38,9 @@ from raftkafka.storage.recovery.recover import Recovered
 from raftkafka.storage.segment.index import RELATIVE_MAX
 from raftkafka.storage.segment.segment import Segment
 from raftkafka.storage.segment.segments import Segments
+
+_NO_WRITER: Final[dict[Any, Any]] = {}
+"""It stays empty."""
 
 
 class MalformedMarkerError(Exception):
@@ -84,11 +88,12 @@ class Appender(AppendState):
         self.log_start_offset = self.high_watermark = recovered.log_start_offset
         self.log_end_offset = Offset(segments.active.next_offset)
         self.flushed_offset = recovered.flushed_offset
-        self.syncing_offset = self.log_end_offset
-        """The running sync makes the records below it durable. A truncation lowers it."""
+        self.syncing_offset = self.flushed_offset
+        """The running sync of the log's files makes the records below it durable."""
         self.replicated_offset = NO_OFFSET
         self.wants_sync = segments.wants_sync
-        self.followers, self.consumers = {}, {}
+        self.followers, self.consumers, self.waits, self.journaling = {}, {}, [], []
+        self.unsynced, self.uncommitted, self.journal_key = _NO_WRITER, None, b""
         self.bytes_in = self.records_in = 0
         self.configure(config)
 
@@ -101,6 +106,12 @@ class Appender(AppendState):
         self.message_max_bytes = min(config.message_max_bytes, BATCH_BYTES_MAX)
         self.before_max_ms, self.after_max_ms = config.timestamp_before_max_ms, config.timestamp_after_max_ms
         self.codec = -1 if config.repacks_by is None else config.repacks_by
+
+    def limit_durable(self, offset: Offset) -> None:
+        """The records from `offset` on no longer count as durable, even once a running sync has ended."""
+        self.flushed_offset = min(self.flushed_offset, offset)
+        self.syncing_offset = min(self.syncing_offset, offset)
+        self.journaling = [min(each, offset) for each in self.journaling]
 
     # As the leader
 

@@ -131,6 +131,8 @@ class LogTruncation:
         # that need space also come first, so a full disk changes nothing. Recovery restores epochs that were dropped
         # too early.
         self._limit_recovery(segment.base_offset)
+        if self._segments.void_from(segment, position):
+            self._state.limit_durable(Offset(end))  # the next step may fail
         self._epoch_file.cut(Offset(end))
         self._half_cut = True
         self._producers.drop_above(end)
@@ -139,8 +141,7 @@ class LogTruncation:
         if not self._state.producers.truncate(end):
             self._rebuild_producers(prepared[1] if prepared is not None and prepared[1].end <= end else None)
         self._producers.aborted.truncate(end)
-        self._state.flushed_offset = Offset(min(self._state.flushed_offset, end))
-        self._state.syncing_offset = Offset(min(self._state.syncing_offset, end))
+        self._state.limit_durable(Offset(end))
         self._compactor.cut(Offset(end))
         if end <= self._state.corrupt_from:
             self._state.corruption = None
@@ -169,6 +170,8 @@ class LogTruncation:
         self._prepared = None
         with self._changing_whole():
             self._limit_recovery(min(offset, self._state.log_start_offset))
+            self._segments.void_all()
+            self._state.limit_durable(min(offset, self._state.log_start_offset))  # the next step may fail
             self._epoch_file.clear()
             self._half_cut = True
             self._producers.clear(offset)

@@ -13,7 +13,7 @@ from __future__ import annotations
 import logging
 import re
 from collections.abc import Iterable
-from contextlib import suppress
+from contextlib import ExitStack, closing, suppress
 from dataclasses import replace
 from sys import intern
 from typing import Final
@@ -36,6 +36,7 @@ from raftkafka.ports.disk import Disk, Lock
 from raftkafka.storage.directory import checkpoint
 from raftkafka.storage.directory.inventory import INVENTORY_FILE, Inventory, ListedLog, LogName
 from raftkafka.storage.directory.topic_ids import decode_topic_id, encode_topic_id
+from raftkafka.storage.segment.segment import file_name
 
 __all__ = ["DirectoryIdentity", "FoundLog", "LogDirectory", "decode_topic_id", "encode_topic_id", "identify"]
 
@@ -177,6 +178,10 @@ class LogDirectory:
             raise StorageError(f"{topic!r}-{partition} cannot be a directory")
         return f"{self.path}/{topic}-{partition}"
 
+    def log_path(self, topic: str, partition: PartitionIndex) -> str:
+        """Where `partition_path` leads, if it is a symbolic link."""
+        return self._disk.real_path(self.partition_path(topic, partition))
+
     def discover(self) -> list[FoundLog]:
         """List the partitions, finish interrupted deletions, and set aside directories without a known topic id."""
         found = []
@@ -248,17 +253,17 @@ class LogDirectory:
                 return self._disk.real_path(path)
             self.set_aside(path)
         staged = f"{self.path}/{STAGED_DIRECTORY}/{topic}-{topic_partition.partition}"
+        names = [PARTITION_METADATA_FILE]
         if self._disk.exists(staged):
             self._disk.rename(staged, path)
             await self._disk.sync_names(self.path)
         else:
             self._disk.make_dir(path)
-        file = self._disk.open(f"{path}/{PARTITION_METADATA_FILE}", create=True)
-        try:
-            file.append([_encode_partition_metadata(topic_partition.topic_id)])
-            await self._disk.sync([file])
-        finally:
-            file.close()
+            names.append(file_name(0))  # the journal can only continue a segment whose name is durable
+        with ExitStack() as stack:
+            files = [stack.enter_context(closing(self._disk.open(f"{path}/{each}", create=True))) for each in names]
+            files[0].append([_encode_partition_metadata(topic_partition.topic_id)])
+            await self._disk.sync(files)
         await self._list(name, topic_partition.topic_id, since)
         return path
 
@@ -340,6 +345,11 @@ class LogDirectory:
         # On a full disk the file keeps the old id, and the broker reports its logs again at the next start.
         with suppress(DiskFullError):
             write_identity(self._disk, self.path, self.identity)
+
+    def admit_loss(self) -> None:
+        """Acknowledged records may be missing, as after a crash without syncs."""
+        self.was_synced, self.identity = False, replace(self.identity, unsynced=True)
+        write_identity(self._disk, self.path, self.identity)
 
     def read_offsets(self, file: str) -> dict[tuple[str, int], Offset]:
         """The checkpoint `file` (a name from `storage.directory.checkpoint`) of this directory."""

@@ -58,10 +58,9 @@ class Segment(SegmentEnd):
         "created_ms",
         "cut_is_synced",
         "cut_is_syncing",
-        "file",
         "first_timestamp",
-        "flushed_size",
         "index",
+        "is_new",
         "rebuilding",
         "syncing_size",
         "time_index",
@@ -79,6 +78,10 @@ class Segment(SegmentEnd):
         self.syncing_size = size
         self.cut_is_synced = True
         self.cut_is_syncing = False
+        self.is_new = False
+        """True until a sync has made the file's name durable."""
+        self.takes_journal = False
+        self.journaled_size = self.journal_sequence = 0
         self._index_files: list[File] = []
         self._reserved = PREALLOCATE_FROM_BYTES
         self.file: File | None = None
@@ -97,6 +100,7 @@ class Segment(SegmentEnd):
         """A new, empty, active segment; its name becomes durable with the first sync of its file."""
         segment = cls(disk, directory, base_offset, index_interval_bytes=index_interval_bytes, size=0)
         segment.file = disk.open(segment.path, create=True)
+        segment.is_new = True
         segment.reset_indexes()
         return segment
 
@@ -119,6 +123,7 @@ class Segment(SegmentEnd):
         """Record a successful sync. Bytes truncated since `begin_sync` do not count as synced."""
         self.flushed_size = max(self.flushed_size, self.syncing_size)
         self.cut_is_synced = self.cut_is_synced or self.cut_is_syncing
+        self.is_new = False
         self._close_index_files()
 
     def _close_index_files(self) -> None:
@@ -317,7 +322,8 @@ class Segment(SegmentEnd):
         self.size = size
         self.flushed_size = min(self.flushed_size, size)
         self.syncing_size = min(self.syncing_size, size)
-        self.cut_is_synced = self.cut_is_syncing = False
+        self.journaled_size = min(self.journaled_size, size)
+        self.cut_is_synced = self.cut_is_syncing = self.takes_journal = False
         self.next_offset = next_offset
 
     def delete(self) -> None:
@@ -335,6 +341,7 @@ class Segment(SegmentEnd):
         self._disk.rename(self.path, self.path + ASIDE_SUFFIX)
 
     def close(self) -> None:
+        self.takes_journal = False
         self.end_room()
         self._close_index_files()
         if self.file is not None:

@@ -2,7 +2,7 @@
 
 Layer 2. Invariants:
 - Base offsets increase, and only the last (active) segment grows.
-- A sync covers older segments before newer ones.
+- A sync covers older segments before newer ones, and the journal takes bytes only after them.
 - A closed segment ends where the next one begins, even after compaction.
 - Only a few closed segments keep files open and indexes in memory.
 """
@@ -15,11 +15,13 @@ from contextlib import suppress
 from typing import Final
 
 from raftkafka.model.errors import DiskFullError, InvariantViolationError
+from raftkafka.model.settings.values import INT64_MAX
 from raftkafka.ports.disk import Bytes, Disk, File
 from raftkafka.record.header import HEADER_BYTES
 from raftkafka.storage.append.appending import Appended
 from raftkafka.storage.cleanup import swap
 from raftkafka.storage.config import LogConfig
+from raftkafka.storage.journal.ring import Journal
 from raftkafka.storage.read import lookup
 from raftkafka.storage.recovery.recover import save_sparse_mark
 from raftkafka.storage.segment import rolling
@@ -46,7 +48,9 @@ class Segments:
         sparse: bool = False,
         has_sparse_mark: bool = False,
         open_segments: OpenSegments | None = None,
+        journal: Journal | None = None,
     ) -> None:
+        self._journal = journal
         self._disk = disk
         self._directory = directory
         self._config = config
@@ -155,7 +159,7 @@ class Segments:
             self._disk, self._directory, old.next_offset, index_interval_bytes=self._config.index_interval_bytes
         )
         self._segments.append(new)
-        self.active = new
+        self.active, old.takes_journal = new, False
         try:
             old.seal()
         except DiskFullError:
@@ -185,7 +189,7 @@ class Segments:
 
     def begin_sync(self) -> list[File]:
         """The files with unsynced bytes, oldest segment first."""
-        if self.active.is_dirty:
+        if self.active.is_dirty or self.active.is_new:
             self._list_active()
         files = []
         for segment in self._dirty:
@@ -207,6 +211,44 @@ class Segments:
             ):
                 segment.unload()  # that was deferred until the segment was synced
         self._dirty = dirty
+        self.resume_journal()
+
+    def resume_journal(self) -> None:
+        """Let the journal take the next bytes, if the log is durable apart from the end of its active segment."""
+        active = self.active
+        active.takes_journal = (
+            not active.is_new and active.cut_is_synced and all(each is active for each in self._dirty)
+        )
+
+    def void_from(self, segment: Segment, position: int) -> bool:
+        """Keep the journal out of everything from `position` of `segment` on. True if it had live entries there.
+
+        Raises:
+            CorruptionError, StorageError: nothing has changed.
+        """
+        later = self._segments[self._segments.index(segment) :]
+        if not self._void(later, base_offset=segment.base_offset, position=position, end=INT64_MAX):
+            return False
+        for each in later:
+            each.journaled_size = min(each.journaled_size, position if each is segment else 0)
+        return True
+
+    def void_all(self) -> None:
+        """Like `void_from`, but also for deleted segments, whose names may return."""
+        if self._journal is not None:
+            self._journal.void(self._directory, base_offset=0, position=0, end=INT64_MAX)
+        for each in self._segments:
+            each.journaled_size = 0
+
+    def void_closed(self, group: Sequence[Segment]) -> None:
+        """Keep the journal out of adjacent segments that are closed and synced. Raises as `void_from`."""
+        self._void(group, base_offset=group[0].base_offset, position=0, end=group[-1].base_offset + 1)
+
+    def _void(self, segments: Sequence[Segment], *, base_offset: int, position: int, end: int) -> bool:
+        if self._journal is None or not self._journal.is_live(max(each.journal_sequence for each in segments)):
+            return False
+        self._journal.void(self._directory, base_offset=base_offset, position=position, end=end)
+        return True
 
     # Truncation
 

@@ -39,7 +39,7 @@ class Ledger:
 
     @contextlib.contextmanager
     def copying(self) -> Iterator[None]:
-        append, moved, lead = SimFile.append, Partition._watermark_moved, Partition.lead
+        append, moved, lead = SimFile.append, Partition.watermark_moved, Partition.lead
 
         def appending(file: SimFile, buffers: Any) -> None:
             append(file, buffers)
@@ -59,7 +59,7 @@ class Ledger:
 
         with (
             patch.object(SimFile, "append", appending),
-            patch.object(Partition, "_watermark_moved", moving),
+            patch.object(Partition, "watermark_moved", moving),
             patch.object(Partition, "lead", leading),
         ):
             yield

@@ -44,7 +44,7 @@ class Logs:
 
     @contextlib.contextmanager
     def copying(self) -> Iterator[None]:
-        append, moved = Log.append_as_follower, Partition._watermark_moved
+        append, moved = Log.append_as_follower, Partition.watermark_moved
 
         def following(log: Log, records: Any, **named: Any) -> Any:
             for position, header in iter_headers(records):
@@ -61,7 +61,7 @@ class Logs:
         hosts = {node.host for node in self._queue.world.nodes.values()}
         with (
             replaced_on(hosts, Log, "append_as_follower", lambda _: following),
-            replaced_on(hosts, Partition, "_watermark_moved", lambda _: leading),
+            replaced_on(hosts, Partition, "watermark_moved", lambda _: leading),
         ):
             yield
 

@@ -345,6 +345,7 @@ class World:
             isr_may_change=self.isr_news.append,
             went_offline=self.offline_news.set,
             on_all_failed=self.all_failed.append,
+            feature_level=lambda: self.store.image.feature_level,
         )
 
     last_producer_id = 5_000
@@ -390,7 +391,7 @@ class World:
             peers=self.peers,
             settings=self.settings.replica,
             flush_policy=self.settings.log.flush_policy,
-            flusher_of=self.logs.flusher_of,
+            writer_of=self.logs.writer_of,
             durable_start=self.fetchers.log_starts.durable,
             now_ms=self.clock.now_ms,
         )

@@ -122,7 +122,7 @@ async def test_creating_again_is_fine_and_a_stray_of_the_same_name_is_moved_away
     assert await directory.create("t", TopicIdPartition(OLD, 0)) == path
     assert disk.exists(f"{path}/keep")
     await directory.create("t", TopicIdPartition(NEW, 0))
-    assert disk.list_dir(path) == ["partition.metadata"]
+    assert disk.list_dir(path) == ["00000000000000000000.log", "partition.metadata"]
     assert disk.exists("/data/t-0.0-stray/keep")
     assert [found.topic_partition.topic_id for found in directory.discover()] == [NEW]
 

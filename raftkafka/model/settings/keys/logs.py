@@ -15,6 +15,10 @@ def _jitter_hours(text: str) -> int:
     return hours * HOUR_MS
 
 
+def _journal_bytes(text: str) -> object:
+    return 0 if text.strip() == "0" else integer(1 << 16, 1 << 30)(text)
+
+
 KEYS: Final = (
     # The log
     row("log.segment.bytes", "log.segment_bytes", integer(14), "size at which a segment is closed"),
@@ -135,6 +139,13 @@ KEYS: Final = (
     ),
     row(
         "log.flush.interval.ms", "log.flush_interval_ms", MS, "interval between syncs with `log.flush.policy=interval`"
+    ),
+    row(
+        "log.journal.bytes",
+        "log.journal_bytes",
+        _journal_bytes,
+        "maximum size of the journal of each log directory, through which one sync serves all partitions; capped at 1/32 of the disk; 0: sync each log by itself",
+        ours=True,
     ),
     row(
         "min.insync.replicas",

@@ -154,7 +154,7 @@ async def test_a_deleted_log_is_gone_for_good(world, orders):
     world.delete(orders.topic_partition)
     await world.until(lambda: not (world.path / "orders-0").exists())
     with pytest.raises(KeyError):
-        world.logs.flusher_of(orders)
+        world.logs.writer_of(orders)
 
 
 async def test_a_deletion_that_the_disk_refuses_takes_the_directory_offline(world, orders, monkeypatch):
@@ -635,7 +635,7 @@ async def test_what_is_left_of_a_log_that_could_not_be_created_goes_with_its_top
     def full(*_, **__):
         raise DiskFullError("no space left on device")
 
-    owner, name = (Inventory, "add") if step == "inventory" else (Segment, "create")
+    owner, name = (Inventory, "add") if step == "inventory" else (Segment, "opened")
     with monkeypatch.context() as patch:
         patch.setattr(owner, name, full)
         key = world.create("new", 1)

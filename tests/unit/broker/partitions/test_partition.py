@@ -131,10 +131,12 @@ async def test_under_os_page_caches_count(os_world):
     world.start_brokers(1, 2)
     world.run()
     partition = await world.leading("orders", 1, 2)
+    world.disk.synced.clear()
     append(world, partition)
     fetched(world, partition, 2, 1, flushed_offset=0)
     assert partition.high_watermark == 1
-    assert world.disk.synced[1:] == [] or all("log" not in path for paths in world.disk.synced for path in paths)
+    await asyncio.sleep(0.1)
+    assert world.disk.synced == []
 
 
 async def test_losing_the_leadership_answers_who_waits_and_keeps_the_watermark(world, three):

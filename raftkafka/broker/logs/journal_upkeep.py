@@ -1,0 +1,227 @@
+"""The life of a log directory's journal: its replay after a crash, its checkpoints, and its removal at a clean stop.
+
+Layer 3. Invariants: a commit is released only after its bytes are synced in their segments (I1). A log is opened only after
+its entries are replayed, and is created only when no entry of an earlier log of that partition is live.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+from asyncio.tasks import sleep
+from collections.abc import Callable, Iterator
+from contextlib import AbstractContextManager
+from typing import Final, Protocol
+
+from raftkafka.broker import background
+from raftkafka.broker.logs.flusher import SHARE, Flusher
+from raftkafka.broker.logs.journal_writer import JournalWriter
+from raftkafka.broker.partitions.partition import Partition
+from raftkafka.broker.task_kinds import TaskKind
+from raftkafka.model.errors import CorruptionError, DiskFullError, StorageError
+from raftkafka.model.ids import TopicIdPartition
+from raftkafka.model.settings.values import INT64_MAX
+from raftkafka.ports.disk import Disk
+from raftkafka.storage.journal.replay import Journaled, Piece, replay
+from raftkafka.storage.journal.ring import Journal
+
+_log = logging.getLogger("raftkafka.log")
+
+REPLAYS_AT_ONCE: Final = 32
+HURRY_FROM_SHARE: Final = 0.9
+"""While less of the journal is in use, a checkpoint syncs one log at a time, which leaves the device to the commits."""
+RETRY_S: Final = 1.0
+WARN_EVERY_S: Final = 60.0
+
+
+class Directory(Protocol):
+    """The log directory, as the upkeep sees it."""
+
+    failed: StorageError | None
+
+    def found_path(self, key: TopicIdPartition) -> str | None: ...
+
+    def taking_offline(
+        self, failures: type[StorageError], *, unless: type[StorageError] | tuple[()] = ()
+    ) -> AbstractContextManager[None]: ...
+
+
+class JournalUpkeep:
+    """Methods raise StorageError if the disk is full or has failed. A failure takes the directory offline."""
+
+    def __init__(
+        self,
+        journal: Journal,
+        left: Journaled | None,
+        *,
+        directory: Directory,
+        writer: JournalWriter,
+        flusher: Flusher,
+        disk: Disk,
+        is_wanted: Callable[[], bool],
+        new_id: Callable[[], bytes],
+    ) -> None:
+        """`left` is what an earlier process has left in the journal."""
+        self._journal = journal
+        self._directory = directory
+        self._writer = writer
+        self._flusher = flusher
+        self._disk = disk
+        self._is_wanted = is_wanted
+        self._new_id = new_id
+        self._now = asyncio.get_running_loop().time
+        self._turn = asyncio.Lock()
+        self._task = background.Single(TaskKind.JOURNAL_CHECKPOINT, self._run, of=journal.path)
+        self._is_closed = self._has_tried = False
+        self._warned_at = float("-inf")
+        self._is_left = left is not None
+        self._unreplayed: dict[TopicIdPartition, list[Piece]] = {} if left is None else left.pieces
+        self._departed = dict.fromkeys(self._unreplayed, 0)
+        """Logs that may be gone, with the last commit that may name them."""
+        if left is not None:
+            journal.head, journal.next_sequence = left.head, left.next_sequence
+        writer.on_filling = self._start
+
+    # Logs that come and go
+
+    async def before_open(self, key: TopicIdPartition, *, is_new: bool) -> None:
+        if self._is_left:
+            async with self._turn:
+                await self._replay(only=key if self._has_tried else None)
+        if is_new and key in self._departed:
+            await self.checkpoint()
+        if key in self._unreplayed or (is_new and key in self._departed):
+            raise DiskFullError(f"{self._journal.path} cannot be replayed until the disk has space")
+
+    async def before_removal(self, partition: Partition) -> None:
+        """Return once the files of a log that takes no more appends may be closed."""
+        await self._writer.forget(partition)
+        if self._journal.is_live(last := self._journal.next_sequence - 1):
+            self._departed[partition.topic_partition] = last
+
+    # The replay
+
+    async def replay(self) -> None:
+        """Replay what the disk has space for."""
+        if self._is_left:
+            async with self._turn:
+                await self._replay(only=None)
+
+    async def _replay(self, *, only: TopicIdPartition | None) -> None:
+        self._check()
+        keys = list(self._unreplayed) if only is None else [only] if only in self._unreplayed else []
+        self._has_tried, written = True, []
+        with self._directory.taking_offline(StorageError, unless=DiskFullError):
+            for at in range(0, len(keys), REPLAYS_AT_ONCE):
+                replays = map(self._replay_log, keys[at : at + REPLAYS_AT_ONCE])
+                for result in await asyncio.gather(*replays, return_exceptions=True):
+                    if isinstance(result, int):
+                        written.append(result)
+                    elif not isinstance(result, DiskFullError):
+                        raise result
+            if any(written):
+                count = sum(map(bool, written))
+                _log.info("%s: restored %d bytes in %d logs", self._journal.path, sum(written), count)
+            if self._unreplayed:
+                self._warn(f"{len(self._unreplayed)} logs stay closed, because the disk has no space to replay them")
+            elif self._is_left:
+                await self._journal.remove()
+                self._is_left = False
+                self._departed.clear()
+
+    async def _replay_log(self, key: TopicIdPartition) -> int:
+        written, path = 0, self._directory.found_path(key)
+        if path is not None:
+            try:
+                written = await replay(self._disk, path, self._unreplayed[key])
+            except CorruptionError as error:
+                _log.error("%s: the records from there on are missing", error)
+                # The log may grow to that position before a second replay.
+                self._journal.void(path, base_offset=0, position=0, end=INT64_MAX)
+        del self._unreplayed[key]
+        return written
+
+    # Checkpoints
+
+    def _start(self) -> None:
+        if not self._is_closed and self._is_wanted():
+            self._task.start()
+
+    async def _run(self) -> None:
+        try:
+            await self.checkpoint()
+            async with self._turn:
+                if self._journal.file is None and not self._is_left and not self._is_closed:
+                    with self._directory.taking_offline(StorageError, unless=DiskFullError):
+                        await self._journal.create(self._new_id())
+        except DiskFullError as error:
+            self._warn(f"each log is synced by itself: {error}")
+        except StorageError:
+            return  # the directory is offline, and has logged why
+        if not self._journal.takes_commits:
+            await sleep(RETRY_S)
+
+    async def checkpoint(self) -> None:
+        """Sync the logs that rely on the journal, and release its commits."""
+        await self.replay()
+        async with self._turn:
+            self._check()
+            journal, mark = self._journal, self._journal.mark()
+            if journal.file is not None and journal.is_live(mark.sequence - 1):
+                await self._save()
+                with self._directory.taking_offline(StorageError, unless=DiskFullError):
+                    await self._writer.release(mark)
+            self._departed = {key: last for key, last in self._departed.items() if journal.is_live(last)}
+
+    async def _save(self) -> None:
+        unsaved = self._writer.unsaved
+        for some in self._portions(list(unsaved)):
+            before = self._journal.next_sequence
+            for partition in some:
+                self._flusher.request(partition)
+            await self._flusher.next_sync(some)
+            self._check()
+            for partition in some:
+                if unsaved.get(partition, before) < before:
+                    del unsaved[partition]
+            if self._journal.is_full:
+                self._warn("it has filled up before its checkpoint ended, so each log is synced by itself for now")
+
+    def _portions(self, partitions: list[Partition]) -> Iterator[list[Partition]]:
+        while partitions:
+            count = 4 * SHARE if self._is_closed or self._journal.used_share >= HURRY_FROM_SHARE else 1
+            some, partitions[:count] = partitions[:count], []
+            yield [each for each in some if each in self._writer.unsaved]
+
+    def _check(self) -> None:
+        if self._directory.failed is not None:
+            raise StorageError(f"{self._journal.path} is offline: {self._directory.failed}")
+
+    def _warn(self, why: str) -> None:
+        if self._now() - self._warned_at >= WARN_EVERY_S:
+            self._warned_at = self._now()
+            _log.warning("%s: %s", self._journal.path, why)
+
+    # The end
+
+    async def close(self) -> None:
+        """Leave all records in synced segments, and remove the journal. The logs take no more appends."""
+        self._is_closed = True
+        await self.replay()
+        async with self._turn:
+            self._task.cancel()
+            if self._is_left:
+                raise DiskFullError(f"{self._journal.path} cannot be replayed until the disk has space")
+            await self._writer.next_sync(())
+            # From here on, a late request goes to the flusher.
+            self._journal.close()
+            await self._save()
+            if self._journal.head is not None:
+                with self._directory.taking_offline(StorageError, unless=DiskFullError):
+                    await self._journal.remove()
+
+    def stop(self) -> None:
+        """Write nothing more."""
+        self._is_closed = True
+        self._task.cancel()
+        self._journal.close()

@@ -1,0 +1,88 @@
+"""Copies the newest bytes of many logs into one commit of the journal, and marks them durable after its sync.
+
+Layer 2. The bytes are read back from the page cache, so an append knows nothing of the journal, and the appends of a log
+since its last commit share one entry. The twins of these functions are in `compiled/append/_commits.h`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from functools import partial
+from operator import attrgetter
+from typing import TypeVar
+
+from raftkafka.compiled import COMPILED
+from raftkafka.replica.append_rules import advance_watermark
+from raftkafka.replica.append_state import IS_COMPILED
+from raftkafka.storage.append.appender import Appender
+from raftkafka.storage.journal.layout import ENTRY, ENTRY_PLACE
+
+if IS_COMPILED:
+    from raftkafka.compiled.append import _append
+
+_T = TypeVar("_T")
+Rows = list[tuple[_T, Appender]]
+"""Partitions with their append states."""
+
+
+def gather(  # noqa: PLR0917 - as its twin
+    rows: Rows[_T], unsaved: dict[_T, int], logs_max: int, sequence: int, size_max: int, room: memoryview
+) -> tuple[int, Rows[_T], list[_T]]:
+    """Write an entry for each of the leading rows into `room`, while the largest one would fit.
+
+    Return the size of the entries, their rows, and the partitions whose files must be synced instead. `unsaved` gets
+    the sequence for each partition with an entry, and holds at most `logs_max`.
+    """
+    at, taken, declined = 0, [], []
+    for partition, state in rows:
+        if at + ENTRY.size + size_max > len(room):
+            break
+        has_place = partition in unsaved or len(unsaved) < logs_max
+        if has_place and (size := add_entry(state, room[at:], sequence, size_max)):
+            at += size
+            unsaved[partition] = sequence
+            taken.append((partition, state))
+        else:
+            declined.append(partition)
+    return at, taken, declined
+
+
+def add_entry(state: Appender, room: memoryview, sequence: int, size_max: int) -> int:
+    """Return the size of the entry. It is 0 if a replay could not restore the bytes, or if there are too many."""
+    segment = state.segment
+    start = max(segment.journaled_size, segment.flushed_size)
+    size = segment.size - start
+    if not segment.takes_journal or segment.file is None or not 0 < size <= size_max:
+        return 0
+    content = segment.file.read(start, size)
+    if len(content) != size:
+        return 0  # another process has shortened the file
+    room[: ENTRY.size + size] = state.journal_key + ENTRY_PLACE.pack(segment.base_offset, start, size) + content
+    segment.journaled_size, segment.journal_sequence = segment.size, sequence
+    state.journaling.append(state.log_end_offset)
+    return ENTRY.size + size
+
+
+def abandon(state: Appender) -> None:
+    """The commit with this log's entry could not be written."""
+    state.segment.journaled_size = 0
+    state.journaling.pop()
+
+
+def end_commit(rows: Rows[_T]) -> list[_T]:
+    """The oldest running commit, with these rows, is durable. Return the partitions that must announce a new high watermark."""
+    moved = []
+    for partition, state in rows:
+        state.flushed_offset = max(state.flushed_offset, state.journaling.pop(0))
+        if state.leader is not None and advance_watermark(state):
+            moved.append(partition)
+    return moved
+
+
+def steps() -> tuple[Callable[..., tuple[int, Rows[_T], list[_T]]], Callable[[Rows[_T]], list[_T]]]:
+    """`gather` and `end_commit`, compiled if possible."""
+    if not (IS_COMPILED and COMPILED.get()):
+        return gather, end_commit
+    return partial(
+        _append.gather, attrgetter("descriptor"), lambda file, at, size: file.read(at, size)
+    ), _append.end_commit
