@@ -49,7 +49,7 @@ class RequestContext:
     fetch_account: FetchAccount | None = None
     """Set by the first Fetch. The connection closes it."""
     takes_regions: bool = False
-    """Whether the connection can send records straight from their files."""
+    """Whether the connection can send records that stay in their files, as regions."""
     pace: ConsumerPace | None = None
     """Set while a librdkafka consumer reads a backlog."""
     why_not_read: Callable[[RequestContext, str], ErrorCode] | None = None

@@ -208,6 +208,11 @@ class SocketTransport(asyncio.Transport):
         self._poll(reads=self._is_watching, writes=False)
         self._resume_writing()
 
+    @property
+    def can_lend(self) -> bool:
+        """Whether a thread can send on this socket. With TLS, that takes the compiled cipher."""
+        return self._stream.tls is None or self._stream.cipher is not None
+
     def lend(self) -> int:
         """The descriptor for a thread that sends. It stays open until `accepted.take_back`."""
         if self._stream.tls is None:

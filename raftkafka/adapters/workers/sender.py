@@ -39,7 +39,7 @@ class WorkerSending:
         self._parts = parts
         self._regions = regions = [each for each in parts if type(each) is FileRegion]
         cipher = getattr(self._socket, "cipher", None)
-        if type(self._socket) is not int and (cipher is None or regions):
+        if type(self._socket) is not int and cipher is None:
             # The socket has TLS, and the job would send plain bytes.
             raise OSError(errno.EOPNOTSUPP, os.strerror(errno.EOPNOTSUPP))
         pieces: Sequence[Any] = parts
@@ -47,7 +47,9 @@ class WorkerSending:
         if regions:
             expires_at = min([each.verified_at for each in regions]) + TRUSTED_S
             pieces = [
-                (each.descriptor, each.position, each.size, each.truncated) if type(each) is FileRegion else each
+                (each.descriptor, each.position, each.size, each.rules, each.truncated)
+                if type(each) is FileRegion
+                else each
                 for each in parts
             ]
         self._job = _sender.prepare(self._socket, cipher, tuple(pieces), sent_bytes, expires_at)

@@ -2,7 +2,8 @@
  * The job that sends buffers and regions of files to a socket that does not block. workers/sender.py uses it.
  *
  * Optional, Linux only. The caller keeps the socket and the files open. Invariant (I15): a job sends nothing after
- * `expires_at`, and nothing of a file that has shrunk. It fails with ESTALE instead.
+ * `expires_at`, and nothing of a file that has shrunk. It encrypts a region only from a copy that it has verified. It
+ * fails with ESTALE instead.
  */
 
 #define PY_SSIZE_T_CLEAN
@@ -16,21 +17,34 @@
 
 #include "_cipher.h"
 #include "_job_capsule.h"
+#include "_runs.h"
 
 #define BUFFERS_MAX 256 /* in one system call */
 #define REPORT_S 0.25   /* a job that has sent a part ends after this time, to report its progress */
+
+#define COPY_BYTES (1 << 20) /* unless a batch is larger; a default consumer's region then takes one copy */
 
 typedef struct {
     Py_buffer view; /* the bytes of a buffer, or a region's flag for a truncation */
     Py_ssize_t size;
     int file; /* of a region, or -1 */
     long long position;
+    Run run; /* what the next batch of a region must continue */
 } Part;
+
+/* Verified batches for the cipher: the bytes of `region` from `start` to `stop`. */
+typedef struct {
+    uint8_t *bytes;
+    int64_t capacity;
+    const Part *region;
+    Py_ssize_t start, stop;
+} Copy;
 
 typedef struct {
     Job job;
-    PyObject *cipher_owner;
-    Cipher *cipher; /* or NULL */
+    PyObject *given; /* the arguments, which own the cipher and the rules */
+    Cipher *cipher;  /* or NULL */
+    Copy copy;
     int regions;
     double report_at, expires_at;
     Py_ssize_t unsent, count, at;
@@ -60,7 +74,41 @@ static ssize_t fail_as_stale(const Sending *sending)
     return -1;
 }
 
-/* These two functions return what the system call returns, and add to `wanted` what they have asked for. */
+static void drop_copy(Copy *copy)
+{
+    PyMem_RawFree(copy->bytes);
+    *copy = (Copy){0};
+}
+
+/*
+ * Reads and verifies the next batches of the current region. Returns false if there is no sound one. Like sendfile, it
+ * expects that a trusted region is still cached.
+ */
+static int copy_next_batches(Sending *sending)
+{
+    Part *region = &sending->parts[sending->at];
+    Copy *copy = &sending->copy;
+    Run *run = &region->run;
+    int64_t left = region->size - sending->at_byte;
+
+    run->size = 0;
+    do {
+        run->limit = Py_MIN(left, Py_MAX(COPY_BYTES, run->following));
+        if (run->limit > copy->capacity) {
+            drop_copy(copy);
+            if ((copy->bytes = PyMem_RawMalloc((size_t)run->limit)) == NULL)
+                return 0;
+            copy->capacity = run->limit;
+        }
+        run_read(run, region->file, region->position + sending->at_byte, copy->bytes, 1, 1);
+    } while (!run->size && run->following > run->limit && run->following <= left);
+    copy->region = region;
+    copy->start = sending->at_byte;
+    copy->stop = copy->start + (Py_ssize_t)run->size;
+    return run->size && !__atomic_load_n((const uint8_t *)region->view.buf, __ATOMIC_ACQUIRE);
+}
+
+/* These three functions return what the system call returns, and add to `wanted` what they have asked for. */
 static ssize_t send_region(Sending *sending, Py_ssize_t *wanted)
 {
     const Part *region = &sending->parts[sending->at];
@@ -81,9 +129,18 @@ static ssize_t send_buffers(Sending *sending, Py_ssize_t *wanted)
     struct iovec vectors[BUFFERS_MAX];
     size_t count = 0;
     Py_ssize_t skip = sending->at_byte, wanted_max = Py_MIN(sending->unsent, JOB_STEP_BYTES);
+    const Part *part = &sending->parts[sending->at];
 
-    for (const Part *part = &sending->parts[sending->at]; count < BUFFERS_MAX && *wanted < wanted_max && part->file < 0;
-         part++) {
+    if (part->file >= 0) {
+        const Copy *copy = &sending->copy;
+        *wanted = Py_MIN(copy->stop - skip, wanted_max);
+        vectors[count++] = (struct iovec){copy->bytes + (skip - copy->start), (size_t)*wanted};
+        if (copy->stop < part->size)
+            wanted_max = *wanted;
+        part++;
+        skip = 0;
+    }
+    for (; count < BUFFERS_MAX && *wanted < wanted_max && part->file < 0; part++) {
         Py_ssize_t size = Py_MIN(part->size - skip, wanted_max - *wanted);
         if (size)
             vectors[count++] = (struct iovec){(char *)part->view.buf + skip, (size_t)size};
@@ -95,6 +152,19 @@ static ssize_t send_buffers(Sending *sending, Py_ssize_t *wanted)
         return sending->cipher->send(sending->cipher, sending->job.descriptor, vectors, count, has_more);
     struct msghdr message = {.msg_iov = vectors, .msg_iovlen = count};
     return sendmsg(sending->job.descriptor, &message, MSG_NOSIGNAL | (has_more ? MSG_MORE : 0));
+}
+
+static ssize_t send_next(Sending *sending, Py_ssize_t *wanted)
+{
+    const Part *part = &sending->parts[sending->at];
+
+    if (now_s() >= sending->expires_at)
+        return fail_as_stale(sending);
+    if (part->file < 0 || (part == sending->copy.region && sending->at_byte < sending->copy.stop))
+        return send_buffers(sending, wanted);
+    if (sending->cipher == NULL)
+        return send_region(sending, wanted);
+    return copy_next_batches(sending) ? send_buffers(sending, wanted) : fail_as_stale(sending);
 }
 
 static void advance(Sending *sending, Py_ssize_t sent)
@@ -112,19 +182,18 @@ static JobState run_job(Job *job)
 
     while (sending->unsent && sent == wanted && before - sending->unsent < JOB_STEP_BYTES) {
         wanted = 0;
-        if (now_s() >= sending->expires_at)
-            sent = fail_as_stale(sending);
-        else
-            sent = (sending->parts[sending->at].file < 0 ? send_buffers : send_region)(sending, &wanted);
+        sent = send_next(sending, &wanted);
         if (sent >= 0)
             advance(sending, sent);
         else if (errno != EAGAIN && errno != EINTR)
             job->error = errno;
     }
-    if (job->error || !sending->unsent)
+    if (job->error || !sending->unsent) {
         set_cork(sending, 0);
-    else if (before == sending->unsent || now_s() < sending->report_at)
+        drop_copy(&sending->copy); /* expired regions are read into the memory that the fetch has reserved */
+    } else if (before == sending->unsent || now_s() < sending->report_at) {
         return sent < wanted ? JOB_WHEN_WRITABLE : JOB_AGAIN;
+    }
     sending->report_at = now_s() + REPORT_S;
     return JOB_DONE;
 }
@@ -135,16 +204,18 @@ static void release(Job *job)
 
     while (sending->count)
         PyBuffer_Release(&sending->parts[--sending->count].view);
-    Py_XDECREF(sending->cipher_owner);
+    Py_XDECREF(sending->given);
+    drop_copy(&sending->copy);
 }
 
-/* `given` is a buffer, or a region as (descriptor, position, size, flag). Returns false with an exception. */
+/* `given` is a buffer, or a region as (descriptor, position, size, rules, flag). Returns false with an exception. */
 static int add_part(Sending *sending, PyObject *given)
 {
     Part *part = &sending->parts[sending->count];
     int is_region = PyTuple_Check(given);
+    PyObject *rules = NULL;
 
-    if ((is_region && !PyArg_ParseTuple(given, "iLnO", &part->file, &part->position, &part->size, &given)) ||
+    if ((is_region && !PyArg_ParseTuple(given, "iLnSO", &part->file, &part->position, &part->size, &rules, &given)) ||
         PyObject_GetBuffer(given, &part->view, PyBUF_SIMPLE) < 0)
         return 0;
     sending->count++;
@@ -152,7 +223,9 @@ static int add_part(Sending *sending, PyObject *given)
         part->file = -1;
         part->size = part->view.len;
     } else if (part->file < 0 || part->position < 0 || part->size < 0 || part->size > INT32_MAX ||
-               part->position > INT64_MAX - part->size || part->view.len != 1) {
+               part->position > INT64_MAX - part->size || part->view.len != 1 ||
+               !run_begin(&part->run, (const uint8_t *)PyBytes_AS_STRING(rules), (size_t)PyBytes_GET_SIZE(rules),
+                          part->size)) {
         PyErr_SetString(PyExc_ValueError, "the region is invalid");
         return 0;
     }
@@ -177,7 +250,7 @@ static PyObject *prepare(PyObject *Py_UNUSED(module), PyObject *arguments)
     sending->job.descriptor = socket;
     sending->report_at = now_s() + REPORT_S;
     sending->expires_at = expires_at;
-    sending->cipher_owner = Py_NewRef(cipher);
+    sending->given = Py_NewRef(arguments);
     int is_valid = cipher == Py_None || (sending->cipher = PyCapsule_GetPointer(cipher, CIPHER_CAPSULE)) != NULL;
     while (is_valid && sending->count < count)
         is_valid = add_part(sending, PyTuple_GET_ITEM(parts, sending->count));
@@ -212,5 +285,6 @@ static struct PyModuleDef definition = {
 
 PyMODINIT_FUNC PyInit__sender(void)
 {
+    crc32c_prepare();
     return PyModule_Create(&definition);
 }

@@ -79,7 +79,6 @@ class ServerConnection(asyncio.BufferedProtocol):
         self._reads = surroundings.budgets.reads
         self._read_ahead_bytes = min(LIGHT_BYTES, settings.receive_ring_bytes // 2)
         self._context = RequestContext(listener=surroundings.listener, client_address="", cut=self.cut)
-        self._context.takes_regions = surroundings.sender is not None and surroundings.principal_of is None
         self._complaints = Complaints(surroundings.complaints, self._context)
         self._buffer = ReceiveBuffer(surroundings.budgets.buffers)
         self._responses = ResponseQueue()
@@ -115,6 +114,7 @@ class ServerConnection(asyncio.BufferedProtocol):
         shared, context = self._shared, self._context
         self._transport = transport = cast(asyncio.Transport, transport)
         self._outlet.attach(transport)
+        context.takes_regions = self._outlet.has_sender
         peer = transport.get_extra_info("peername")
         context.client_host = host_of(peer)
         context.client_address = f"{peer[0]}:{peer[1]}" if isinstance(peer, tuple) else ""

@@ -72,6 +72,11 @@ class Outlet:
         del self._wake
 
     @property
+    def has_sender(self) -> bool:
+        """Whether the sender can serve this connection. Only the sender can send regions."""
+        return self._sender is not None and isinstance(self._transport, SocketTransport) and self._transport.can_lend
+
+    @property
     def unsent_bytes(self) -> int:
         """The bytes that have left the queue, but not the process."""
         if self._transport is None or (self._transport.is_closing() and self.is_lent):

@@ -5,9 +5,11 @@ from __future__ import annotations
 import asyncio
 import errno
 import gc
+import math
 import os
 import random
 import socket
+import ssl
 import struct
 import time
 from random import randbytes
@@ -15,6 +17,7 @@ from random import randbytes
 import pytest
 
 from raftkafka.adapters.disk.os_disk import OsDisk
+from raftkafka.adapters.tls.listener import ListenerTls
 from raftkafka.adapters.workers.sender import SENDER
 from raftkafka.adapters.workers.threads import THREADS_MAX, workers
 from raftkafka.broker.fetch.memory import FetchMemory, Reservation
@@ -22,9 +25,11 @@ from raftkafka.listeners.clients import outlet
 from raftkafka.model.api.fetch import Fetch, FetchPartitionResponse, FetchResponse
 from raftkafka.model.errors import StorageError
 from raftkafka.model.file_region import TRUSTED_S, FileRegion
+from raftkafka.model.settings.tls import TlsSettings
 from raftkafka.record.build import encode_values
 from raftkafka.sockets.transport import EncryptedSocket
 from raftkafka.wire.session import PREFACE, ClientSession
+from tests.certificates import certify
 from tests.example_counts import examples
 
 pytestmark = pytest.mark.skipif(SENDER is None, reason="the sender is not compiled")
@@ -57,6 +62,7 @@ class Scene:
         self.answers = []
         self.clients = []
         self.connections = []
+        self.context = None
 
     def region(self, first=0, stop=None, age_s=0.0):
         position, size = sum(map(len, BATCHES[:first])), sum(map(len, BATCHES[first:stop]))
@@ -67,7 +73,7 @@ class Scene:
         return [self.region() for _ in range(BEYOND_BUFFERS)]
 
     def dispatch(self, context, request):
-        parts = self.answers.pop(0)
+        parts, self.context = self.answers.pop(0), context
         reservation = self.memory.reservation(context)
         reservation.take(sum(map(len, parts)))
         rows = [FetchPartitionResponse(topic_id=bytes(16), partition=0, records=each) for each in parts]
@@ -77,10 +83,10 @@ class Scene:
     def used_bytes(self):
         return self.memory.statistics()[0].used_bytes
 
-    async def ask(self, server, *answers):
+    async def ask(self, server, *answers, tls=None):
         """Connect, and send one request for each answer."""
         self.answers += answers
-        reader, writer = await asyncio.open_connection("127.0.0.1", server.port)
+        reader, writer = await asyncio.open_connection("127.0.0.1", server.port, ssl=tls)
         self.clients.append(writer)
         while not (found := [each for each in server._socket if each not in self.connections]):
             await asyncio.sleep(0)
@@ -102,6 +108,22 @@ async def scene(tmp_path):
     await asyncio.sleep(0)
     scene.file.close()
     disk.close()
+
+
+@pytest.fixture
+async def ask_with_tls(serve, scene):
+    server = await serve(scene.dispatch, tls=ListenerTls("SSL", TlsSettings(keystore=certify("kafka-1").keystore)))
+    tls = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    tls.check_hostname, tls.verify_mode = False, ssl.CERT_NONE
+    await frame_of((await scene.ask(server, [b""], tls=tls))[0])
+    if not scene.context.takes_regions:
+        assert scene.connections[0]._transport._stream.cipher is None
+        pytest.skip("the cipher is not compiled")
+
+    async def ask(*answers):
+        return (await scene.ask(server, *answers, tls=tls))[0]
+
+    return ask
 
 
 async def size_of(reader):
@@ -283,9 +305,48 @@ async def test_a_region_without_a_thread_ends_the_connection(serve, scene, until
 
 async def test_a_region_is_never_sent_past_a_cipher(scene):
     encrypted = EncryptedSocket(-1)
-    encrypted.cipher = object()
+    encrypted.cipher = None
     with pytest.raises(OSError, match="not supported"):
         SENDER(encrypted, [scene.region()], print)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("seed", range(examples(20)))
+async def test_regions_of_any_size_are_encrypted_from_their_file(scene, ask_with_tls, monkeypatch, seed):
+    chance, start = random.Random(seed), len(CONTENT)
+    sizes = [chance.choice([1, 20_000, 400_000, 1_048_500, 2_500_000]) for _ in range(12)]
+    batches = [
+        bytes(encode_values([chance.randbytes(size)], timestamp_ms=1, base_offset=at)) for at, size in enumerate(sizes)
+    ]
+    scene.file.append(batches)
+    parts, expected = [], b""
+    for _ in range(6):
+        first, stop = sorted(chance.sample(range(len(batches) + 1), 2))
+        position, records = start + sum(map(len, batches[:first])), b"".join(batches[first:stop])
+        rules, between = struct.pack("=4q", first, 99, 0, EPOCH), chance.randbytes(chance.choice([0, 30, 40_000]))
+        parts += [FileRegion(scene.disk, scene.file, position, len(records), rules, verified_at=math.inf), between]
+        expected += records + between
+    monkeypatch.delattr(OsDisk, "read_runs")  # nothing falls back to memory
+    assert (await frame_of(await ask_with_tls(parts))).endswith(expected)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("change", ["damaged", "truncated"])
+async def test_a_trusted_region_that_has_changed_is_not_encrypted(scene, ask_with_tls, caplog, change):
+    region = scene.region(age_s=-3_600)
+    scene.file.truncate(len(CONTENT) - len(BATCHES[-1]) if change == "truncated" else len(CONTENT))
+    scene.path.write_bytes(CONTENT if change == "truncated" else CONTENT[:-1] + bytes([CONTENT[-1] ^ 1]))
+    reader = await ask_with_tls([region])
+    assert BATCHES[-1][:100] not in await reader.read()
+    assert f"{scene.path} was {change} before its records were sent" in caplog.text
+
+
+@pytest.mark.long
+async def test_regions_that_expire_within_an_encrypted_record_continue_from_memory(scene, ask_with_tls):
+    reader = await ask_with_tls(scene.regions())
+    size = await size_of(reader)
+    await asyncio.sleep(TRUSTED_S)
+    assert (await reader.readexactly(size)).endswith(CONTENT * BEYOND_BUFFERS)
 
 
 async def test_a_file_that_another_process_has_shortened_ends_the_connection(serve, scene):
