@@ -584,6 +584,12 @@ KNOWN: Final = (
         "ranges, and one range has at most 131,072 acknowledge types.",
         "One event loop serves a node, so a larger request would delay all others.",
     ),
+    Known(
+        "size of Fetch responses",
+        "A response can have fewer records than its limits allow. The first one with records on a connection has at most "
+        "1 MiB, `fetch.min.bytes` or one batch, whichever is most.",
+        "Records are verified before they are sent, within a [budget of memory](../adr/0040-fetch-memory.md).",
+    ),
     Known("CreateTopics with `validateOnly`", "The response has no topic id.", "No topic is created."),
     Known(
         "IncrementalAlterConfigs",

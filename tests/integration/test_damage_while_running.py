@@ -55,9 +55,11 @@ async def node(started) -> Cluster:
 
 
 @pytest.fixture(params=["kafka", "native", "kafka-tls", "native-tls"])
-def consumer(request, node, started):
+async def consumer(request, node, started):
+    """It has had its first records, so its responses have their full size. It is not streaming."""
     port, authority = started[1:] if "tls" in request.param else (node.place(1).ports.client, None)
     with closing(RawConsumer(port, is_native="native" in request.param, authority=authority)) as consumer:
+        consumer.fetch(await filled(node, 1, 1))
         yield consumer
 
 

@@ -172,8 +172,11 @@ class FetchAnswer:
         return await in_slices(self.answer)
 
     def _takes_regions(self) -> bool:
+        return self.reservation.is_streaming and self._allows_regions()
+
+    def _allows_regions(self) -> bool:
         # A socket reads a region later, when a new leader may have replaced records that were not committed.
-        if self._replica or not self.context.takes_regions or not self.reservation.is_streaming:
+        if self._replica or not self.context.takes_regions:
             return False
         # The native codec removes aborted records, so it needs the bytes.
         return not self._committed or self.context.kafka_version >= 0

@@ -126,6 +126,7 @@ class Account:
         "cut",
         "held_bytes",
         "is_owed",
+        "is_untried",
         "moved_at",
         "reservations",
         "share",
@@ -147,6 +148,7 @@ class Account:
         self.moved_at = 0.0
         self.streams_until = 0.0
         """A fetch before this time shows that the client has read a large response quickly."""
+        self.is_untried = True
 
     def close(self) -> None:
         # The newest first, so that no fetch of this connection moves up into the queue.
@@ -174,6 +176,11 @@ class Reservation:
     @property
     def is_released(self) -> bool:
         return self not in self._account.reservations
+
+    @property
+    def is_untried(self) -> bool:
+        """The connection has had no records yet, so nothing is known about the client's speed."""
+        return self._account.is_untried
 
     def take(self, wanted_bytes: int) -> None:
         """Reserve up to `wanted_bytes` without waiting, unless there is a grant already."""
@@ -241,6 +248,7 @@ class Reservation:
             self.moved()
         if self.size_bytes > STREAM_MIN_BYTES:
             account.streams_until = account.share.loop.time() + TRUSTED_S
+        account.is_untried = False
         account.unsent += 1
         self._is_unsent = True
         return self

@@ -15,6 +15,7 @@ from typing import Final
 
 from raftkafka.broker.fetch.answer import FetchAnswer
 from raftkafka.broker.fetch.checks import diverging, respond
+from raftkafka.broker.fetch.memory import GRANT_MIN_BYTES
 from raftkafka.broker.fetch.records import ON_LOOP_BYTES, Deferred, keep_freed_buffers
 from raftkafka.broker.fetch.session import FetchRow
 from raftkafka.broker.partitions.partition import Partition
@@ -145,7 +146,7 @@ class FetchRequest(FetchAnswer):
     def _read(self, row: FetchRow, partition: Partition, max_bytes: int, end: Offset) -> FetchPartitionResponse | None:
         wanted, reservation, is_first = row.asked, self.reservation, self._is_first
         if is_first:
-            reservation.take(self._left_bytes)
+            reservation.take(self._wanted_bytes())
         room = reservation.size_bytes - self._held_bytes
         limit = max_bytes if max_bytes <= room else max(0, room)
         planned = partition.log.reads.plan_read(wanted.fetch_offset, end)
@@ -184,6 +185,12 @@ class FetchRequest(FetchAnswer):
         self._left_bytes -= size
         self._is_first = is_first and not size
         return self._entry(partition, wanted, read)
+
+    def _wanted_bytes(self) -> int:
+        """A short response shows whether a new consumer is streaming. If so, its backlog needs no buffers."""
+        if self.reservation.is_untried and self._allows_regions():
+            return min(self._left_bytes, max(self._request.min_bytes, GRANT_MIN_BYTES))
+        return self._left_bytes
 
     def _defer(
         self, row: FetchRow, partition: Partition, planned: PlannedRead | None, size: int, max_bytes: int

@@ -10,7 +10,7 @@ import pytest
 
 from raftkafka.adapters.disk.os_disk import OsDisk
 from raftkafka.broker.fetch import memory, request
-from raftkafka.model.api.fetch import READ_COMMITTED, Fetch, FetchPartition
+from raftkafka.model.api.fetch import READ_COMMITTED, Fetch, FetchPartition, FetchResponse
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.file_region import TRUSTED_S, FileRegion
@@ -84,6 +84,22 @@ async def test_only_committed_records_for_a_fast_consumer_stay_in_their_file(wor
             records, is_region = row.records, type(row.records) is FileRegion
             assert is_region == (stays and is_fast)
             assert (records.file.read(records.position, records.size) if is_region else records) == expected
+
+
+async def test_only_the_first_records_of_a_consumer_that_can_stream_are_limited(world, threads, monkeypatch):
+    orders = await filled(world, "orders", 1)
+    batch_bytes = len(stored(orders)) // 6
+    monkeypatch.setattr(request, "GRANT_MIN_BYTES", 2 * batch_bytes)
+
+    async def batches(context, offset=0, **fields):
+        asked = world.ask(orders, offset, context=context, **fields)
+        response = asked if isinstance(asked, FetchResponse) else await asked
+        return len(response.partitions[0].records) // batch_bytes
+
+    context = plain()
+    assert [await batches(context, 6), await batches(context), await batches(context)] == [0, 2, 6]
+    assert await batches(plain(), min_bytes=4 * batch_bytes) == 4
+    assert await batches(RequestContext(listener="PLAINTEXT", client_address="test")) == 6
 
 
 async def test_aborted_records_are_removed_from_a_large_read_of_a_native_consumer(world, threads):
