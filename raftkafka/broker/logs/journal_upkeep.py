@@ -14,8 +14,8 @@ from contextlib import AbstractContextManager
 from typing import Final, Protocol
 
 from raftkafka.broker import background
-from raftkafka.broker.logs.flusher import SHARE, Flusher
-from raftkafka.broker.logs.journal_writer import JournalWriter
+from raftkafka.broker.logs.flusher import SHARE, SHARE_MIN, Flusher
+from raftkafka.broker.logs.journal_writer import PORTION_BYTES, JournalWriter
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.model.errors import CorruptionError, DiskFullError, StorageError
@@ -29,7 +29,7 @@ _log = logging.getLogger("raftkafka.log")
 
 REPLAYS_AT_ONCE: Final = 32
 HURRY_FROM_SHARE: Final = 0.9
-"""While less of the journal is in use, a checkpoint syncs one log at a time, which leaves the device to the commits."""
+"""While less of the journal is in use, a checkpoint syncs a portion at a time, which leaves the device to the commits."""
 RETRY_S: Final = 1.0
 WARN_EVERY_S: Final = 60.0
 
@@ -188,8 +188,9 @@ class JournalUpkeep:
                 self._warn("it has filled up before its checkpoint ended, so each log is synced by itself for now")
 
     def _portions(self, partitions: list[Partition]) -> Iterator[list[Partition]]:
+        gentle = max(1, min(SHARE_MIN, PORTION_BYTES * len(partitions) // max(1, self._journal.used_bytes)))
         while partitions:
-            count = 4 * SHARE if self._is_closed or self._journal.used_share >= HURRY_FROM_SHARE else 1
+            count = 4 * SHARE if self._is_closed or self._journal.used_share >= HURRY_FROM_SHARE else gentle
             some, partitions[:count] = partitions[:count], []
             yield [each for each in some if each in self._writer.unsaved]
 

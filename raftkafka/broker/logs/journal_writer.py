@@ -32,7 +32,10 @@ ENTRY_MAX_BYTES: Final = 128 << 10
 """Writing more bytes twice takes a network volume about as long as a sync of their segment."""
 ROWS_MAX: Final = 1_000
 """The most partitions in one commit, which begins and ends without a pause."""
-CHECKPOINT_FROM_SHARE: Final = 0.4
+CHECKPOINT_FROM_SHARE: Final = 0.5
+PORTION_BYTES: Final = 512 << 10
+"""A checkpoint begins early if the average log has so much to sync. A commit would wait too long behind a larger sync."""
+PORTIONS_MIN: Final = 8
 
 
 class _Commit:
@@ -185,7 +188,8 @@ class JournalWriter:
                     declined.append(partition)
         for partition in declined:
             self._flusher.request(partition)
-        if room is None or journal.used_share >= CHECKPOINT_FROM_SHARE:
+        enough_bytes = PORTION_BYTES * max(PORTIONS_MIN, len(self.unsaved))
+        if room is None or journal.used_bytes >= enough_bytes or journal.used_share >= CHECKPOINT_FROM_SHARE:
             self.on_filling()
         return taken
 

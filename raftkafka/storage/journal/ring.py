@@ -147,10 +147,14 @@ class Journal:
         return self.file is not None and (self.file.size > _START or not self.is_full)
 
     @property
-    def used_share(self) -> float:
-        """The live part of the ring, from 0 to 1."""
+    def used_bytes(self) -> int:
+        """The size of the live part of the ring."""
         used = self._next - self._oldest
-        return (used if used >= 0 else used + self._end) / max(1, self._end)
+        return used if used >= 0 else used + self._end
+
+    @property
+    def used_share(self) -> float:
+        return self.used_bytes / max(1, self._end)
 
     # Checkpoints
 
