@@ -19,6 +19,8 @@ BUDGET_MIN_BYTES: Final = 1 << 20
 HELD_DIVISOR: Final = 3
 FETCH_DIVISOR: Final = 8
 CLEANER_DIVISOR: Final = 16
+JOURNAL_DIVISOR: Final = 8
+"""A start after a crash holds up to twice the size of the journals."""
 UNSENT_DIVISOR: Final = 32
 
 
@@ -46,11 +48,14 @@ def within_memory(settings: Settings, limit_bytes: int | None) -> Settings:
         usual.log.cleaner_dedupe_buffer_bytes,
         CLEANER_DIVISOR,
     )
+    journal = budget(
+        "log.journal.bytes", log.journal_bytes, usual.log.journal_bytes, JOURNAL_DIVISOR * len(settings.log_dirs)
+    )
     unsent = budget("socket.unsent.max.bytes", network.unsent_max_bytes, usual.network.unsent_max_bytes, UNSENT_DIVISOR)
     return replace(
         settings,
         fetch_memory_max_bytes=fetch,
-        log=replace(log, cleaner_dedupe_buffer_bytes=cleaner),
+        log=replace(log, cleaner_dedupe_buffer_bytes=cleaner, journal_bytes=journal),
         network=replace(network, unsent_max_bytes=unsent),
     )
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from pathlib import Path
 
 import pytest
 
@@ -40,6 +41,11 @@ def test_a_limit_only_lowers_the_defaults(limit, expected):
 def test_a_budget_in_the_file_stays_even_if_it_equals_the_default():
     settings = Settings(given=(("fetch.memory.max.bytes", str(256 * MIB)),))
     assert budgets_mib(settings, 512 * MIB) == [356, 256, 32, 16]
+
+
+def test_the_journals_fit_into_the_memory_of_a_start_after_a_crash():
+    settings = replace(Settings(), log_dirs=(Path("a"), Path("b")))
+    assert within_memory(settings, 512 * MIB).log.journal_bytes == 32 * MIB
 
 
 def test_a_budget_that_a_program_has_set_stays():
