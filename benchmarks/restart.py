@@ -46,7 +46,7 @@ def main() -> None:
     parser = argparse.ArgumentParser(prog="python -m benchmarks.restart", description=__doc__)
     parser.add_argument("other", type=rk_in, nargs="?", help="the virtual environment of another installation")
     parser.add_argument("--partitions", type=int, default=1_000)
-    parser.add_argument("--megabytes", type=float, default=30, help="written before the kill")
+    parser.add_argument("--megabytes", type=float, default=60, help="written before the kill")
     parser.add_argument("--turns", type=int, default=3, help="kills of each installation; the median counts")
     parser.add_argument("--directory", type=Path, help="where the nodes keep their files")
     given = parser.parse_args()

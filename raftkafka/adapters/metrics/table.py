@@ -98,8 +98,12 @@ CERTIFICATE_EXPIRY: Final = _row(
     "listener",
 )
 
-LOG_SYNC_SECONDS: Final = _row("log_sync_seconds", "histogram", "duration of a sync of partition logs to disk")
-LOG_SYNCED_FILES: Final = _row("log_synced_files_total", "counter", "partition log files synced to disk")
+LOG_SYNC_SECONDS: Final = _row(
+    "log_sync_seconds", "histogram", "duration of a sync of the write journal or of partition logs"
+)
+LOG_SYNCED_FILES: Final = _row(
+    "log_synced_files_total", "counter", "syncs of the write journal and of partition log files"
+)
 LOOP_DELAY_SECONDS: Final = _row(
     "event_loop_delay_seconds", "histogram", "how late a timer fired, which shows how long the event loop was blocked"
 )
