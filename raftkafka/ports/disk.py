@@ -38,6 +38,11 @@ class File(Protocol):
         """For compiled code to read with, until the next call on the disk. Negative if the file has none."""
         ...
 
+    @property
+    def is_removed(self) -> bool:
+        """Whether the file has lost its name. A sync of it then fails."""
+        ...
+
     def append(self, buffers: Sequence[Bytes]) -> None:
         """Write all buffers at the end, in one call where possible.
 

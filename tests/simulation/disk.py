@@ -280,6 +280,7 @@ class SimFile:
     __slots__ = ("_path", "closed", "disk", "inode", "is_new", "process")
 
     descriptor = -1
+    is_removed = False
 
     def __init__(self, disk: ProcessDisk, path: str, inode: Inode, *, is_new: bool) -> None:
         self.disk = disk

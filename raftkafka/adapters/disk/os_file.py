@@ -117,6 +117,12 @@ class OsFile:
         """True when its descriptor may be closed: it is not in use, and everything in the file is synced."""
         return self._in_use == 0 and self._synced == (self.size, self._cuts)
 
+    @property
+    def is_removed(self) -> bool:
+        fd = self.descriptor if self.descriptor >= 0 else self._opened()
+        with failures("look up", self._path):
+            return os.fstat(fd).st_nlink == 0
+
     def rest(self) -> None:
         """Close the descriptor until the file is used again."""
         os.close(self.descriptor)

@@ -4,6 +4,8 @@
  * Invariant: a step here changes only what its twin would, and leaves every callback to the Python code.
  */
 
+#include <fcntl.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "_shortcut.h"
@@ -57,7 +59,21 @@ typedef struct {
     PyObject *descriptor_of, *read;
 } FileHooks;
 
-/* Whether all `size` bytes were read. False may mean an exception. */
+static int has_name(int descriptor)
+{
+#ifdef STATX_NLINK
+    /* After a look at a file's times, the kernel updates them at its next write. */
+    struct statx links;
+
+    if (statx(descriptor, "", AT_EMPTY_PATH, STATX_NLINK, &links) == 0 && links.stx_mask & STATX_NLINK)
+        return links.stx_nlink > 0;
+#endif
+    struct stat file;
+
+    return fstat(descriptor, &file) == 0 && file.st_nlink > 0;
+}
+
+/* As journal.entries._read_back. Whether all `size` bytes were read. False may mean an exception. */
 static int read_file(const FileHooks *hooks, PyObject *file, uint8_t *to, int64_t position, int64_t size)
 {
     PyObject *result = PyObject_CallOneArg(hooks->descriptor_of, file);
@@ -68,7 +84,7 @@ static int read_file(const FileHooks *hooks, PyObject *file, uint8_t *to, int64_
     if (!is_whole || descriptor > INT_MAX)
         return 0;
     if (descriptor >= 0) /* after an error, the sync of the segment decides */
-        return pread((int)descriptor, to, (size_t)size, position) == size;
+        return has_name((int)descriptor) && pread((int)descriptor, to, (size_t)size, position) == size;
     result = PyObject_CallFunction(hooks->read, "OLL", file, (long long)position, (long long)size);
     if ((is_whole = result != NULL && PyBytes_Check(result) && PyBytes_GET_SIZE(result) == size))
         memcpy(to, PyBytes_AS_STRING(result), (size_t)size);

@@ -12,6 +12,7 @@ from operator import attrgetter
 from typing import TypeVar
 
 from raftkafka.compiled import COMPILED
+from raftkafka.ports.disk import File
 from raftkafka.replica.append_rules import advance_watermark
 from raftkafka.replica.append_state import IS_COMPILED
 from raftkafka.storage.append.appender import Appender
@@ -54,13 +55,18 @@ def add_entry(state: Appender, room: memoryview, sequence: int, size_max: int) -
     size = segment.size - start
     if not segment.takes_journal or segment.file is None or not 0 < size <= size_max:
         return 0
-    content = segment.file.read(start, size)
+    content = _read_back(segment.file, start, size)
     if len(content) != size:
-        return 0  # another process has shortened the file
+        return 0
     room[: ENTRY.size + size] = state.journal_key + ENTRY_PLACE.pack(segment.base_offset, start, size) + content
     segment.journaled_size, segment.journal_sequence = segment.size, sequence
     state.journaling.append(state.log_end_offset)
     return ENTRY.size + size
+
+
+def _read_back(file: File, position: int, size: int) -> bytes:
+    """A replay cannot continue a file that another process has removed or shortened."""
+    return b"" if file.is_removed else file.read(position, size)
 
 
 def abandon(state: Appender) -> None:
@@ -83,6 +89,4 @@ def steps() -> tuple[Callable[..., tuple[int, Rows[_T], list[_T]]], Callable[[Ro
     """`gather` and `end_commit`, compiled if possible."""
     if not (IS_COMPILED and COMPILED.get()):
         return gather, end_commit
-    return partial(
-        _append.gather, attrgetter("descriptor"), lambda file, at, size: file.read(at, size)
-    ), _append.end_commit
+    return partial(_append.gather, attrgetter("descriptor"), _read_back), _append.end_commit
