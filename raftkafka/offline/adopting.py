@@ -18,6 +18,7 @@ import time
 from collections.abc import AsyncGenerator, Iterable, Sequence
 from contextlib import aclosing, suppress
 from functools import cached_property
+from glob import escape, glob
 from itertools import chain
 from typing import Final
 
@@ -32,11 +33,13 @@ from raftkafka.node.raft_contents import read
 from raftkafka.node.raft_files import with_raft_files
 from raftkafka.offline.adopted_log import AdoptedLog, Tally
 from raftkafka.offline.cleanup_losses import config_here, refusal
+from raftkafka.offline.journal_gaps import journal_gaps
 from raftkafka.offline.kafka_coordinators import CoordinatorRecords, UnfinishedTransactions, unfinished
 from raftkafka.offline.kafka_files import KafkaLog, is_in_use, read_log
 from raftkafka.offline.kafka_transactions import producer_here
 from raftkafka.offline.kept_batches import KeptBatches
 from raftkafka.offline.other_replicas import OtherReplicas
+from raftkafka.offline.replaying import replay_journal
 from raftkafka.offline.restoring import log_paths, stopped
 from raftkafka.record.header import BatchHeader, set_producer, stamp
 from raftkafka.storage.directory import checkpoint
@@ -105,8 +108,15 @@ async def adopt_each(
     while the node runs, and its coordinators would then end adopted transactions in logs that are still empty.
 
     Raises:
-        StartupError: the node is running.
+        StartupError: the node is running, or its write journal is damaged or cannot be replayed.
     """
+    # After a power loss, a partition may look empty although the journal has its records.
+    for path in log_paths(settings):
+        if (replayed := await replay_journal(path)) is not None and replayed.losses:
+            raise StartupError(
+                f"{replayed.losses[0]}: records in {path} may be missing. Nothing was imported; run the command again "
+                "to import all the same"
+            )
     with stopped(settings) as disk:
         paths = list(map(os.path.abspath, sources))
         node = _Node(disk, settings, paths)
@@ -143,6 +153,12 @@ class _Node:
         """The latest metadata on this node."""
         found = with_raft_files(self.settings, self.disk)
         return read(self.disk, found[0]).image if found else Image.empty()
+
+    @cached_property
+    def incomplete(self) -> dict[str, str]:
+        """The sources that come from a killed raftkafka node and lack bytes of its journal, each with the reason."""
+        gaps = journal_gaps(each for source in self._sources for each in glob(f"{escape(source)}/*.log"))
+        return {os.path.dirname(each.file): f"{each.file}: {each.text}" for each in gaps}
 
     def partitions(self, topic: str) -> int:
         """The topic's partition count, or 0 if this node does not know the topic."""
@@ -198,6 +214,8 @@ async def _adopt(node: _Node, source: str) -> Adopted:
         return Adopted(partition=os.path.basename(source), path=None, left_out="not in use by Kafka")
     if os.path.basename(source).rpartition("-")[0] == _SHARE_STATE_TOPIC:
         return Adopted(partition=os.path.basename(source), path=None, left_out=_SHARE_STATE_NOTE)
+    if source in node.incomplete:
+        raise StartupError(node.incomplete[source])
     log = read_log(source)
     directory = next((each for each in log_paths(settings) if _has_replica(disk, f"{each}/{log.name}")), None)
     if directory is None:

@@ -1,6 +1,7 @@
-"""`rk log`: dump and verify segment files, and import Kafka's. Layer 5.
+"""`rk log`: dump and verify segment files, replay a write journal, and import Kafka's segments. Layer 5.
 
-Only `adopt` writes, and no node needs to run. The active segment of a running node may end in the middle of a batch.
+Only `adopt` and `replay` write, and no node needs to run. The active segment of a running node may end in the middle of
+a batch.
 """
 
 from __future__ import annotations
@@ -16,7 +17,7 @@ from raftkafka.model.escaping import shell_command
 
 @click.group(no_args_is_help=True)
 def log() -> None:
-    """Inspect partition log files, or import them from Kafka."""
+    """Inspect partition log files, complete them after a crash, or import them from Kafka."""
 
 
 @log.command()
@@ -31,15 +32,17 @@ def dump(files: Sequence[str], deep: bool, offset: int | None, max_batches: int 
     FILE ends in .log, .index, .timeindex, .txnindex (aborted transactions) or .snapshot (producers). The format follows
     kafka-dump-log. The exit code is 1 if a batch or file is damaged.
     """
-    from raftkafka.cli.log.segments import Dump
+    from raftkafka.cli.log.segments import Dump, told_gaps
     from raftkafka.cli.output import say
 
-    sound = True
+    sound, gaps = True, told_gaps(files)
     for path in files:
         if not path.endswith(".log") and (deep or offset is not None or max_batches is not None):
             say(f"{path}: --deep, --offset and --max-batches apply only to .log files")
         # Continue with the remaining files after a damaged one.
-        sound = Dump(path, deep=deep, offset=offset, most=max_batches, json=json).show() and sound
+        sound = (
+            Dump(path, deep=deep, offset=offset, most=max_batches, json=json, gap_at=gaps.get(path)).show() and sound
+        )
     return int(not sound)
 
 
@@ -51,13 +54,21 @@ def verify(paths: Sequence[str], deep: bool, json: bool) -> int:
     """Check the batches, offsets, checksums and indexes of segments.
 
     For a directory, checks every segment in it. Prints each problem with its location, and exits with code 1 if there
-    is any.
+    is any. Bytes that a killed node has left only in its write journal are reported, but are not a problem.
     """
     from raftkafka.cli.log.segments import segments_of, verified
     from raftkafka.cli.output import as_json, line
+    from raftkafka.offline.journal_gaps import journal_gaps
 
-    checked = [verified(path, deep=deep) for named in paths for path in segments_of(named)]
+    segments = [path for named in paths for path in segments_of(named)]
+    gaps = journal_gaps(segments)
+    gap_at = {each.file: each.position for each in gaps}
+    checked = [verified(path, deep=deep, gap_at=gap_at.get(path)) for path in segments]
     problems = [problem for each in checked for problem in each.problems]
+    problems += [(each.file, None, each.text) for each in gaps if each.position is None]
+    unreplayed = [
+        {"file": each.file, "position": each.position, "text": each.text} for each in gaps if each.position is not None
+    ]
     undecodable = [
         {"file": each.path, "position": position, "text": text}
         for each in checked
@@ -72,17 +83,45 @@ def verify(paths: Sequence[str], deep: bool, json: bool) -> int:
                 ],
                 "problems": [{"file": file, "position": position, "text": text} for file, position, text in problems],
                 **({"undecodable": undecodable} if undecodable else {}),
+                **({"unreplayed": unreplayed} if unreplayed else {}),
             }
         )
         return int(bool(problems))
     for file, position, text in problems:
         line(f"{file}: {text}" if position is None else f"{file}: at {position}: {text}")
+    for gap in unreplayed:
+        line(f"{gap['file']}: {gap['text']}")
     for each in checked:
         for position, text in each.undecodable:
             line(f"{each.path}: at {position}: not damaged, but the producer sent records that cannot be read: {text}")
-        if not each.problems:
+        if not each.problems and each.path not in gap_at:
             line(f"{each.path}: sound, {each.batches} batches, {each.records} records, {each.bytes} bytes")
     return int(bool(problems))
+
+
+@log.command()
+@click.argument("directory")
+def replay(directory: str) -> int:
+    """Write the write journal of a killed node into its segments, and remove it.
+
+    DIRECTORY is an entry of log.dirs, and its node must be stopped. A node does this itself when it starts. Run it, as
+    the node's user, before you read, copy or move single partitions. The exit code is 1 if records may be missing.
+    """
+    import asyncio
+
+    from raftkafka.cli.output import line, say
+    from raftkafka.offline.replaying import replay_journal
+
+    replayed = asyncio.run(replay_journal(directory))
+    if replayed is None:
+        line(f"{directory}: there is no write journal to replay")
+        return 0
+    for loss in replayed.losses:
+        say(f"{loss}: records may be missing, and the node will report that to its cluster")
+    line(
+        f"{directory}: restored {replayed.restored_bytes} bytes in {replayed.logs} logs, and removed the write journal"
+    )
+    return int(bool(replayed.losses))
 
 
 @log.command()

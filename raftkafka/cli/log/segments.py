@@ -4,15 +4,16 @@ from __future__ import annotations
 
 import mmap
 import os
-from collections.abc import Container, Iterator, Mapping
+from collections.abc import Container, Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from typing import Any, Final
 
 from raftkafka.cli.log.transactions import aborted_rows, marker, producer_rows, state_texts
-from raftkafka.cli.output import as_json, line
+from raftkafka.cli.output import as_json, line, say
 from raftkafka.model.errors import ApiError, ConfigurationError, CorruptionError
 from raftkafka.model.topics import TRANSACTIONS_TOPIC
+from raftkafka.offline.journal_gaps import journal_gaps
 from raftkafka.record.compression import CODECS
 from raftkafka.record.header import BatchHeader
 from raftkafka.record.iterate import Record, decode_records
@@ -70,8 +71,24 @@ def content_of(path: str) -> Iterator[memoryview]:
             yield view
 
 
-def verified(path: str, *, deep: bool) -> Checked:
-    """Check a segment and the indexes beside it."""
+def told_gaps(paths: Iterable[str]) -> dict[str, int]:
+    """Print on stderr what the write journal says about these files. Return the `gap_at` of those that have one."""
+    gaps = journal_gaps(paths)
+    for each in gaps:
+        say(f"{each.file}: {each.text}")
+    return {each.file: each.position for each in gaps if each.position is not None}
+
+
+def _is_damage(each: Seen | Damage, gap_at: int | None) -> bool:
+    return each.problem is not None and (gap_at is None or each.position < gap_at)
+
+
+def verified(path: str, *, deep: bool, gap_at: int | None = None) -> Checked:
+    """Check a segment and the indexes beside it.
+
+    `gap_at` is the position from which a replay of the journal would change the segment. The bytes from there on and
+    the indexes can be judged only after that replay.
+    """
     base_offset = base_offset_of(path, wanted=(".log",))
     checked, seen = Checked(path), list[Seen]()
     with content_of(path) as content:
@@ -85,14 +102,14 @@ def verified(path: str, *, deep: bool) -> Checked:
                 defect = inspection.records_problem(content, each) if problem is None and deep else None
                 if defect is not None and len(checked.undecodable) < PROBLEMS_MAX:
                     checked.undecodable.append((each.position, defect))
-            if problem is not None and len(checked.problems) < PROBLEMS_MAX:
+            if problem is not None and _is_damage(each, gap_at) and len(checked.problems) < PROBLEMS_MAX:
                 checked.problems.append((path, each.position, problem))
     for suffix, problems_of in (
         (".index", inspection.offset_index_problems),
         (".timeindex", inspection.time_index_problems),
     ):
         index = path.removesuffix(".log") + suffix
-        if os.path.exists(index):
+        if gap_at is None and os.path.exists(index):
             with open(index, "rb") as file:
                 found = problems_of(file.read(), seen, base_offset=base_offset)
                 for text in found:
@@ -103,13 +120,14 @@ def verified(path: str, *, deep: bool) -> Checked:
 
 @dataclass(frozen=True, slots=True)
 class Dump:
-    """One file as text or JSON. `offset` and `most` choose batches of a `.log`."""
+    """One file as text or JSON. `offset` and `most` choose batches of a `.log`. `gap_at` is as in `verified`."""
 
     path: str
     deep: bool
     offset: int | None
     most: int | None
     json: bool
+    gap_at: int | None = None
 
     def show(self) -> bool:
         """Print the file. Return False if it is damaged."""
@@ -158,7 +176,7 @@ class Dump:
         shown, sound = 0, True
         for each in inspection.batches(content, base_offset=base_offset):
             if isinstance(each, Damage):
-                sound = False
+                sound = sound and not _is_damage(each, self.gap_at)
                 self._entry({"position": each.position, "problem": each.problem})
                 continue
             if self.offset is not None and each.header.last_offset < self.offset:
@@ -166,11 +184,11 @@ class Dump:
             if shown == self.most:
                 break
             shown += 1
-            sound = sound and each.problem is None
-            sound = self._show_batch(content, each) and sound
+            sound = sound and not _is_damage(each, self.gap_at)
+            self._show_batch(content, each)
         return sound
 
-    def _show_batch(self, content: memoryview, seen: Seen) -> bool:
+    def _show_batch(self, content: memoryview, seen: Seen) -> None:
         records: list[Record] = []
         problem = seen.problem
         values = _of_batch(seen, valid=problem is None)
@@ -184,11 +202,10 @@ class Dump:
         shown = [self._record(each, seen.header) for each in records]
         if self.json:
             as_json({**values, "records": shown} if self.deep else values)
-            return problem is None
+            return
         self._entry({name: _java(value) for name, value in values.items()})
         for record in shown:
             line("| " + " ".join(f"{name}: {_java(value)}" for name, value in record.items()))
-        return problem is None
 
     def _record(self, record: Record, header: BatchHeader) -> dict[str, Any]:
         told = _of_record(record, header)

@@ -56,6 +56,8 @@ def run() -> NoReturn:
 
 def main(parsed: Parsed) -> int:
     """Exit code 0 for damaged files, too, as in Kafka; 1 where one cannot be read."""
+    from raftkafka.cli.log.segments import told_gaps
+
     parsed.check_required("files")
     for name in _DECODERS:
         if parsed.has(name):
@@ -64,7 +66,9 @@ def main(parsed: Parsed) -> int:
         if _STRING not in (parsed.text(name) or _STRING):
             raise UsageError(f"{parsed.text(name)} is not supported: only {_STRING} is available")
     checks = parsed.has("index-sanity-check") or parsed.has("verify-index-only")
-    for path in [each.strip() for each in parsed.needed("files").split(",") if each.strip()]:
+    paths = [each.strip() for each in parsed.needed("files").split(",") if each.strip()]
+    gaps = told_gaps(map(_segment_of, paths) if checks else paths)
+    for path in paths:
         suffix = os.path.splitext(path)[1]
         sys.stdout.write(f"Dumping {path}\n")
         if suffix in (".txnindex", ".snapshot"):
@@ -75,11 +79,17 @@ def main(parsed: Parsed) -> int:
             continue
         if suffix == ".log":
             _dump_log(path, parsed)
+        elif checks and _segment_of(path) in gaps:
+            sys.stdout.write(f"{path} cannot be checked before the write journal is replayed.\n")
         elif checks:
             _check_index(path, tells_sound=parsed.has("index-sanity-check"))
         else:
             _dump_index(path, of_times=suffix == ".timeindex")
     return 0
+
+
+def _segment_of(path: str) -> str:
+    return os.path.splitext(path)[0] + ".log"
 
 
 def _dump_rows(path: str, *, of_producers: bool) -> None:
@@ -115,7 +125,7 @@ def _dump_index(path: str, *, of_times: bool) -> None:
 def _check_index(path: str, *, tells_sound: bool) -> None:
     from raftkafka.cli.log.segments import verified
 
-    checked = verified(os.path.splitext(path)[0] + ".log", deep=False)
+    checked = verified(_segment_of(path), deep=False)
     problems = [problem for file, _, problem in checked.problems if file == path]
     sys.stdout.write("".join(f"{path}: {each}\n" for each in problems))
     if path.endswith(".index") and not os.path.getsize(path):
