@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import Final
 
@@ -41,6 +41,7 @@ class ChaosCluster(Cluster):
         nodes: int = 3,
         hosts: Hosts | None = None,
         with_disks: bool = False,
+        new_disk: Callable[[Path, str], LoopDisk] = LoopDisk,
     ) -> None:
         self.hosts = hosts
         self.disks: dict[int, LoopDisk] = {}
@@ -48,7 +49,7 @@ class ChaosCluster(Cluster):
         if with_disks:
             try:
                 for node_id in self.node_ids:
-                    self.disks[node_id] = LoopDisk(directory, f"node-{node_id}")
+                    self.disks[node_id] = new_disk(directory, f"node-{node_id}")
             except BaseException:
                 self.close()
                 raise

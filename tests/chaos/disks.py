@@ -22,20 +22,23 @@ WRITE_NOTHING: Final = 2
 """FS_SHUTDOWN_FLAGS_NOLOGFLUSH: flush neither data nor journal."""
 PATIENCE_S: Final = 60.0
 """The timeout for operations that the kernel completes asynchronously."""
+FILE_SYSTEMS: Final = {"ext4": "-F", "xfs": "-f"}
+"""Each with the option that lets its mkfs write to a plain file."""
 
 
 class LoopDisk:
-    """An ext4 file system in an image file, mounted at `mount_point`."""
+    """A file system in an image file, mounted at `mount_point`. xfs needs at least 300 MiB."""
 
-    def __init__(self, directory: Path, name: str, *, size_mib: int = 96) -> None:
+    def __init__(self, directory: Path, name: str, *, size_mib: int = 96, file_system: str = "ext4") -> None:
         self.image = directory / f"{name}.img"
         self.mount_point = directory / name
         self.mount_point.mkdir(parents=True, exist_ok=True)
         with self.image.open("wb") as image:
             image.truncate(size_mib << 20)
-        _run("mkfs.ext4", "-q", "-F", str(self.image))
+        _run(f"mkfs.{file_system}", "-q", FILE_SYSTEMS[file_system], str(self.image))
         self._mounted = False
         self.mount()
+        self.size_bytes = shutil.disk_usage(self.mount_point).total
 
     def mount(self) -> None:
         if not self._mounted:
@@ -79,15 +82,15 @@ class LoopDisk:
         self.image.unlink(missing_ok=True)
 
 
-def why_no_disks(directory: Path) -> str | None:
+def why_no_disks(directory: Path, file_system: str = "ext4") -> str | None:
     """Try to create a disk; return why this machine cannot, or None if it can."""
     if os.geteuid() != 0:
         return "mounting file systems needs root"
-    for program in ("mkfs.ext4", "mount", "umount"):
+    for program in (f"mkfs.{file_system}", "mount", "umount"):
         if shutil.which(program) is None:
             return f"{program} is missing"
     try:
-        disk = LoopDisk(directory, "probe", size_mib=16)
+        disk = LoopDisk(directory, "probe", size_mib=300 if file_system == "xfs" else 16, file_system=file_system)
     except (OSError, subprocess.CalledProcessError) as error:
         return f"no file system can be mounted on a loop device here: {error}"
     try:
