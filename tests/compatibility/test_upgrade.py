@@ -17,7 +17,8 @@ from raftkafka.client.connection.connection import Connection
 from raftkafka.model.api.links import LinkSettings
 from raftkafka.model.api.share_groups import ShareGroupHeartbeat
 from raftkafka.model.errors import ErrorCode
-from raftkafka.model.features import CONSUMER_GROUPS, LINKS, SHARE_GROUPS, SUPPORTED
+from raftkafka.model.features import CONSUMER_GROUPS, LINKS, SHARE_GROUPS, SUPPORTED, WRITE_JOURNAL
+from raftkafka.storage.journal.layout import JOURNAL_FILE
 from raftkafka.testing import Cluster as LocalCluster
 from tests.cluster_fixtures import assert_no_traceback
 from tests.clusters import PATIENCE_S, ROOT, Cluster, eventually
@@ -94,6 +95,9 @@ class MixedCluster(Cluster):
             for path, segment in segments.items():
                 kept = path.exists() and os.path.samestat(path.stat(), os.fstat(segment.fileno()))
                 assert kept, f"node {node_id} did not use {path}: it has copied the records from another node"
+
+    def with_journal(self) -> list[int]:
+        return [each for each in self.node_ids if (self.place(each).directory / JOURNAL_FILE).exists()]
 
     async def refuses_old_release(self, node_id: int) -> None:
         """Start the node with the release after the feature level was raised, then with the present code again."""
@@ -227,6 +231,17 @@ async def check_links_wait_for_their_level(cluster: Cluster) -> None:
         assert [each.topic for each in promoted.partitions] == ["moved"]
 
 
+async def check_the_journal_waits_for_its_level(cluster: MixedCluster) -> None:
+    """Raises the level to that of the journal, under load. No node restarts."""
+
+    async def all_have_one() -> bool:
+        return cluster.with_journal() == cluster.node_ids
+
+    assert not cluster.with_journal()
+    await run(f"rk cluster upgrade {WRITE_JOURNAL} S", cluster)
+    await eventually(all_have_one, "every node has a write journal")
+
+
 def test_a_missing_commit_is_an_error_that_names_the_remedy() -> None:
     with pytest.raises(HistoryMissingError, match="git fetch --unshallow"):
         release("0" * 40)
@@ -258,6 +273,7 @@ async def test_nodes_are_upgraded_and_downgraded_one_by_one_under_load(
     ):
         for step, (node_id, back) in enumerate(steps):
             await asyncio.gather(first.more(), second.more())
+            assert not mixed.with_journal(), "the release would not replay the journal of a killed node"
             await mixed.restart(node_id, old=back)
             await mixed.administer(step)
         async with Admin(mixed.bootstrap) as admin:
@@ -269,7 +285,10 @@ async def test_nodes_are_upgraded_and_downgraded_one_by_one_under_load(
             await mixed.refuses_old_release(3)
             await check_links_wait_for_their_level(mixed)
             topics += ["dlq.queue", "moved"]
+            await asyncio.gather(first.more(), second.more())
+            await check_the_journal_waits_for_its_level(mixed)
         elif LEVELS[commit] < SUPPORTED.highest:
+            await check_the_journal_waits_for_its_level(mixed)
             await run(f"rk cluster upgrade {SUPPORTED.highest} S", mixed)
             await asyncio.gather(first.more(), second.more())
             await mixed.refuses_old_release(3)
@@ -279,5 +298,6 @@ async def test_nodes_are_upgraded_and_downgraded_one_by_one_under_load(
     async with Admin(mixed.bootstrap) as admin:
         assert await admin.list_topics() == sorted(topics)
     await mixed.stop()
+    assert not mixed.with_journal()
     for topic in (old, new):
         mixed.assert_replicas_equal(topic, PARTITIONS)
