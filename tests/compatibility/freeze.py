@@ -28,7 +28,7 @@ def main(commit: str, target: Path | None = None) -> None:
     found = release(subprocess.check_output(["git", "rev-parse", commit], cwd=ROOT, text=True).strip())
     for name in NAMES:
         _freeze(found, name, target)
-    for name in ("transactions", "overdue", "upkeep", "consumer_groups", "share_groups", "links"):
+    for name in ("transactions", "overdue", "upkeep", "consumer_groups", "share_groups", "links", "write_journal"):
         with TemporaryDirectory() as directory:
             subprocess.run(found.program(f"fill_{name}", directory), cwd=found.directory, check=True)
             _archive(Path(directory), target / f"{name}.tar.xz")

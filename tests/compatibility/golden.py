@@ -13,12 +13,19 @@ from pathlib import Path
 from typing import Any, Final
 
 from tests.compatibility import samples
-from tests.compatibility.formats import files, groups, metadata, native, raft
+from tests.compatibility.formats import files, groups, metadata, native, raft, write_journal
 from tests.compatibility.formats.kinds import Format
 from tests.compatibility.lists import ACCEPT
 from tests.compatibility.values import evaluate, render
 
-FORMATS: Final = (*native.FORMATS, *metadata.FORMATS, *raft.FORMATS, *files.FORMATS, *groups.FORMATS)
+FORMATS: Final = (
+    *native.FORMATS,
+    *metadata.FORMATS,
+    *raft.FORMATS,
+    *files.FORMATS,
+    *groups.FORMATS,
+    *write_journal.FORMATS,
+)
 _FOLDER: Final = Path(__file__).parent / "golden"
 _ENTRY: Final = re.compile(r"^\[(written|read)\] (.+)\n((?s:.+?))\n((?:[0-9a-f]+\n)+)", re.MULTILINE)
 _HEAD: Final = re.compile(r"^\[(?:written|read)\] ", re.MULTILINE)

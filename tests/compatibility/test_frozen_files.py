@@ -31,6 +31,7 @@ from raftkafka.storage.config import LogConfig
 from raftkafka.storage.directory import checkpoint
 from raftkafka.storage.directory.log_directory import FoundLog, LogDirectory
 from raftkafka.storage.epoch_file import EPOCHS_FILE, load_epochs
+from raftkafka.storage.journal.layout import JOURNAL_FILE
 from raftkafka.storage.log import Log
 from raftkafka.storage.producers import state as producer_state
 from raftkafka.storage.segment.segment import Segment
@@ -199,13 +200,18 @@ def test_leader_epochs(frozen: Frozen, disk: OsDisk) -> None:
         epochs: dict[int, int] = {}
         for each in headers(partition):
             epochs.setdefault(each.partition_leader_epoch, each.base_offset)
+        several += len(epochs) > 1
+        if (partition.parent / JOURNAL_FILE).exists():
+            # The file is written when the segments are synced. Recovery takes the later epochs from the batches.
+            topic, _, number = partition.name.rpartition("-")
+            points = checkpoint.read(disk, str(partition.parent / checkpoint.RECOVERY_POINT_FILE))
+            epochs = {epoch: start for epoch, start in epochs.items() if start < points.get((topic, int(number)), 0)}
         found = load_epochs(disk, str(partition), [path.name for path in partition.iterdir()])
         if found is None:
             assert not epochs  # the second format has no such file for a log without records
             continue
         # A leader that has written nothing has an epoch as well.
         assert dict(found.entries()).items() >= epochs.items(), partition
-        several += len(epochs) > 1
     assert several > 5
 
 

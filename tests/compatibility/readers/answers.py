@@ -26,6 +26,7 @@ from raftkafka.cli.main import main
 from raftkafka.client import Admin, Consumer, OffsetAndMetadata
 from raftkafka.testing import BlockingCluster
 from tests.clusters import eventually
+from tests.compatibility.archives import FROZEN, Archive
 
 Found = Iterator[tuple[str, str]]
 
@@ -113,6 +114,9 @@ log dump INDEX --json
 log dump TIMEINDEX --json
 log verify SEGMENT --json
 log verify DAMAGED --json
+log verify UNREPLAYED --json
+log replay KILLED
+log replay SEGMENT
 restore show SERVER --json
 restore begin SERVER --json
 broker WRONG
@@ -208,7 +212,10 @@ def _left(directory: Path) -> dict[str, str]:
     damaged = segment.parent.parent.parent / segment.name
     damaged.write_bytes(segment.read_bytes()[:-1] + b"~")
     index = {kind: str(segment.with_suffix(f".{kind.lower()}")) for kind in ("INDEX", "TIMEINDEX")}
-    return {"SERVER": f"{segment.parent.parent}.properties", "SEGMENT": str(segment), "DAMAGED": str(damaged), **index}
+    Archive(FROZEN / "745509a" / "write_journal.tar.xz").unpack(directory / "killed")
+    killed = {"KILLED": str(directory / "killed/node-1"), "UNREPLAYED": str(directory / "killed/node-1/orders-0")}
+    server = f"{segment.parent.parent}.properties"
+    return {"SERVER": server, "SEGMENT": str(segment), "DAMAGED": str(damaged), **index, **killed}
 
 
 @contextmanager
