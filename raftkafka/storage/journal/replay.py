@@ -100,7 +100,9 @@ async def replay(disk: Disk, directory: str, pieces: list[Piece]) -> int:
     for base_offset in dict.fromkeys(piece.base_offset for piece in pieces):
         path = f"{directory}/{file_name(base_offset)}"
         if not disk.exists(path):
-            continue  # retention has deleted it
+            # Retention has deleted it. A power loss must not bring it back without the bytes of the journal.
+            await disk.sync_names(directory)
+            continue
         # After a failed sync, the page cache may hold bytes that are not on the disk.
         disk.drop_cached(path)
         file = disk.open(path, in_place=True)

@@ -106,6 +106,16 @@ async def test_a_replay_is_durable_and_leaves_no_hole(disk):
     assert disk.read_file(SEGMENT) == b"onetwo"
 
 
+@pytest.mark.usefixtures("journal")
+async def test_a_segment_that_a_replay_skips_cannot_return_without_its_bytes(disk):
+    disk.write_atomic(SEGMENT, b"")
+    disk.sync_all()
+    disk.remove(SEGMENT)  # by retention, just before a SIGKILL
+    await replay(disk, Logs.PATH, [Piece(0, 0, bytearray(b"acknowledged"))])
+    disk.crash()
+    assert not disk.exists(SEGMENT)
+
+
 @pytest.mark.skipif(not IS_COMPILED, reason="the C modules are not built")
 async def test_the_twins_gather_and_end_the_same_commit(logs, tmp_path):
     async def outcome(disk, name, gather, end_commit):
