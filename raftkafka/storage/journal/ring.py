@@ -165,7 +165,8 @@ class Journal:
 
     def release(self, mark: Mark) -> None:
         """The head of `mark` is durable, so the space before it can be reused."""
-        assert self.head is not None
+        if self.head is None:
+            return  # a stop has cancelled the checkpoint, and has removed the journal during the sync of the head
         self.head, self._oldest, self.is_full = Head(self.head.journal_id, mark.sequence), mark.position, False
         if mark.sequence == self.next_sequence:  # so the file of a quiet node stays small
             self._oldest = self._next = _START

@@ -116,6 +116,14 @@ async def test_a_segment_that_a_replay_skips_cannot_return_without_its_bytes(dis
     assert not disk.exists(SEGMENT)
 
 
+async def test_the_sync_of_a_head_may_end_after_the_removal(journal):
+    commit(journal, 0, b"one")
+    journal.write_head(mark := journal.mark())
+    await journal.remove()
+    journal.release(mark)
+    assert not journal.is_live(1)
+
+
 @pytest.mark.skipif(not IS_COMPILED, reason="the C modules are not built")
 async def test_the_twins_gather_and_end_the_same_commit(logs, tmp_path):
     async def outcome(disk, name, gather, end_commit):
