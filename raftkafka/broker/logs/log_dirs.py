@@ -266,10 +266,11 @@ class LogDirs:
     async def _open_in(self, opened: OpenLogDir, key: TopicIdPartition, topic: Topic) -> Partition:
         settings = self._settings
         await opened.upkeep.before_open(key, is_new=key not in opened.found)
+        name = (topic.name, int(key.partition))
         if key not in opened.found:
             await self.history.save(opened)
+            await opened.forget_checkpoints(name)  # first, because after a crash the new log counts as found
         path = await opened.directory.create(topic.name, key, since=self._broker_epoch)
-        name = (topic.name, int(key.partition))
         existed = key in opened.found
         if not existed:
             for each in self._online():
