@@ -205,8 +205,8 @@ async def _recover(
         found.flushed_offset = found.log_start_offset
         return found
     if found.producers.end > end:
-        # A clean shutdown left a snapshot above the current log end.
-        found.snapshots = _drop_snapshots(disk, directory, names, above=end)
+        # A clean shutdown left a snapshot above the current log end, or the segments of a damaged log overlap.
+        found.snapshots = _drop_snapshots(disk, directory, disk.list_dir(directory), above=end)
         found.producers = await load(disk, directory, found.snapshots, segments, upto=end, run=run)
     found.flushed_offset = Offset(end if clean else max(min(recovery_point, end), found.log_start_offset))
     found.epochs.truncate_from_start(found.log_start_offset)
