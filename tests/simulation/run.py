@@ -15,6 +15,8 @@ from tests.simulation.checkers import catalogue
 from tests.simulation.task_failures import noting_contained
 from tests.simulation.world import SimNode, World
 
+SMALL_JOURNAL_BYTES = 64 << 10
+
 
 class StuckError(Exception):
     """A step did not end in time (I17). The run goes straight to its last phase."""
@@ -144,6 +146,9 @@ class Run:
         self._invariants = scenario.invariants
         self._tasks: list[asyncio.Task[Any]] = []
         self.features = [make(self) for make in scenario.features]
+        if seed % 4 == 2:  # a journal of the default size never wraps in one run
+            nodes = [node for world in (self.world, *self.world.neighbors) for node in world.nodes.values()]
+            configure(nodes, "log", journal_bytes=SMALL_JOURNAL_BYTES)
 
     def feature(self, kind: type[_Feature]) -> _Feature:
         return next(each for each in self.features if isinstance(each, kind))
