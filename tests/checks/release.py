@@ -19,6 +19,7 @@ SEEDS = {
     "shares": "--seeds 100 --seconds 5",
     "links": "--seeds 50",
     "zookeeper": "--seeds 100",
+    "journal": "--seeds 2000",
     "everything": "--seeds 50",
 }
 _FRESH = "--first $RAFTKAFKA_SEED"

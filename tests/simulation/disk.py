@@ -523,7 +523,7 @@ class ProcessDisk(SyncsThen):
         # Cancelling the caller does not cancel the sync; the caller waits for it, as in the real adapter.
         loop = asyncio.get_running_loop()
         done = _Unstoppable(loop=loop)
-        loop.call_later(host.random.uniform(*host.sync_s), done.set_result, None)
+        loop.call_later(self.sync_time_s(), done.set_result, None)
         cancelled: asyncio.CancelledError | None = None
         try:
             await done
@@ -543,6 +543,9 @@ class ProcessDisk(SyncsThen):
             self._unsynced_directories.pop(directory, None)
         if cancelled is not None:
             raise cancelled
+
+    def sync_time_s(self) -> float:
+        return self.host.random.uniform(*self.host.sync_s)
 
     async def read_cold(self, file: File, position: int, count: int) -> bytes:
         assert isinstance(file, SimFile)

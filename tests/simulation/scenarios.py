@@ -7,6 +7,7 @@ from tests.simulation import zookeeper_mutations as zookeeper
 from tests.simulation.consumer_groups import mutations as groups
 from tests.simulation.containment import mutations as containment
 from tests.simulation.everything import mutations as everything
+from tests.simulation.journal import mutations as journal
 from tests.simulation.links import mutations as links
 from tests.simulation.shares import mutations as shares
 from tests.simulation.transactions import mutations as transactions
@@ -22,6 +23,7 @@ HUNTS = {
     "upkeep": upkeep.HUNTS,
     "containment": containment.HUNTS,
     "zookeeper": zookeeper.HUNTS,
+    "journal": journal.HUNTS,
     "everything": everything.HUNTS,
 }
 SCENARIOS = {name: each.scenario for name, each in HUNTS.items()}
