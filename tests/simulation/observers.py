@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Callable, Collection, Iterator
+from functools import partial
 from typing import TYPE_CHECKING, Any
 from unittest.mock import patch
 
@@ -20,6 +21,7 @@ from raftkafka.model.ids import NodeId, TopicIdPartition
 from raftkafka.record.header import crc_ok, iter_headers
 from raftkafka.record.iterate import decode_records
 from raftkafka.replica.leader import LeaderState
+from raftkafka.storage.journal import entries
 from raftkafka.storage.log import Log
 from tests.simulation.history import (
     Applied,
@@ -53,6 +55,22 @@ def replaced_on(hosts: Collection[str], kind: type, name: str, make: Callable[[A
 
     with patch.object(kind, name, either):
         yield
+
+
+def _observed_steps(steps: Callable[[], Any]) -> tuple[Any, Any]:
+    """Compiled code moves a watermark without `watermark_moved` if that would have nothing to do. Observers need the call."""
+    gather, end_commit = steps()
+
+    def observed_end(rows: list[Any]) -> list[Partition]:
+        before = [state.high_watermark for _, state in rows]
+        announced = end_commit(rows)
+        moved = [row for row, mark in zip(rows, before, strict=True) if row[1].high_watermark != mark]
+        for partition, state in moved:
+            is_due = state.waits and state.waits[0][0] < state.high_watermark
+            assert partition in announced or not (is_due or state.consumers or state.followers or state.uncommitted)
+        return [partition for partition, _ in moved]
+
+    return gather, observed_end
 
 
 @contextlib.contextmanager
@@ -134,7 +152,8 @@ def observing(first: World) -> Iterator[None]:
     Partition.watermark_moved = observed_move  # type: ignore[method-assign]
     Log.append_as_follower = observed_append  # type: ignore[method-assign]
     try:
-        yield
+        with patch.object(entries, "steps", partial(_observed_steps, entries.steps)):
+            yield
     finally:
         MetadataStore.apply = apply  # type: ignore[method-assign]
         MetadataStore.restore = restore  # type: ignore[method-assign]

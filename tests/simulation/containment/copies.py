@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from functools import partial
 
+from tests.simulation.durable import durable_segments
 from tests.simulation.upkeep.disks import contains
 from tests.simulation.world import World
 
@@ -31,10 +32,10 @@ class Copies:
         topic, number = records[0].partition
         # A log that was set aside counts. The synced bytes behind a truncation that is not synced yet do not.
         left = [
-            inode.durable[: len(inode.content)]
+            content[: len(node.disk.inode(name).content)]
             for node in self._world.nodes.values()
-            for name, inode in node.disk.files()
-            if name.endswith(".log") and f"/{topic}-{number}" in name
+            for name, content in durable_segments(node.disk).items()
+            if f"/{topic}-{number}" in name
         ]
         if lost := [each.offset for each in records if not any(contains(segment, each.value) for segment in left)]:
             self.violations.append(

@@ -8,6 +8,7 @@ from raftkafka.adapters.raft import journal_records
 from raftkafka.adapters.raft.directory import FILE_NAME
 from raftkafka.adapters.raft.library import Entry
 from tests.simulation.disk import Directory, Inode, SimDisk
+from tests.simulation.durable import durable_segments
 from tests.simulation.history import ClientPartition
 
 DATA = "/data"
@@ -32,7 +33,8 @@ def has_entry(directory: Directory | None, entry: Entry) -> bool:
 
 def has_records(disk: SimDisk, partition: ClientPartition, values: Iterable[bytes]) -> bool:
     """Whether the partition's segments contain all these values, which are unique and not compressed."""
-    segments = b"".join(_synced(disk.find(f"{DATA}/{partition[0]}-{partition[1]}"), ".log"))
+    log = f"{DATA}/{partition[0]}-{partition[1]}/"
+    segments = b"".join(content for path, content in durable_segments(disk).items() if path.startswith(log))
     return all(contains(segments, value) for value in values)
 
 

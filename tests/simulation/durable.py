@@ -1,0 +1,50 @@
+"""What the segments of a simulated disk would hold after a power loss that keeps only synced bytes."""
+
+from __future__ import annotations
+
+from functools import lru_cache
+from typing import Any
+
+from raftkafka.model.ids import PartitionIndex, TopicIdPartition
+from raftkafka.storage.directory.topic_ids import decode_topic_id
+from raftkafka.storage.journal.layout import JOURNAL_FILE
+from raftkafka.storage.journal.replay import read_journal
+from raftkafka.storage.segment.segment import file_name
+from tests.simulation.disk import Inode, SimDisk
+
+
+class _SyncedFiles:
+    """The part of `ports.disk.Disk` that reads a journal."""
+
+    def __init__(self, files: dict[str, Inode]) -> None:
+        self.exists, self.real_path = files.__contains__, str
+        self.read_file = lambda path: bytes(files[path].durable)
+        self.file_size = lambda path: len(files[path].content)
+
+
+def durable_segments(disk: SimDisk, directory: str = "/data") -> dict[str, bytes | bytearray]:
+    """The synced bytes of each segment by its path, continued by the synced commits of the journal."""
+    files = dict(disk.files())
+    segments: dict[str, Any] = {path: inode.durable for path, inode in files.items() if path.endswith(".log")}
+    if f"{directory}/{JOURNAL_FILE}" not in files:
+        return segments
+    logs = {}
+    for path, inode in files.items():
+        log, _, name = path.rpartition("/")
+        if name == "partition.metadata" and (key := _key(log, bytes(inode.durable))) is not None:
+            logs[key] = log
+    synced: Any = _SyncedFiles(files)
+    left = read_journal(synced, directory, logs)
+    assert left is not None
+    for key, pieces in left.pieces.items():
+        for base_offset, position, content in pieces:
+            before = segments.get(path := f"{logs[key]}/{file_name(base_offset)}")
+            if before is not None and position <= len(before):
+                segments[path] = before[:position] + content + before[position + len(content) :]
+    return segments
+
+
+@lru_cache(maxsize=1_000)
+def _key(log: str, metadata: bytes) -> TopicIdPartition | None:
+    topic_id, number = decode_topic_id(metadata.decode("ascii", "replace")[-23:-1]), log.rpartition("-")[2]
+    return TopicIdPartition(topic_id, PartitionIndex(int(number))) if topic_id and number.isdecimal() else None
