@@ -76,7 +76,7 @@ async def _replay(disk: Disk, directory: LogDirectory) -> Replayed | None:
         try:
             written.append(await replay(disk, disk.real_path(path), left.pieces.get(key, [])))
         except CorruptionError as error:
-            losses.append(str(error))
+            losses += [] if str(error) in losses else [str(error)]
     if losses:
         directory.admit_loss()
     disk.remove(f"{directory.path}/{JOURNAL_FILE}")

@@ -93,6 +93,14 @@ class FoundLogs:
                     for file, before in opened.unopened.items():
                         if name in before:
                             target.unopened[file].setdefault(name, before[name])
+                if opened.upkeep.has_entries(key):
+                    _log.error(
+                        "%s-%d was moved to %s without a replay of %s: if the machine has lost power, records may be missing",
+                        *name,
+                        target.directory.path,
+                        opened.journal.path,
+                    )
+                    target.directory.admit_loss()
                 opened.strike(name)
 
     @property

@@ -84,6 +84,10 @@ class JournalUpkeep:
 
     # Logs that come and go
 
+    def has_entries(self, key: TopicIdPartition) -> bool:
+        """Whether an earlier process has left bytes of this log that are not replayed."""
+        return key in self._unreplayed
+
     async def before_open(self, key: TopicIdPartition, *, is_new: bool) -> None:
         if self._is_left:
             async with self._turn:
@@ -134,9 +138,8 @@ class JournalUpkeep:
         if path is not None:
             try:
                 written = await replay(self._disk, path, self._unreplayed[key])
-            except CorruptionError as error:
-                _log.error("%s: the records from there on are missing", error)
-                # The log may grow to that position before a second replay.
+            except CorruptionError:
+                # The start has reported this gap. The log may grow to that position before a second replay.
                 self._journal.void(path, base_offset=0, position=0, end=INT64_MAX)
         del self._unreplayed[key]
         return written
@@ -217,7 +220,7 @@ class JournalUpkeep:
             # From here on, a late request goes to the flusher.
             self._journal.close()
             await self._save()
-            if self._journal.head is not None:
+            if self._disk.exists(self._journal.path):
                 with self._directory.taking_offline(StorageError, unless=DiskFullError):
                     await self._journal.remove()
 

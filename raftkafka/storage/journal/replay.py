@@ -16,6 +16,7 @@ from typing import Any, NamedTuple
 
 from raftkafka.model.errors import CorruptionError
 from raftkafka.model.ids import TopicIdPartition
+from raftkafka.model.settings.values import INT64_MAX
 from raftkafka.ports.disk import Disk
 from raftkafka.storage.journal.layout import JOURNAL_FILE, Head, decode_head, entries_of, live_commits
 from raftkafka.storage.journal.voids import Void, load_voids, valid_bytes
@@ -77,7 +78,26 @@ def read_journal(disk: Disk, directory: str, paths: Mapping[TopicIdPartition, st
                 last.content.extend(valid)
             elif valid:
                 pieces.append(Piece(base_offset, position, bytearray(valid)))
+    for log, pieces in found.pieces.items():
+        found.damage = found.damage or (_gap(disk, disk.real_path(paths[log]), pieces) if pieces else None)
     return found
+
+
+def _gap(disk: Disk, directory: str, pieces: list[Piece]) -> str | None:
+    """Describe a segment that ends before one of its pieces."""
+    sizes: dict[int, int] = {}
+    for base_offset, position, content in pieces:
+        path = f"{directory}/{file_name(base_offset)}"
+        if base_offset not in sizes:
+            sizes[base_offset] = disk.file_size(path) if disk.exists(path) else INT64_MAX
+        if position > sizes[base_offset]:
+            return _too_short(path, sizes[base_offset], position)
+        sizes[base_offset] = max(sizes[base_offset], position + len(content))
+    return None
+
+
+def _too_short(path: str, size: int, position: int) -> str:
+    return f"{path} has {size} bytes, and the journal continues it at {position}"
 
 
 def _voids(disk: Disk, path: str | None, head: Head, found: Journaled) -> list[Void] | None:
@@ -109,7 +129,7 @@ async def replay(disk: Disk, directory: str, pieces: list[Piece]) -> int:
         try:
             for _, position, content in (piece for piece in pieces if piece.base_offset == base_offset):
                 if position > file.size:
-                    short = f"{path} has {file.size} bytes, and the journal continues it at {position}"
+                    short = _too_short(path, file.size, position)
                 elif await disk.read_cold(file, position, len(content)) != content:
                     file.write_at(position, content)
                     written += len(content)
