@@ -153,6 +153,14 @@ async def test_a_stream_of_new_work_does_not_starve_begun_work(clock):
     await asyncio.gather(*small)
 
 
+async def test_a_chain_of_callbacks_does_not_wait_for_a_slice_at_each_link(clock):
+    large = in_slices(clock.work, 4_000)
+    for _ in range(9):
+        await asyncio.sleep(0)
+    assert 0 < clock.now <= TURN_S * 1.5
+    await large
+
+
 async def test_cancelled_work_ends_at_its_mark(clock):
     ended = []
 

@@ -1,0 +1,89 @@
+"""Acknowledgements through the journal, on real files in two log directories."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from raftkafka.broker.logs.log_dirs import LogDirs
+from raftkafka.model.errors import ErrorCode
+from raftkafka.storage.journal.layout import JOURNAL_FILE
+from tests.unit.broker.logs.test_log_dirs import crash, reopened, start
+
+
+@pytest.fixture
+async def world(make_world, tmp_path, settings, monkeypatch):
+    monkeypatch.setattr(LogDirs, "_wants_journal", lambda _: True)
+    world = make_world()
+    world.logs.release()
+    world.settings = replace(settings, log_dirs=(tmp_path / "a", tmp_path / "b"))
+    world.logs = world.open_log_dirs()
+    world.reconciler = world.make_reconciler()
+    world.start_brokers(1)
+    world.run()
+    return world
+
+
+@pytest.fixture
+async def partitions(world):
+    """Two partitions in each directory. Each has one record that is synced in its segment."""
+    found = [await world.leading(f"t{number}", 1) for number in range(4)]
+    await world.send(*found)
+    await world.until(lambda: all(each.journal.file for each in world.logs._dirs))
+    world.disk.synced.clear()
+    return found
+
+
+def segment_of(partition):
+    return Path(partition.log.directory, f"{0:020}.log")
+
+
+def codes(response):
+    return [each.error_code for each in response.partitions]
+
+
+async def test_one_sync_of_each_directory_answers_a_request_for_all_partitions(world, partitions, tmp_path):
+    world.disk.gate.clear()
+    answer = world.send(*partitions)
+    await asyncio.sleep(0.1)
+    assert not answer.done()
+    world.disk.gate.set()
+    assert codes(await answer) == [ErrorCode.NONE] * 4
+    assert sorted(world.disk.synced) == [(str(tmp_path / each / JOURNAL_FILE),) for each in "ab"]
+
+
+async def test_no_row_is_acknowledged_after_the_lease_has_ended(world, partitions):
+    answer = world.send(*partitions)
+    world.lease = False
+    assert codes(await answer) == [ErrorCode.NOT_LEADER_OR_FOLLOWER] * 4
+
+
+async def test_a_removed_segment_is_left_to_its_own_sync(world, partitions):
+    segment_of(partitions[0]).unlink()
+    await world.send(partitions[0])
+    assert str(segment_of(partitions[0])) in world.disk.synced[0]
+
+
+@pytest.mark.parametrize("is_short", [False, True])
+async def test_a_replay_restores_a_segment_or_reports_that_it_cannot(world, partitions, is_short):
+    segment = segment_of(partitions[0])
+    synced_bytes = segment.stat().st_size
+    await world.send(partitions[0])
+    crash(world)
+    os.truncate(segment, 0 if is_short else synced_bytes)
+    await start(world)
+    assert world.logs.found.were_synced is not is_short
+    assert (await reopened(world, partitions[0].topic_partition)).log.log_end_offset == (0 if is_short else 2)
+
+
+async def test_a_log_that_was_moved_away_from_its_entries_may_be_incomplete(world, partitions, tmp_path):
+    await world.send(partitions[0])
+    crash(world)
+    log = Path(partitions[0].log.directory)
+    log.rename(tmp_path / ("b" if log.parent.name == "a" else "a") / log.name)
+    await start(world)
+    assert not world.logs.found.were_synced
