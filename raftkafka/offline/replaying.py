@@ -16,8 +16,9 @@ from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import DirectoryId, NodeId, PartitionIndex, TopicIdPartition
 from raftkafka.ports.disk import Disk
 from raftkafka.storage.directory.log_directory import LOCK_FILE, META_FILE, LogDirectory
-from raftkafka.storage.journal.layout import JOURNAL_FILE
+from raftkafka.storage.journal.layout import EXPECTED_FILE, JOURNAL_FILE
 from raftkafka.storage.journal.replay import read_journal, replay
+from raftkafka.storage.journal.ring import remove_journal
 
 
 @frozen
@@ -41,7 +42,7 @@ async def replay_journal(path: str) -> Replayed | None:
         if not disk.exists(f"{path}/{META_FILE}"):
             raise StartupError(f"{path} is not a log directory of a node: {META_FILE} is missing")
         disk.lock(f"{path}/{LOCK_FILE}").release()  # a node may run without a journal
-        if not disk.exists(f"{path}/{JOURNAL_FILE}"):
+        if not any(disk.exists(f"{path}/{name}") for name in (JOURNAL_FILE, EXPECTED_FILE)):
             return None  # opening the directory would remove its clean-shutdown marker
         try:
             with closing(_opened(disk, path)) as directory:
@@ -79,6 +80,5 @@ async def _replay(disk: Disk, directory: LogDirectory) -> Replayed | None:
             losses += [] if str(error) in losses else [str(error)]
     if losses:
         directory.admit_loss()
-    disk.remove(f"{directory.path}/{JOURNAL_FILE}")
-    disk.sync_dir(directory.path)
+    await remove_journal(disk, directory.path)
     return Replayed(restored_bytes=sum(written), logs=sum(map(bool, written)), losses=tuple(losses))

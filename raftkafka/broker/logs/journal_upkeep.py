@@ -10,7 +10,7 @@ import asyncio
 import logging
 from asyncio.tasks import sleep
 from collections.abc import Callable, Iterator
-from contextlib import AbstractContextManager
+from contextlib import AbstractContextManager, suppress
 from typing import Final, Protocol
 
 from raftkafka.broker import background
@@ -173,7 +173,10 @@ class JournalUpkeep:
             if journal.file is not None and journal.is_live(mark.sequence - 1):
                 await self._save()
                 with self._directory.taking_offline(StorageError, unless=DiskFullError):
+                    size_bytes = journal.file.size
                     await self._writer.release(mark)
+                    with suppress(DiskFullError):
+                        await journal.expect(size_bytes)
             self._departed = {key: last for key, last in self._departed.items() if journal.is_live(last)}
 
     async def _save(self) -> None:
@@ -220,7 +223,7 @@ class JournalUpkeep:
             # From here on, a late request goes to the flusher.
             self._journal.close()
             await self._save()
-            if self._disk.exists(self._journal.path):
+            if self._journal.head is not None or self._disk.exists(self._journal.path):
                 with self._directory.taking_offline(StorageError, unless=DiskFullError):
                     await self._journal.remove()
 

@@ -36,6 +36,13 @@ CHECKPOINT_FROM_SHARE: Final = 0.5
 PORTION_BYTES: Final = 512 << 10
 """A checkpoint begins early if the average log has so much to sync. A commit would wait too long behind a larger sync."""
 PORTIONS_MIN: Final = 8
+FILES_RESERVED: Final = 128
+"""So many descriptors, and half of the others, are left to the logs that are synced by themselves."""
+
+
+def journaled_logs_max(disk: Disk, directories: int) -> int:
+    """How many logs of each directory may rely on its journal. Below 1, there are too few descriptors for a journal."""
+    return (disk.files_max - FILES_RESERVED) // (2 * directories) - SYNCS_AT_ONCE
 
 
 class _Commit:

@@ -21,7 +21,7 @@ from raftkafka.broker.logs.flusher import Flusher
 from raftkafka.broker.logs.found_logs import FoundLogs, is_wanted
 from raftkafka.broker.logs.history_files import HistoryFiles
 from raftkafka.broker.logs.journal_upkeep import JournalUpkeep
-from raftkafka.broker.logs.journal_writer import JournalWriter
+from raftkafka.broker.logs.journal_writer import JournalWriter, journaled_logs_max
 from raftkafka.broker.logs.log_dir import OpenLogDir
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.task_kinds import TaskKind
@@ -100,6 +100,7 @@ class LogDirs:
         self._went_offline = went_offline
         self._on_all_failed = on_all_failed
         self._feature_level = feature_level
+        self._journaled_max = journaled_logs_max(disk, len(settings.log_dirs))
         self._dirs: list[OpenLogDir] = []
         self._open_segments = OpenSegments(settings.log.open_segments_max)
         self.backlog = Backlog()
@@ -167,12 +168,13 @@ class LogDirs:
             disk, probe = self._disk, self._probe
             flusher = Flusher(disk=disk, probe=probe, on_failure=fail)
             journal = Journal(disk, path, size_max_bytes=self._settings.log.journal_bytes)
-            logs_max = disk.files_max // (2 * len(self._settings.log_dirs))
             opened = OpenLogDir(
                 directory=directory,
                 flusher=flusher,
                 journal=journal,
-                writer=JournalWriter(journal, flusher, disk=disk, probe=probe, logs_max=logs_max, on_failure=fail),
+                writer=JournalWriter(
+                    journal, flusher, disk=disk, probe=probe, logs_max=self._journaled_max, on_failure=fail
+                ),
                 space=DiskSpace(self._disk, path, changed=self._went_offline),
                 on_failure=self._failed,
                 found={log.topic_partition: log.topic for log in found},
@@ -207,7 +209,9 @@ class LogDirs:
     def _wants_journal(self) -> bool:
         log = self._settings.log
         return (
-            log.flush_policy is FlushPolicy.GROUP and log.journal_bytes > 0 and self._feature_level() >= WRITE_JOURNAL
+            log.flush_policy is FlushPolicy.GROUP
+            and min(log.journal_bytes, self._journaled_max) > 0
+            and self._feature_level() >= WRITE_JOURNAL
         )
 
     def image_is_current(self, image: Image) -> None:

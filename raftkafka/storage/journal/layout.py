@@ -13,6 +13,7 @@ The id is random and no client learns it, so the content of a record cannot pass
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
 from struct import Struct
 from typing import Final, NamedTuple
@@ -22,6 +23,8 @@ from crc32c import crc32c
 from raftkafka.model.errors import StartupError
 
 JOURNAL_FILE: Final = "write-journal"
+EXPECTED_FILE: Final = "journal-expected"
+"""It exists while the logs may rely on a journal. Its lines are version 0, and a size that the journal has durably reached."""
 PAGE_BYTES: Final = 4096
 ENTRY: Final = Struct(">16sIQII")
 ENTRY_KEY: Final = Struct(">16sI")
@@ -67,6 +70,16 @@ def decode_head(content: bytes, path: str) -> Head | None:
                 )
             heads.append(Head(journal_id, first_live))
     return max(heads, default=None)
+
+
+def encode_expected(size_bytes: int) -> bytes:
+    return f"0\n{size_bytes}\n".encode("ascii")
+
+
+def decode_expected(content: bytes) -> int:
+    """The size, or 0 if it cannot be read."""
+    match = re.fullmatch(rb"0\n([0-9]{1,19})\n", content)
+    return 0 if match is None else int(match[1])
 
 
 def commit_header(journal_id: bytes, sequence: int, unsynced_from: int, entries: memoryview) -> bytes:

@@ -18,7 +18,15 @@ from raftkafka.model.errors import CorruptionError
 from raftkafka.model.ids import TopicIdPartition
 from raftkafka.model.settings.values import INT64_MAX
 from raftkafka.ports.disk import Disk
-from raftkafka.storage.journal.layout import JOURNAL_FILE, Head, decode_head, entries_of, live_commits
+from raftkafka.storage.journal.layout import (
+    EXPECTED_FILE,
+    JOURNAL_FILE,
+    Head,
+    decode_expected,
+    decode_head,
+    entries_of,
+    live_commits,
+)
 from raftkafka.storage.journal.voids import Void, load_voids, valid_bytes
 from raftkafka.storage.segment.segment import file_name
 
@@ -50,9 +58,9 @@ def read_journal(disk: Disk, directory: str, paths: Mapping[TopicIdPartition, st
         StartupError: as `decode_head`.
         StorageError: a read failed.
     """
-    path = f"{directory}/{JOURNAL_FILE}"
+    path, expected = f"{directory}/{JOURNAL_FILE}", f"{directory}/{EXPECTED_FILE}"
     if not disk.exists(path):
-        return None
+        return Journaled(damage=f"{path} is missing") if disk.exists(expected) else None
     content = disk.read_file(path)
     head = decode_head(content, path)
     if head is None:
@@ -63,6 +71,8 @@ def read_journal(disk: Disk, directory: str, paths: Mapping[TopicIdPartition, st
     whole = sorted(each for each in commits if each < end)
     if missing := end - head.first_live - len(whole):
         found.damage = f"{path} is damaged, {missing} of its commits cannot be read"
+    if disk.exists(expected) and len(content) < (size := decode_expected(disk.read_file(expected))):
+        found.damage = f"{path} has {len(content)} bytes, and had at least {size}"
     logs: dict[Any, tuple[list[Piece], list[Void] | None]] = {}
     for sequence in whole:
         for key, base_offset, position, entry in entries_of(commits[sequence]):

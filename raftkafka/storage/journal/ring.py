@@ -11,7 +11,16 @@ from typing import Final, NamedTuple
 from raftkafka.model.disk_room import DiskRoom
 from raftkafka.model.errors import DiskFullError
 from raftkafka.ports.disk import Disk, File
-from raftkafka.storage.journal.layout import COMMIT, JOURNAL_FILE, PAGE_BYTES, Head, commit_header, encode_head
+from raftkafka.storage.journal.layout import (
+    COMMIT,
+    EXPECTED_FILE,
+    JOURNAL_FILE,
+    PAGE_BYTES,
+    Head,
+    commit_header,
+    encode_expected,
+    encode_head,
+)
 from raftkafka.storage.journal.voids import Void, add_void
 
 STEP_MAX_BYTES: Final = 1 << 20
@@ -49,7 +58,7 @@ class Journal:
         """The most bytes of one commit, and what the file grows by."""
         self.is_full = False
         """Whether the last call of `room` has found none."""
-        self._end = 0
+        self._expected_bytes = self._end = 0
         """The size at which the ring wraps."""
         self._oldest = self._next = _START
         self._pages = _ZEROS
@@ -60,6 +69,8 @@ class Journal:
         assert self.head is None
         head = Head(journal_id, self.next_sequence)
         await self._disk.replace(self.path, encode_head(head))
+        self._expected_bytes = 0
+        await self.expect(PAGE_BYTES)
         with ExitStack() as stack:
             self.handles = [
                 stack.enter_context(closing(self._disk.open(self.path, in_place=True))) for _ in range(SYNCS_AT_ONCE)
@@ -70,11 +81,16 @@ class Journal:
         self._end, self._oldest, self._next = self._size_limit(), _START, _START
         self._pages = memoryview(bytearray(self.step_bytes + PAGE_BYTES))
 
+    async def expect(self, size_bytes: int) -> None:
+        """The file has durably reached this size, so a start must report one that is shorter. Raises StorageError."""
+        if size_bytes > self._expected_bytes:
+            await self._disk.replace(f"{self._directory}/{EXPECTED_FILE}", encode_expected(size_bytes))
+            self._expected_bytes = size_bytes
+
     async def remove(self) -> None:
         """Durably remove the file, once all its bytes are synced in their segments. Raises StorageError."""
         self.close()
-        self._disk.remove(self.path)
-        await self._disk.sync_names(self._directory)
+        await remove_journal(self._disk, self._directory)
         self.head = None
 
     def close(self) -> None:
@@ -185,6 +201,13 @@ class Journal:
         """Durably keep all commits so far out of a range of the log in `directory`. Raises as `add_void`."""
         if self.head is not None:
             add_void(self._disk, directory, self.head, Void(self.next_sequence, base_offset, position, end))
+
+
+async def remove_journal(disk: Disk, directory: str) -> None:
+    """Remove the files in this order, so that a crash in between does not look like a lost journal."""
+    for name in (EXPECTED_FILE, JOURNAL_FILE):
+        disk.remove(f"{directory}/{name}")
+        await disk.sync_names(directory)
 
 
 def _page_start(position: int) -> int:

@@ -6,12 +6,15 @@ import asyncio
 import os
 from dataclasses import replace
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
+from raftkafka.broker.logs.journal_writer import journaled_logs_max
 from raftkafka.broker.logs.log_dirs import LogDirs
 from raftkafka.model.errors import ErrorCode
 from raftkafka.storage.journal.layout import JOURNAL_FILE
+from raftkafka.storage.journal.ring import SYNCS_AT_ONCE
 from tests.unit.broker.logs.test_log_dirs import crash, reopened, start
 
 
@@ -78,6 +81,23 @@ async def test_a_replay_restores_a_segment_or_reports_that_it_cannot(world, part
     await start(world)
     assert world.logs.found.were_synced is not is_short
     assert (await reopened(world, partitions[0].topic_partition)).log.log_end_offset == (0 if is_short else 2)
+
+
+@pytest.mark.parametrize("harm", [Path.unlink, lambda path: os.truncate(path, 8_192)], ids=["removed", "shortened"])
+async def test_a_lost_journal_is_reported(world, partitions, tmp_path, harm):
+    await world.send(*partitions)
+    await world.logs.checkpoint_recovery_points()
+    crash(world)
+    harm(tmp_path / "a" / JOURNAL_FILE)
+    await start(world)
+    assert not world.logs.found.were_synced
+
+
+@pytest.mark.parametrize("files_max", [96, 384, 7_500])
+@pytest.mark.parametrize("directories", [1, 16, 48])
+def test_journals_leave_half_of_the_descriptors_free(files_max, directories):
+    logs = journaled_logs_max(SimpleNamespace(files_max=files_max), directories)
+    assert logs < 1 or directories * (logs + SYNCS_AT_ONCE) < files_max / 2
 
 
 async def test_a_log_that_was_moved_away_from_its_entries_may_be_incomplete(world, partitions, tmp_path):
