@@ -67,6 +67,8 @@ class OpenLogDir:
     writing: asyncio.Lock = field(default_factory=asyncio.Lock)
     partitions: dict[TopicIdPartition, Partition] = field(default_factory=dict)
     opening: int = 0
+    leaving: int = 0
+    """Logs that have left `partitions`, but are still open under their own names."""
     failed: StorageError | None = None
     upkeep: JournalUpkeep = field(init=False)
     stored: dict[str, _Offsets] = field(init=False)
@@ -168,6 +170,12 @@ class OpenLogDir:
         """False once the log is being deleted or set aside."""
         return self.partitions.get(partition.topic_partition) is partition
 
+    async def before_removal(self, partition: Partition) -> None:
+        """Wait for the log's syncs. If a stop cancels this, the log stays behind unsynced, so that stop is not clean."""
+        self.leaving += 1
+        await self.upkeep.before_removal(partition)
+        self.leaving -= 1
+
     def online(self) -> Iterator[Partition]:
         """The partitions that are online when their turn comes. Has marks."""
         return (each for each in sliced(list(self.partitions.values())) if each.offline is None and self.holds(each))
@@ -192,7 +200,7 @@ class OpenLogDir:
         await self.write_checkpoint(checkpoint.LOG_START_FILE)
         # A log that was never opened was never recovered, and a clean marker would make the next start trust it.
         known = self.directory.was_clean or self.found.keys() <= self.partitions.keys()
-        if self.failed is None and known:
+        if self.failed is None and known and not self.leaving:
             never_registered = broker_epoch == NO_BROKER_EPOCH
             self.directory.mark_clean(self.directory.previous_broker_epoch if never_registered else broker_epoch)
 

@@ -373,7 +373,7 @@ class LogDirs:
         """
         opened = self._let_go(partition)
         opened.unfinished[partition.topic_partition] = partition.topic
-        await opened.upkeep.before_removal(partition)
+        await opened.before_removal(partition)
         path = opened.directory.partition_path(partition.topic, partition.topic_partition.partition)
         partition.log.close(to_be_deleted=True)
         with opened.taking_offline(StorageError, unless=DiskFullError):
@@ -399,7 +399,7 @@ class LogDirs:
     async def set_aside(self, partition: Partition) -> None:
         """Take a damaged log out of use and keep its files for inspection; the next `open` creates an empty one."""
         opened = self._let_go(partition)
-        await opened.upkeep.before_removal(partition)
+        await opened.before_removal(partition)
         path = opened.directory.partition_path(partition.topic, partition.topic_partition.partition)
         partition.log.close()
         with opened.taking_offline(StorageError):

@@ -15,7 +15,7 @@ from raftkafka.broker.logs.log_dirs import LogDirs
 from raftkafka.model.errors import ErrorCode
 from raftkafka.storage.journal.layout import JOURNAL_FILE
 from raftkafka.storage.journal.ring import SYNCS_AT_ONCE
-from tests.unit.broker.logs.test_log_dirs import crash, reopened, start
+from tests.unit.broker.logs.test_log_dirs import crash, reopened, start, stop
 
 
 @pytest.fixture
@@ -98,6 +98,18 @@ async def test_a_lost_journal_is_reported(world, partitions, tmp_path, harm):
 def test_journals_leave_half_of_the_descriptors_free(files_max, directories):
     logs = journaled_logs_max(SimpleNamespace(files_max=files_max), directories)
     assert logs < 1 or directories * (logs + SYNCS_AT_ONCE) < files_max / 2
+
+
+async def test_a_stop_that_interrupts_a_deletion_is_not_clean(world, partitions):
+    world.disk.gate.clear()
+    world.send(partitions[0], acks=1)
+    deletion = asyncio.ensure_future(world.logs.delete(partitions[0]))
+    await asyncio.sleep(0.1)
+    deletion.cancel()
+    world.disk.gate.set()
+    await stop(world)
+    await start(world, run=False)
+    assert world.logs.found.previous_broker_epoch == -1
 
 
 async def test_a_log_that_was_moved_away_from_its_entries_may_be_incomplete(world, partitions, tmp_path):
