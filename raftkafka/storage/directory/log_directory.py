@@ -184,8 +184,10 @@ class LogDirectory:
 
     def discover(self) -> list[FoundLog]:
         """List the partitions, finish interrupted deletions, and set aside directories without a known topic id."""
-        found = []
-        for name in self._disk.list_dir(self.path):
+        found, names = [], self._disk.list_dir(self.path)
+        if any(map(_DELETED.fullmatch, names)):
+            self._disk.sync_dir(self.path)  # a crash must not bring back a part of a log under its old name
+        for name in names:
             path = f"{self.path}/{name}"
             if deleted := _DELETED.fullmatch(name):
                 self._finish_deletion(path, deleted["name"])

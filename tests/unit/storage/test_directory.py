@@ -115,6 +115,16 @@ async def test_partitions_are_found_again_after_a_crash(disk):
     assert (found.topic, found.topic_partition, found.path) == ("my-topic-1", (NEW, 7), path)
 
 
+async def test_a_deletion_that_a_start_finishes_cannot_return_in_part(disk):
+    directory = open_directory(disk)
+    path = await directory.create("t", TopicIdPartition(OLD, 0))
+    disk.rename(path, f"{path}.{'0' * 32}-delete")
+    steps = []
+    disk.on_step = lambda step, _: steps.append(step)
+    assert directory.discover() == []
+    assert steps.index("sync_dir") < steps.index("remove")
+
+
 async def test_creating_again_is_fine_and_a_stray_of_the_same_name_is_moved_away(disk):
     directory = open_directory(disk)
     path = await directory.create("t", TopicIdPartition(OLD, 0))
