@@ -164,6 +164,7 @@ class Broker:
         if offset == end:
             return
         restarts, before = restarts or offset == start, dict(promised.batches)
+        cut_before = promised.cut
         promised.truncate(0 if restarts else offset)
         promised.is_changing, promised.cut = True, offset
         self.lives.tell(f"{promised} {'restarts' if restarts else 'is truncated'} at {offset}")
@@ -171,7 +172,7 @@ class Broker:
             (log.truncation.truncate_fully_and_start_at if restarts else log.truncation.truncate_to)(Offset(offset))
         except StorageError as error:
             if log.offline is None:
-                promised.batches, promised.is_changing = before, False
+                promised.batches, promised.is_changing, promised.cut = before, False, cut_before
                 self.directory.writer.request(partition)
             else:
                 partition.device_failed(error)

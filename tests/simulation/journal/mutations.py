@@ -166,7 +166,7 @@ HUNTS = Hunts(
     SCENARIO,
     Hunt(replay_what_was_truncated, "J2"),
     Hunt(replay_what_was_compacted),
-    Hunt(replay_what_was_deleted, "J2"),
+    Hunt(replay_what_was_deleted, "J2", ("kill",)),
     Hunt(replay_into_a_new_topic, "J2"),
     Hunt(replay_into_a_new_replica, "J2"),
     Hunt(replay_released_commits, "J2"),
@@ -176,4 +176,5 @@ HUNTS = Hunts(
     Hunt(stall_writes_for_a_checkpoint, "J4"),
     Hunt(skip_the_replay_on_a_full_disk, "J1", ("power", "disk_full")),
     Hunt(release_before_the_segments_are_synced, "J1"),
+    seeds_max=1_000,
 )
