@@ -280,7 +280,10 @@ class Segments:
     def remove_first(self) -> None:
         """Remove the oldest segment, which is not the active one."""
         assert self._segments[0] is not self.active
-        self._remove(self._segments.pop(0))
+        self._remove(oldest := self._segments.pop(0))
+        if not oldest.cut_is_synced:
+            # The recovery point no longer waits for it, so a crash must not bring it back with its truncated records.
+            self._disk.sync_dir(self._directory)
 
     def replace(self, group: list[Segment], compacted: Segment) -> None:
         """Replace the adjacent closed segments `group` with `compacted`, whose `.swap` files are complete."""
