@@ -14,3 +14,14 @@ async def test_the_log_opens_as_damaged_although_its_snapshots_are_dropped(logs,
     disk.write_atomic(f"{logs.PATH}/{file_name(1, SNAPSHOT_SUFFIX)}", b"")
     log = await logs.open(disk, recovery_point=0)
     assert log.corruption is not None
+
+
+async def test_a_deleted_segment_does_not_return_with_its_truncated_records(logs, disk):
+    log = await logs.open(disk)
+    for value in (b"kept", b"truncated"):
+        logs.append(log, value)
+    await logs.flush(log, disk)
+    log.truncation.truncate_to(1)
+    assert log.cleanup.delete_old_segments(now_ms=10**12, high_watermark=1) == 1
+    disk.crash()
+    assert not disk.exists(f"{logs.PATH}/{file_name(0)}")
