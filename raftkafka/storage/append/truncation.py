@@ -169,7 +169,8 @@ class LogTruncation:
         self._reads.forget()
         self._prepared = None
         with self._changing_whole():
-            self._limit_recovery(min(offset, self._state.log_start_offset))
+            # A crash may leave only the oldest segments, which can end below the log start.
+            self._limit_recovery(min(offset, self._segments.first.base_offset))
             self._segments.void_all()
             self._state.limit_durable(min(offset, self._state.log_start_offset))  # the next step may fail
             self._epoch_file.clear()
