@@ -44,6 +44,9 @@ KAFKA_ONLY: Final = "only Kafka's protocol has this field"
 LAST_IF_ANY: Final = "the native protocol has this field behind the others, unless it is None"
 """Marks a field that a handwritten codec encodes."""
 
+LAST_UNLESS_DEFAULT: Final = "the native protocol omits this field at the end of the array while it has its default"
+"""Marks a field that was added to a released message. Older peers refuse it, so only a newer one may be sent a value."""
+
 Int8 = Annotated[int, Range("int8", -128, 127)]
 Int16 = Annotated[int, Range("int16", -(1 << 15), (1 << 15) - 1)]
 Int32 = Annotated[int, INT32]

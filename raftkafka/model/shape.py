@@ -256,31 +256,41 @@ def native_fields(of: type) -> dict[str, Any]:
     return {name: hints[name] for name in names if by_hand.isdisjoint(get_args(hints[name]))}
 
 
+def is_optional(hint: Any) -> bool:
+    """Whether a message may end before a field with this annotation."""
+    return fields.LAST_UNLESS_DEFAULT in get_args(hint)
+
+
 class Shape(Generic[T]):
     """Encodes a value class as an array of its fields in declaration order, omitting Kafka-only fields. `by_hand` lists
     fields with a faster codec.
     """
 
     def __init__(self, of: type[T], *, any_number: bool = False, **by_hand: Field) -> None:
-        self.fields = {
-            name: by_hand.get(name) or field_of(hint, any_number=any_number) for name, hint in native_fields(of).items()
-        }
+        hints = native_fields(of)
+        self.fields = {name: by_hand.get(name) or field_of(hint, any_number=any_number) for name, hint in hints.items()}
         if "error_message" in self.fields:
             self.fields["error_message"] = _message(self.fields["error_message"])
         self.name = of.__name__
         self.of = of
         self._encoders = tuple([(name, field.encode) for name, field in self.fields.items()])
         self._decoders = tuple([(name, field.decode) for name, field in self.fields.items()])
+        defaults = {each.name: each.default for each in dataclass_fields(of)}  # type: ignore[arg-type]
+        self._omitted = [(name, defaults[name]) for name in reversed(hints) if is_optional(hints[name])]
+        self._least = len(self.fields) - len(self._omitted)
 
     def encode(self, value: T) -> list[object]:
-        return [encode(getattr(value, name)) for name, encode in self._encoders]
+        items = [encode(getattr(value, name)) for name, encode in self._encoders]
+        for name, default in self._omitted:
+            if getattr(value, name) != default:
+                break
+            items.pop()
+        return items
 
     def decode(self, value: object) -> T:
-        if type(value) is not list or len(value) != len(self._decoders):
+        if type(value) is not list or not self._least <= len(value) <= len(self._decoders):
             malformed(f"expected {self.name}")
-        return self.of(
-            **{name: decode(item) for (name, decode), item in zip(self._decoders, value, strict=True)},
-        )
+        return self.of(**{name: decode(item) for (name, decode), item in zip(self._decoders, value, strict=False)})
 
     @property
     def field(self) -> Field:

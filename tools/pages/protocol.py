@@ -11,7 +11,7 @@ from typing import Annotated, Any, Final, get_args, get_origin
 
 from raftkafka.model.api import Request, requests, response_of
 from raftkafka.model.fields import Length, Range
-from raftkafka.model.shape import field_of, native_fields
+from raftkafka.model.shape import field_of, is_optional, native_fields
 
 _LINE_MAX: Final = 150
 FIRST_OF_OURS: Final = 10_001
@@ -57,7 +57,7 @@ def _classes_in(hint: Any) -> Iterator[type]:
 
 
 def _lines(of: type) -> Iterator[str]:
-    fields = [f"`{name}` {_kind(hint)}" for name, hint in native_fields(of).items()]
+    fields = [f"`{name}` {_kind(hint)}{' (optional)' * is_optional(hint)}" for name, hint in native_fields(of).items()]
     yield f"- `{of.__name__}` = [{', '.join(fields)}]"
     said = inspect.getdoc(of)
     if said and not said.startswith(f"{of.__name__}("):  # skip the docstring that `dataclass` generates
