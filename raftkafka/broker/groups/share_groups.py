@@ -9,6 +9,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable
 from dataclasses import replace
+from functools import partial
 from typing import Final, TypeVar
 
 from raftkafka.broker.groups.parts import ShardParts
@@ -27,9 +28,10 @@ from raftkafka.model.api.share_groups import (
     ShareGroupHeartbeatResponse,
 )
 from raftkafka.model.errors import ApiError, ErrorCode
-from raftkafka.model.ids import GroupId
+from raftkafka.model.ids import GroupId, TopicIdPartition
 from raftkafka.model.kafka_types import STRING_MAX_BYTES
 from raftkafka.model.slices import sliced, sliced_sort, sliced_sparsely
+from raftkafka.share import snapshot
 
 _T = TypeVar("_T")
 _E: Final = ErrorCode
@@ -97,6 +99,8 @@ class ShareGroups:
         assert names is not None
         version = self._catalog.version
         topics = self._topics(request.group_id, names, version)
+        if epoch != JOIN_EPOCH and (team := membership.teams.get(names)) is not None:
+            team.find_crowds(partial(_unfinished, membership), parts.loop_time())
 
         group, membership = self.changeable(request.group_id, creates=epoch == JOIN_EPOCH)
         known, now = membership.sender(request.member_id, epoch, settings.max_size), parts.now()
@@ -109,6 +113,7 @@ class ShareGroups:
         team = membership.teams[member.profile.topics]
         if version > team.version:
             membership.set_topics(team, topics, version, now, is_new=is_new)
+        membership.share_crowds(team, now)
         is_told = epoch == membership.generation == member.epoch and request.subscribed_topic_names is None
         if member.epoch != membership.generation:
             member.previous_epoch, member.epoch = epoch, membership.generation
@@ -122,7 +127,7 @@ class ShareGroups:
             heartbeat_interval_ms=parts.node.pace.interval_ms(settings, client.software[0], is_idle=is_told),
         )
         if not is_told:
-            rows = assignor.assignment(team.member_ids.index(member.member_id), len(team.member_ids), team.topics)
+            rows = team.assignment_of(member.member_id)
             told = [TopicPartitions(topic_id=each.topic_id, partitions=each.partitions) for each in sliced(rows)]
             response = replace(response, assignment=tuple(told))
         return self.once_committed(group, response, _failed)
@@ -164,10 +169,10 @@ class ShareGroups:
             assignor_name=assignor.NAME,
             history=tuple(membership.history) if include_history else (),
         )
-        teams = [(names, team.member_ids) for names, team in membership.teams.items()]
+        teams = [(names, team.member_ids, team.crowded) for names, team in membership.teams.items()]
         known = {each.member_id: (each.profile, each.epoch) for each in membership.members}
         members = []
-        for names, member_ids in sliced(teams):
+        for names, member_ids, crowded in sliced(teams):
             topics, ordered = self._topics(group_id, names, self._catalog.version), tuple(sliced_sort(list(names)))
             for rank, member_id in enumerate(sliced(member_ids)):
                 profile, epoch = known[member_id]
@@ -178,10 +183,17 @@ class ShareGroups:
                     client_id=profile.client_id,
                     client_host=profile.client_host,
                     subscribed_topic_names=ordered,
-                    assignment=assignor.assignment(rank, len(member_ids), topics),
+                    assignment=assignor.assignment(member_id, rank, len(member_ids), topics, crowded),
                 )
                 members.append(member)
         return group, replace(described, members=tuple(members))
+
+
+def _unfinished(membership: ShareMembership, key: TopicIdPartition) -> int:
+    state = membership.states.get(*key)
+    if state is None or not snapshot.is_readable(state.snapshot):
+        return 0
+    return snapshot.summary(state.snapshot).unfinished
 
 
 def _failed(code: ErrorCode) -> ShareGroupHeartbeatResponse:

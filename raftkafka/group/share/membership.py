@@ -6,25 +6,28 @@ Invariant: the group epoch rises whenever an assignment may change.
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from math import inf
 from typing import Final
 
 from raftkafka.group.consumer.values import FIRST_EPOCH
 from raftkafka.group.effects import GroupState, Now
 from raftkafka.group.history import event, new_history
-from raftkafka.group.share.assignor import Subscribed
+from raftkafka.group.share.assignor import Subscribed, assignment, crowded_now, is_large
 from raftkafka.group.share.records import Kind, Profile, ShareRecord
 from raftkafka.group.share.states import ShareStates
 from raftkafka.group.subscriptions import Subscriptions
-from raftkafka.model.api.consumer_groups import JOIN_EPOCH
+from raftkafka.model.api.consumer_groups import JOIN_EPOCH, NamedPartitions
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.frozen import mutable
-from raftkafka.model.ids import NO_TIMESTAMP, GenerationId, GroupId, MemberId
+from raftkafka.model.ids import NO_TIMESTAMP, GenerationId, GroupId, MemberId, TopicIdPartition
 from raftkafka.model.slices import sliced
 
 UNKNOWN_EPOCH: Final = -1
 """Member epochs are not stored. A member that was loaded from the log may have any epoch up to the group's."""
+CROWDS_INTERVAL_S: Final = 1.0
+"""How often a large team looks for crowded partitions."""
+FORMER_NAMES_MAX: Final = 1_000
 
 
 @mutable
@@ -46,6 +49,19 @@ class Team:
     member_ids: list[MemberId]
     topics: list[Subscribed]
     version: int = -1
+    crowded: tuple[TopicIdPartition, ...] = ()
+    found_crowded: tuple[TopicIdPartition, ...] = ()
+    crowds_due_s: float = 0.0
+
+    def find_crowds(self, unfinished: Callable[[TopicIdPartition], int], now_s: float) -> None:
+        """May pause, so it leaves the change of the assignments to `share_crowds`."""
+        if now_s >= self.crowds_due_s and is_large(len(self.member_ids), self.topics):
+            self.crowds_due_s = now_s + CROWDS_INTERVAL_S
+            self.found_crowded = crowded_now(self.crowded, self.topics, unfinished)
+
+    def assignment_of(self, member_id: MemberId) -> tuple[NamedPartitions, ...]:
+        """May pause."""
+        return assignment(member_id, self.member_ids.index(member_id), len(self.member_ids), self.topics, self.crowded)
 
 
 class ShareMembership:
@@ -62,6 +78,8 @@ class ShareMembership:
         self.generation = GenerationId(FIRST_EPOCH)
         self.by_id: dict[MemberId, ShareMember] = {}
         self.teams: dict[frozenset[str], Team] = {}
+        self.former_names: frozenset[str] = frozenset()
+        """The subscriptions of teams that have ended, as in a deploy. They are not stored."""
         self.history = new_history()
         self.is_dead = False
         self.due_s = inf
@@ -153,18 +171,35 @@ class ShareMembership:
         team = self.teams[member.profile.topics]
         team.member_ids = [each for each in team.member_ids if each != member.member_id]
         if not team.member_ids:
-            del self.teams[member.profile.topics]
+            del self.teams[names := member.profile.topics]
+            has_room = len(self.former_names) + len(names) <= FORMER_NAMES_MAX
+            self.former_names = self.former_names | names if has_room else names
 
     def set_topics(self, team: Team, topics: list[Subscribed], version: int, now: Now, *, is_new: bool) -> None:
-        """`is_new`: this step has made the team, and has raised the epoch already."""
+        """`is_new`: this step has made the team, and has raised the epoch already.
+
+        A topic that the group first sees after it has subscribed to its name was created later. All its partitions count
+        as added, so the group gets its first records.
+        """
         if topics != team.topics:
             team.topics = topics
+            earlier = [
+                self.former_names,
+                *[names for names, each in self.teams.items() if each is not team or not is_new],
+            ]
             for each in topics:
-                self.states.know(each.topic_id, each.partition_count)
+                if each.topic_id not in self.states.first_counts:
+                    is_awaited = any(each.name in names for names in earlier)
+                    self.states.know(each.topic_id, 0 if is_awaited else each.partition_count)
             if not is_new:
                 loaded = "a new coordinator assigns the partitions"
                 self.raise_epoch(loaded if team.version < 0 else "a subscribed topic is new, larger or deleted", now)
         team.version = version
+
+    def share_crowds(self, team: Team, now: Now) -> None:
+        if team.found_crowded != team.crowded:
+            team.crowded = team.found_crowded
+            self.raise_epoch("all members get a partition that has many jobs", now)
 
     def raise_epoch(self, reason: str, now: Now) -> None:
         self.generation = GenerationId(self.generation + 1)

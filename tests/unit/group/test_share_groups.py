@@ -10,7 +10,7 @@ import pytest
 from raftkafka.group.effects import GroupLimits, Now
 from raftkafka.group.loading import LoadedGroups
 from raftkafka.group.records import encode
-from raftkafka.group.share.assignor import Subscribed, assignment
+from raftkafka.group.share.assignor import CROWDED_MAX, SEATS_MAX, Subscribed, assignment, crowded_now
 from raftkafka.group.share.membership import ShareMembership
 from raftkafka.group.share.records import Kind, Profile
 from raftkafka.model.api.share_state import ShareStateRow
@@ -21,17 +21,70 @@ NOW = Now(loop_s=0, wall_ms=0)
 LIMITS = GroupLimits(min_session_timeout_ms=1, max_session_timeout_ms=9, initial_rebalance_delay_ms=0, max_size=9)
 
 
-@pytest.mark.parametrize("members", [1, 2, 5, 6, 7, 13, 200])
-@pytest.mark.parametrize("counts", [(1,), (6,), (1, 2, 3), (50, 7)])
-def test_each_partition_has_its_number_of_members_and_no_member_is_idle(members, counts):
+def assignments(members: int, counts, crowded=()) -> list[set[tuple[bytes, int]]]:
     topics = [Subscribed(f"t{at}", bytes([at]) * 16, count) for at, count in enumerate(counts)]
-    shares = [
-        [(row.topic_name, index) for row in assignment(rank, members, topics) for index in row.partitions]
-        for rank in range(members)
-    ]
-    readers = Counter(each for share in shares for each in set(share))
-    assert (len(readers), set(readers.values())) == (sum(counts), {-(-members // sum(counts))})
-    assert 1 <= min(map(len, shares)) >= max(map(len, shares)) - 1
+    every = [assignment(f"member {rank}", rank, members, topics, crowded) for rank in range(members)]
+    return [{(row.topic_id, index) for row in rows for index in row.partitions} for rows in every]
+
+
+@pytest.mark.parametrize(("members", "counts"), [(1, (40_000,)), (2, (1,)), (7, (1, 2, 3)), (200, (150, 7))])
+def test_each_member_reads_every_partition(members, counts):
+    assert set(map(len, assignments(members, counts))) == {sum(counts)}
+
+
+@pytest.mark.parametrize(
+    ("members", "counts"), [(1_000, (1_000,)), (1_000, (30, 3)), (3, (7, 20_000)), (200, (512, 512))]
+)
+def test_a_large_team_covers_each_partition_at_a_bounded_cost(members, counts):
+    readers = Counter(each for own in assignments(members, counts) for each in own)
+    assert set(readers) == {(bytes([at]) * 16, index) for at, count in enumerate(counts) for index in range(count)}
+    assert readers.total() <= SEATS_MAX + sum(counts)
+    assert min(readers.values()) >= SEATS_MAX // sum(counts) // 3
+
+
+def test_a_join_changes_few_partitions_of_the_other_members_of_a_large_team():
+    for before, after in zip(assignments(999, [1_000]), assignments(1_000, [1_000]), strict=False):
+        assert len(before ^ after) <= 2
+
+
+def test_all_members_of_a_large_team_get_a_crowded_partition():
+    group, profile = ShareMembership("g"), Profile(topics=frozenset({"t"}))
+    for number in range(200):
+        group.update(f"m{number}", profile, NOW)
+    (team,) = group.teams.values()
+    group.set_topics(team, [Subscribed("t", TOPIC, 1_000)], 1, NOW, is_new=True)
+
+    def readers(now_s: float, unfinished: int) -> int:
+        team.find_crowds(lambda key: unfinished if key.partition == 7 else 1, now_s)
+        group.share_crowds(team, NOW)
+        return sum(7 in team.assignment_of(each)[0].partitions for each in team.member_ids)
+
+    epoch = group.generation
+    assert (readers(1, 15) < 60, group.generation) == (True, epoch)
+    assert (readers(2, 16), readers(3, 1), group.generation) == (200, 200, epoch + 1)
+
+
+def test_a_crowded_partition_takes_the_place_of_a_calm_one():
+    topics, before = [Subscribed("t", TOPIC, 1_000)], [(TOPIC, index) for index in range(CROWDED_MAX)]
+    assert crowded_now(before, topics, lambda key: 99) == tuple(before)
+    after = crowded_now(before, topics, lambda key: 0 if key.partition == 3 else key.partition + 99)
+    assert set(after) ^ set(before) == {(TOPIC, 3), (TOPIC, 999)}
+
+
+@pytest.mark.parametrize("story", ["same member", "other team", "after a deploy", "new subscription"])
+def test_a_group_gets_all_records_of_a_topic_that_is_created_after_its_subscription(story):
+    group = ShareMembership("g")
+
+    def beat(member_id: str, names: str, topics: list[Subscribed]) -> None:
+        is_new = frozenset(names) not in group.teams
+        group.update(member_id, Profile(topics=frozenset(names)), NOW)
+        group.set_topics(group.teams[frozenset(names)], topics, 1, NOW, is_new=is_new)
+
+    beat("a", "u" if story == "new subscription" else "t", [])
+    if story == "after a deploy":
+        group.remove(group.by_id["a"], "it leaves", NOW)
+    beat(*(("a", "t") if story == "same member" else ("b", "tu")), [Subscribed("t", TOPIC, 2)])
+    assert group.states.is_added(TOPIC, 0) is (story != "new subscription")
 
 
 def exchange(group: ShareMembership, epoch: int = 1, new_claim: str = "", partition: int = 0, **row):
