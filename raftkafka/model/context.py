@@ -58,6 +58,11 @@ class RequestContext:
     """Whether the client may see a topic. Set before each ConsumerGroupHeartbeat reaches its handler, if ACLs apply."""
 
     @property
+    def is_native(self) -> bool:
+        """Whether the connection speaks the native protocol, and not Kafka's."""
+        return self.kafka_version < 0
+
+    @property
     def is_node(self) -> bool:
         """True for an authenticated node of this cluster. Only nodes may fetch as a replica or call the controller."""
         return self.node_id != NO_NODE

@@ -11,19 +11,21 @@ from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.slices import pause, sliced_rows
 
 _TYPES: Final = tuple(AcknowledgeType)
-_RUN: Final = re.compile(b"\0+|\1+|\2+|\3+|\4+")
-_WITH_RENEW: Final = bytes(_TYPES)
-_WITHOUT_RENEW: Final = _WITH_RENEW[:-1]
+_RUN: Final = re.compile(b"\0+|\1+|\2+|\3+|\4+|\5+|\6+")
+_PLAIN: Final = bytes(_TYPES[: AcknowledgeType.RENEW])
+_RENEW: Final = bytes([AcknowledgeType.RENEW])
+_START: Final = bytes([AcknowledgeType.START])
+_NATIVE: Final = _START + bytes([AcknowledgeType.RETURN])
 
 
-def check_form(batches: Sequence[AcknowledgementBatch], *, may_renew: bool) -> None:
+def check_form(batches: Sequence[AcknowledgementBatch], *, may_renew: bool, is_native: bool = False) -> None:
     """May pause.
 
     Raises:
         ApiError: INVALID_REQUEST.
     """
     pause()  # even one batch may split a partition's state into thousands of spans
-    previous, known = -1, _WITH_RENEW if may_renew else _WITHOUT_RENEW
+    previous, known = -1, _PLAIN + (_RENEW if may_renew else b"") + (_NATIVE if is_native else b"")
     for batch in sliced_rows(batches):
         first, last, types = batch.first_offset, batch.last_offset, batch.acknowledge_types
         # As in Kafka, an overlap of one offset fails later, as a record in the wrong state.
@@ -38,6 +40,11 @@ def check_form(batches: Sequence[AcknowledgementBatch], *, may_renew: bool) -> N
                 raise ApiError(ErrorCode.INVALID_REQUEST, "A request that renews locks must say so.")
             raise ApiError(ErrorCode.INVALID_REQUEST, f"There is no acknowledge type {unknown[0]}.")
         previous = last
+
+
+def only_start(batches: Sequence[AcknowledgementBatch]) -> bool:
+    """Whether the batches do nothing but announce starts. May pause."""
+    return not any(batch.acknowledge_types.strip(_START) for batch in sliced_rows(batches))
 
 
 def runs(batch: AcknowledgementBatch, start: int) -> list[tuple[int, int, AcknowledgeType]]:

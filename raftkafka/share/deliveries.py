@@ -10,51 +10,29 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable, Iterable, Sequence
 from math import inf
-from typing import Final, NamedTuple
+from typing import NamedTuple
 
-from raftkafka.model.api.share_fetch import AcknowledgementBatch, AcknowledgeType
+from raftkafka.model.api.share_fetch import AcknowledgementBatch, AcknowledgeType, Caution
 from raftkafka.model.errors import ApiError, ErrorCode
-from raftkafka.model.frozen import mutable
 from raftkafka.model.ids import MemberId
 from raftkafka.model.settings.values import ShareGroupSettings
 from raftkafka.share.acknowledgements import runs
+from raftkafka.share.delivery import Delivery, allowed_together, caution_of
 from raftkafka.share.spans import Span, Spans, State
-
-OVERSHOOT_MAX: Final = 2_000
-"""How many records a delivery may add to finish a batch. This bounds the spans, and with them every step."""
-DELIVERY_SPANS_MAX: Final = 500
-"""A delivery ends with this many spans, however many records the fetch asks for."""
 
 _AVAILABLE, _ACQUIRED, _WAITING, _REJECTED = State.AVAILABLE, State.ACQUIRED, State.WAITING, State.REJECTED
 _ACCEPT, _RELEASE = AcknowledgeType.ACCEPT, AcknowledgeType.RELEASE
 _REJECT, _RENEW = AcknowledgeType.REJECT, AcknowledgeType.RENEW
+_START, _RETURN = AcknowledgeType.START, AcknowledgeType.RETURN
 """Looking up an enum member costs ten times as much as reading a global."""
 
 
-class Acquired(NamedTuple):
-    first: int
-    last: int
-    deliveries: int
+class Losses(NamedTuple):
+    """How many records have left the group without an acceptance or a dead letter, and the wall time of the latest."""
 
-
-@mutable
-class Delivery:
-    """What one fetch acquires from one partition. `left` is how many more records it takes."""
-
-    member_id: MemberId
-    left: int
-    finishes_batches: bool
-    acquired: list[Acquired]
-    spans: int = 0
-
-    def add(self, span: Span) -> None:
-        self.spans += 1
-        self.left = self.left - span.size if self.spans < DELIVERY_SPANS_MAX else 0
-        rows = self.acquired
-        if rows and rows[-1].last + 1 == span.first and rows[-1].deliveries == span.deliveries:
-            rows[-1] = Acquired(rows[-1].first, span.last, span.deliveries)
-        else:
-            rows.append(Acquired(span.first, span.last, span.deliveries))
+    given_up: int = 0
+    expired: int = 0
+    last_ms: int = 0
 
 
 class Deliveries:
@@ -70,6 +48,7 @@ class Deliveries:
             self.spans.append(span)
         self.version = 0
         self.due_s = inf
+        self.losses = Losses()
         self.outcomes = Counter() if outcomes is None else outcomes
         self.watch: Callable[[str, Span], None] | None = None
 
@@ -91,12 +70,17 @@ class Deliveries:
 
     def wanted(self, first: int, end: int, settings: ShareGroupSettings) -> range | None:
         """The first offsets from `first` to below `end` that may be delivered."""
-        if self.spans.count(_AVAILABLE):
-            for span in self.spans.touching(first, end - 1):
-                if span.state is _AVAILABLE:
-                    return range(max(first, span.first), min(end, span.last + 1))
+        if (span := self.spans.first_available(first, end - 1)) is not None:
+            return range(max(first, span.first), min(end, span.last + 1))
         new, room = self.next_offset, self.room(settings)
         return range(new, min(end, new + room)) if first <= new < end and room > 0 else None
+
+    def waiting(self, end: int) -> int:
+        """How many offsets below `end` wait for a member."""
+        return self.spans.count(_AVAILABLE) + max(0, end - self.next_offset)
+
+    def is_held_by(self, member_id: MemberId, offset: int) -> bool:
+        return any(span.holder == member_id for span in self.spans.touching(offset, offset))
 
     def acquire(
         self,
@@ -110,40 +94,47 @@ class Deliveries:
 
         def last_of(first: int, count: int, last: int) -> int:
             least = min(last, first + count - 1)
-            return min(last, batch_end(least), least + OVERSHOOT_MAX) if delivery.finishes_batches else least
+            finished = min(last, batch_end(least)) if delivery.spare else least
+            return finished if finished - least <= delivery.spare else least
 
         spans, due_s = self.spans, now_s + settings.record_lock_duration_ms / 1000
-        touched = spans.touching(offsets.start, offsets.stop - 1) if spans.count(_AVAILABLE) else ()
-        for span in [each for each in touched if each.state is _AVAILABLE]:
-            allowed = _allowed_together(span, settings.delivery_count_limit)
-            if delivery.left <= 0 or (allowed is not None and delivery.acquired):
+        first, limit = offsets.start, settings.delivery_count_limit
+        while first < offsets.stop and (span := spans.first_available(first, offsets.stop - 1)) is not None:
+            allowed, caution = allowed_together(span, limit), caution_of(span, limit)
+            is_joined = delivery.acquired or (delivery.has_company and caution is Caution.ALONE)
+            if delivery.left <= 0 or (allowed is not None and is_joined):
                 delivery.left = 0
                 return
-            first = max(offsets.start, span.first)
+            first = max(first, span.first)
             last = last_of(first, delivery.left, min(offsets.stop - 1, span.last))
             (taken,) = spans.cut(first, last if allowed is None else min(last, first + allowed - 1))
             spans.set_state(taken, _ACQUIRED, due_s, delivery.member_id)
             taken.deliveries += 1
-            self._delivered(delivery, taken)
+            self._delivered(delivery, taken, caution)
+            first = taken.last + 1
             if allowed is not None:
                 delivery.left = 0
         if (count := min(delivery.left, self.room(settings))) > 0 and (first := self.next_offset) in offsets:
             last = last_of(first, count, offsets.stop - 1)
             spans.append(taken := Span(first, last, _ACQUIRED, 1, last - first + 1, delivery.member_id, due_s))
             self.next_offset = last + 1
-            self._delivered(delivery, taken)
+            self._delivered(delivery, taken, Caution.NONE)
 
-    def _delivered(self, delivery: Delivery, span: Span) -> None:
+    def _delivered(self, delivery: Delivery, span: Span, caution: Caution) -> None:
         self.due_s = min(self.due_s, span.due_s)
-        delivery.add(span)
+        span.is_reserved = delivery.reserves
+        delivery.add(span, caution)
 
     def take_back(self, delivery: Delivery) -> None:
         """The member never gets this delivery, so it does not count."""
-        for first, last, deliveries in delivery.acquired:
+        for first, last, deliveries, _ in delivery.acquired:
             for span in self.spans.cut(first, last):
                 if span.state is _ACQUIRED and (span.holder, span.deliveries) == (delivery.member_id, deliveries):
-                    self.spans.set_state(span, _AVAILABLE)
-                    span.deliveries -= 1
+                    self._undeliver(span)
+
+    def _undeliver(self, span: Span) -> None:
+        self.spans.set_state(span, _AVAILABLE)
+        span.deliveries -= 1
 
     def skip(self, offsets: range) -> None:
         """The log has nothing to deliver at these offsets: they are deleted, compacted, aborted or markers."""
@@ -160,20 +151,27 @@ class Deliveries:
 
     def acknowledge(
         self, member_id: MemberId, batches: Sequence[AcknowledgementBatch], settings: ShareGroupSettings, now_s: float
-    ) -> None:
+    ) -> int:
         """Apply all batches, which have passed `check_form`, or none. As in Kafka, offsets below the start are ignored.
+        Returns the number of records on which the member has finished its work.
 
         Raises:
             ApiError: INVALID_RECORD_STATE, INVALID_REQUEST.
         """
         finished: list[Span] = []
         renewed_s = now_s + settings.record_lock_duration_ms / 1000
-        for span, kind in self.spans.cut_all(self._held_runs(member_id, batches, settings)):
+        held_runs = self._held_runs(member_id, batches, settings)
+        for span, kind in self.spans.cut_all(held_runs):
             if kind is _RENEW:
                 span.due_s = renewed_s
                 self.due_s = min(self.due_s, renewed_s)
+            elif kind is _START:
+                span.is_reserved = False
+            elif kind is _RETURN:
+                self._undeliver(span)
             elif kind is _RELEASE:
-                self._release(span, "released", settings, now_s)
+                span.has_crashed = False
+                self._release(span, "released", settings, now_s + _back_off_s(span, settings), now_s)
             elif kind is _REJECT:
                 self.version += 1
                 self._give_up(span, _REJECTED, settings)
@@ -183,6 +181,7 @@ class Deliveries:
                     self._count("accepted", span)
         self.version += len(finished)
         self.spans.remove_all(finished)
+        return sum([last - first + 1 for first, last, kind in held_runs if _ACCEPT <= kind <= _REJECT])
 
     def _held_runs(
         self, member_id: MemberId, batches: Sequence[AcknowledgementBatch], settings: ShareGroupSettings
@@ -214,27 +213,46 @@ class Deliveries:
             raise ApiError(ErrorCode.INVALID_RECORD_STATE, "share.renew.acknowledge.enable is false for this group.")
         return found
 
-    def release_all(self, member_id: MemberId, settings: ShareGroupSettings, now_s: float) -> None:
+    def release_all(
+        self, member_id: MemberId, settings: ShareGroupSettings, now_s: float, *, is_crash: bool, pause_s: float = 0.0
+    ) -> None:
+        """End the member's session. One that the member closes has not failed, so its records need no back-off.
+
+        Records that crash again wait `pause_s` longer. Each partition chooses another pause, so that the records of one
+        dead worker do not meet in the next one.
+        """
         for span in [each for each in self.spans if each.holder == member_id]:
-            self._release(span, "abandoned", settings, now_s)
+            if is_crash:
+                is_repeated = span.has_crashed or 2 * span.deliveries >= settings.delivery_count_limit
+                self._crash(span, "abandoned", settings, now_s, pause_s if is_repeated else 0.0)
+            elif span.is_reserved:
+                self._undeliver(span)
+            else:
+                self._release(span, "abandoned", settings, now_s, now_s)
+
+    def _crash(self, span: Span, outcome: str, settings: ShareGroupSettings, now_s: float, pause_s: float) -> None:
+        span.has_crashed = True
+        if span.is_reserved:
+            self.version += 1
+            self._undeliver(span)
+        else:
+            self._release(span, outcome, settings, now_s + _back_off_s(span, settings) + pause_s, now_s)
 
     def expire(self, settings: ShareGroupSettings, now_s: float) -> None:
         """End the locks and back-offs that are due."""
         for span in [each for each in self.spans if 0 < each.due_s <= now_s]:
             if span.state is _ACQUIRED:
-                self._release(span, "timed_out", settings, now_s)
+                self._crash(span, "timed_out", settings, now_s, 0.0)
             else:
                 self.spans.set_state(span, _AVAILABLE)
         self.due_s = min([each.due_s for each in self.spans if each.due_s], default=inf)
 
-    def _release(self, span: Span, outcome: str, settings: ShareGroupSettings, now_s: float) -> None:
+    def _release(self, span: Span, outcome: str, settings: ShareGroupSettings, due_s: float, now_s: float) -> None:
         self.version += 1
         self._count(outcome, span)
         if span.deliveries >= settings.delivery_count_limit:
             self._give_up(span, State.EXHAUSTED, settings)
-        elif settings.retry_backoff_ms:
-            longest_ms = max(settings.retry_backoff_ms, settings.retry_backoff_max_ms)
-            due_s = now_s + min(settings.retry_backoff_ms << (span.deliveries - 1), longest_ms) / 1000
+        elif due_s > now_s:
             self.spans.set_state(span, _WAITING, due_s)
             self.due_s = min(self.due_s, due_s)
         else:
@@ -267,17 +285,10 @@ class Deliveries:
         self.version += 1
 
 
+def _back_off_s(span: Span, settings: ShareGroupSettings) -> float:
+    longest_ms = max(settings.retry_backoff_ms, settings.retry_backoff_max_ms)
+    return min(settings.retry_backoff_ms << (span.deliveries - 1), longest_ms) / 1000
+
+
 def _not_held(offset: int) -> ApiError:
     return ApiError(ErrorCode.INVALID_RECORD_STATE, f"The member does not hold offset {offset}.")
-
-
-def _allowed_together(span: Span, limit: int) -> int | None:
-    """How many records of a span one fetch may get, and then no others. None if there is no such limit.
-
-    One record may crash each worker that gets it. As in Kafka, its neighbours are spared: from half the delivery limit
-    on, each delivery has half as many records, and the last attempt is made alone.
-    """
-    if limit > 2 and span.deliveries >= limit - 1:
-        return 1
-    halvings = span.deliveries - max(2, (limit + 1) // 2) + 1
-    return max(1, span.together >> halvings) if halvings > 0 else None

@@ -3,7 +3,8 @@
 Layer 1, pure. Locks and back-offs are not stored, and neither is a delivery in progress. A snapshot is big-endian:
 `version i8 = 0 | start offset i64 | next offset i64 | unfinished records i32 | of them with a letter due i32 |
 leader epoch i32`, and then for each range `first offset i64 | records i32 | state i8 | deliveries i16`. The epoch is that
-of the leader which made the snapshot, and -1 if an operator has set the offset.
+of the leader which made the snapshot, and -1 if an operator has set the offset. The state is a `State`, or 5 for available
+records that have crashed. An unknown state reads as available.
 """
 
 from __future__ import annotations
@@ -18,6 +19,7 @@ from raftkafka.share.spans import Span, State
 _HEAD: Final = Struct(">bqqiii")
 _RANGE: Final = Struct(">qibh")
 _STORED: Final = {each.value: each for each in (State.AVAILABLE, State.REJECTED, State.EXHAUSTED)}
+_CRASHED: Final = 5
 _AVAILABLE, _ACQUIRED, _REJECTED = State.AVAILABLE, State.ACQUIRED, State.REJECTED
 """Looking up an enum member costs ten times as much as reading a global."""
 
@@ -35,11 +37,12 @@ def encode(next_offset: int, spans: Iterable[Span] = (), leader_epoch: int = -1)
     unfinished = letters_due = 0
     previous = [0, 0, -1, 0]
     for span in spans:
-        size, state = span.last - span.first + 1, span.state
+        size = span.last - span.first + 1
+        state: int = span.state
         deliveries = span.deliveries - (state is _ACQUIRED)
         unfinished += size
         if state < _REJECTED:
-            state = _AVAILABLE
+            state = _CRASHED if span.has_crashed else _AVAILABLE
         else:
             letters_due += size
         if previous[0] + previous[1] == span.first and previous[2] == state and previous[3] == deliveries:
@@ -64,7 +67,9 @@ def summary(snapshot: bytes) -> Summary:
 def spans_of(snapshot: bytes) -> Iterator[Span]:
     """Of a snapshot that has a `summary`."""
     for first, size, state, deliveries in _RANGE.iter_unpack(snapshot[_HEAD.size :]):
-        yield Span(first, first + size - 1, _STORED.get(state, _AVAILABLE), deliveries, size)
+        yield Span(
+            first, first + size - 1, _STORED.get(state, _AVAILABLE), deliveries, size, has_crashed=state == _CRASHED
+        )
 
 
 def lag(snapshot: bytes, log_start_offset: int, end_offset: int) -> int:

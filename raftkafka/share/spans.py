@@ -31,7 +31,8 @@ class State(IntEnum):
 @dataclass(slots=True)
 class Span:
     """Records that have the same state. `due_s` is the end of their lock or back-off. `together` counts the records of
-    their first delivery.
+    their first delivery. `is_reserved`: the holder has not announced their start. `has_crashed`: a holder has lost them
+    with its connection or its lock, and no later one has released them.
     """
 
     first: int
@@ -41,6 +42,8 @@ class Span:
     together: int
     holder: MemberId = NO_MEMBER
     due_s: float = 0.0
+    is_reserved: bool = False
+    has_crashed: bool = False
 
     @property
     def size(self) -> int:
@@ -48,22 +51,28 @@ class Span:
 
     def copy(self) -> Span:
         """`dataclasses.replace` takes ten times as long."""
-        return Span(self.first, self.last, self.state, self.deliveries, self.together, self.holder, self.due_s)
+        return self._like(self.first, self.last)
 
     def split_off(self, last: int) -> Span:
         """The records up to `last`. This span keeps the others."""
         first, self.first = self.first, last + 1
-        return Span(first, last, self.state, self.deliveries, self.together, self.holder, self.due_s)
+        return self._like(first, last)
+
+    def _like(self, first: int, last: int) -> Span:
+        marks = self.is_reserved, self.has_crashed
+        return Span(first, last, self.state, self.deliveries, self.together, self.holder, self.due_s, *marks)
 
 
 class Spans:
     """Only `set_state` may change the state of a span. `records` is read-only."""
 
-    __slots__ = ("_counts", "_spans", "records")
+    __slots__ = ("_available_from", "_counts", "_spans", "records")
 
     def __init__(self) -> None:
         self._spans: list[Span] = []
         self._counts = [0] * len(State)
+        self._available_from = 0
+        """No available record is below this offset."""
         self.records = 0
 
     def __iter__(self) -> Iterator[Span]:
@@ -86,6 +95,18 @@ class Spans:
         self._counts[span.state] -= size
         self._counts[state] += size
         span.state, span.due_s, span.holder = state, due_s, holder
+        if not state and span.first < self._available_from:
+            self._available_from = span.first
+
+    def first_available(self, first: int, last: int) -> Span | None:
+        """The first available span with a record in this range."""
+        if self._counts[State.AVAILABLE]:
+            for span in self.touching(max(first, self._available_from), last):
+                if not span.state:
+                    if first <= self._available_from:
+                        self._available_from = span.first
+                    return span
+        return None
 
     def touching(self, first: int, last: int) -> Iterator[Span]:
         """The spans with a record in this range. They must not be cut or removed during the iteration."""

@@ -24,6 +24,7 @@ from raftkafka.model.api.share_fetch import (
     MEMBER_ID_MAX_CHARS,
     OPEN_EPOCH,
     RECORD_LIMIT,
+    RESERVE,
     ShareAcknowledge,
     ShareAcknowledgePartitionResponse,
     ShareAcknowledgeResponse,
@@ -60,6 +61,7 @@ class ShareFetchHandler:
             return Pending.of(sleep(min(WAIT_MAX_S, request.max_wait_ms / 1000), refusal), is_pure=True)
         acknowledged = self._acknowledge(context, request, session)
         if not session.is_closed:
+            session.reserves = request.acquire_mode == RESERVE
             for key in sliced_rows(list(acknowledged.verdicts)):
                 session.add(key)
             for each in sliced_rows(request.forgotten):
@@ -76,7 +78,7 @@ class ShareFetchHandler:
         return fetching.start()
 
     def _session_of(self, context: RequestContext, request: ShareFetch) -> Session:
-        if request.acquire_mode not in (BATCH_OPTIMIZED, RECORD_LIMIT):
+        if not BATCH_OPTIMIZED <= request.acquire_mode <= (RESERVE if context.is_native else RECORD_LIMIT):
             raise ApiError(_INVALID, f"There is no acquire mode {request.acquire_mode}.")
         if request.is_renew_ack and any(
             (request.max_wait_ms, request.min_bytes, request.max_bytes, request.max_records)
@@ -140,7 +142,7 @@ class ShareFetchHandler:
             share.stored.demand_write()
         if request.session_epoch == CLOSE_EPOCH:
             self._sessions.close(session)
-            session.release()
+            session.release(is_crash=False)
         return acknowledged
 
     async def describe(

@@ -1,7 +1,7 @@
 """Applies the acknowledgements of one request, and tells their outcome once they are stored.
 
 Layer 3. Invariant (S3): success is reported only for what the coordinator has committed. That includes an
-acknowledgement that changes nothing here, because an earlier one may not be stored yet.
+acknowledgement that changes nothing here, because an earlier one may not be stored yet. A start is not stored.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import TopicIdPartition
 from raftkafka.model.slices import sliced_rows
-from raftkafka.share.acknowledgements import check_form
+from raftkafka.share.acknowledgements import check_form, only_start
 
 TIMEOUT_S: Final = 15.0
 """Long enough for a failover of the coordinator, and half of a client's usual request timeout."""
@@ -67,6 +67,7 @@ class Acknowledging:
         merged: dict[TopicIdPartition, list[AcknowledgementBatch]] = {}
         for row in sliced_rows(rows):
             merged.setdefault(TopicIdPartition(row.topic_id, row.partition), []).extend(row.acknowledgements)
+        ended = 0
         for key, batches in sliced_rows(list(merged.items())):
             self.verdicts[key] = FINE
             if not batches:
@@ -74,7 +75,8 @@ class Acknowledging:
             try:
                 if key.topic_id not in image.topics:
                     raise ApiError(ErrorCode.UNKNOWN_TOPIC_ID, "The topic does not exist.")
-                check_form(batches, may_renew=may_renew)
+                check_form(batches, may_renew=may_renew, is_native=context.is_native)
+                is_stored = not only_start(batches)
                 check_right(context, image, key)
                 share = session.holds.get(key)
                 if share is None or not share.stored.is_open():
@@ -83,12 +85,17 @@ class Acknowledging:
                     raise ApiError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, "The group does not read this partition here.")
                 if (deliveries := share.stored.deliveries) is None:
                     raise ApiError(ErrorCode.INVALID_RECORD_STATE, "The member holds no record of this partition.")
-                deliveries.acknowledge(session.member_id, batches, share.settings, table.surroundings.now_s())
+                ended += deliveries.acknowledge(session.member_id, batches, share.settings, table.surroundings.now_s())
             except ApiError as error:
                 self.verdicts[key] = error.code, error.message
                 continue
-            self.unstored.append(share)
-            share.changed()
+            if is_stored:
+                self.unstored.append(share)
+                share.changed()
+        if ended:
+            now_s = table.surroundings.loop_time()
+            self.unstored[0].pace.note(ended, now_s - session.working_since_s)
+            session.working_since_s = now_s
 
     def settle(self, outcomes: Mapping[SharePartition, ErrorCode]) -> None:
         for share in self.unstored:

@@ -26,7 +26,13 @@ from raftkafka.broker.shares.syncing import NOT_STORED, synced
 from raftkafka.broker.shares.table import ShareTable
 from raftkafka.broker.turns import in_slices
 from raftkafka.metadata.image import Image
-from raftkafka.model.api.share_fetch import AcquiredRecords, ShareFetch, ShareFetchPartitionResponse, ShareFetchResponse
+from raftkafka.model.api.share_fetch import (
+    AcquiredRecords,
+    Caution,
+    ShareFetch,
+    ShareFetchPartitionResponse,
+    ShareFetchResponse,
+)
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode, StorageError
 from raftkafka.model.ids import NO_EPOCH, NO_NODE, LeaderEpoch, NodeId, Offset, TopicIdPartition
@@ -86,7 +92,9 @@ class ShareFetching:
         self._written = set(acknowledged.unstored)
         self._reader = ShareReader(request, reservation, table.surroundings)
         self._loop = asyncio.get_running_loop()
-        self._deadline = self._loop.time() + min(WAIT_MAX_S, request.max_wait_ms / 1000)
+        self._deadline = self._loop.time() + (
+            min(WAIT_MAX_S, request.max_wait_ms / 1000) if request.max_records > 0 else 0
+        )
         self._lock_ms = table.surroundings.settings_of(request.group_id).record_lock_duration_ms
         self._errors: dict[TopicIdPartition, Verdict] = {}
         self._opened: list[SharePartition] = []
@@ -95,7 +103,7 @@ class ShareFetching:
         self._woken_by: list[SharePartition] = []
         self._waiting: asyncio.Future[None] | None = None
         self._has_news = self._must_poll = self._has_new_error = False
-        self._is_over = session.is_closed or request.is_renew_ack or request.max_records <= 0
+        self._is_over = session.is_closed or request.is_renew_ack
         if not session.is_closed:
             session.fetch = self
 
@@ -179,7 +187,8 @@ class ShareFetching:
             except (ApiError, CorruptionError, StorageError) as error:
                 self._fail(row, error)
         reader.lacks_memory = False
-        if not (self._opened and self._loads_left):
+        # A client that fetches ahead would lose other records with a suspect. An acknowledgement ends this fetch.
+        if not (self._opened and self._loads_left) and not self._session.holds_suspect():
             self._read_due()
         if reader.cold is not None and reader.cold.result is not None:
             reader.cold = None  # other members have taken its records
@@ -238,6 +247,9 @@ class ShareFetching:
         has_taken = len(self._reader.taken) > count
         if has_taken:
             session.holds[row.key] = share
+            session.working_since_s = self._loop.time()
+            if (acquired := self._reader.taken[-1].delivery.acquired[0]).caution is Caution.ALONE:
+                session.suspect = share, acquired.first
         else:
             share.stored.store_changes()  # it may have skipped offsets
         if not share.stored.is_open():
@@ -343,8 +355,13 @@ class ShareFetching:
                 code, message = FINE
                 records = trimmed(found.pieces[0])[0] if len(found.pieces) == 1 else b"".join(found.pieces)
                 acquired = [
-                    AcquiredRecords(first_offset=Offset(first), last_offset=Offset(last), delivery_count=count)
-                    for first, last, count in found.delivery.acquired
+                    AcquiredRecords(
+                        first_offset=Offset(first),
+                        last_offset=Offset(last),
+                        delivery_count=count,
+                        caution=caution if found.delivery.reserves else Caution.NONE,
+                    )
+                    for first, last, count, caution in found.delivery.acquired
                 ]
             leader, epoch = leader_hint(image, key, code, ack_code) if code or ack_code else (NO_NODE, NO_EPOCH)
             rows.append(

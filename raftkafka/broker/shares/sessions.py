@@ -7,6 +7,7 @@ sessions is bounded. Each row is either due, so that the next fetch looks at it,
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import partial
 from typing import Final, Protocol
 
 from raftkafka.broker.shares.share_partition import SharePartition
@@ -61,7 +62,9 @@ class Row:
 
 
 class Session:
-    """`holds` has the share-partitions in which the member may hold records, including those that it has forgotten."""
+    """`holds` has the share-partitions in which the member may hold records, including those that it has forgotten.
+    `reserves`: its last fetch has reserved records. `suspect` is the place of the last suspect that it has acquired.
+    """
 
     def __init__(self, group_id: GroupId, member_id: MemberId) -> None:
         self.group_id = group_id
@@ -71,7 +74,10 @@ class Session:
         self.due: dict[Row, None] = {}
         self.holds: dict[TopicIdPartition, SharePartition] = {}
         self.fetch: Fetching | None = None
-        self.is_closed = False
+        self.is_closed = self.reserves = False
+        self.suspect: tuple[SharePartition, int] | None = None
+        self.working_since_s = 0.0
+        """The time of its last delivery or acknowledgement."""
         self.used_at_s = 0.0
         self.on_close: dict[object, Callable[[], None]] = {}
         """That of the connection which has opened it."""
@@ -96,11 +102,19 @@ class Session:
         for key in sliced_rows(list(self.rows)):
             self.remove(key)
 
-    def release(self) -> None:
+    def holds_suspect(self) -> bool:
+        if self.suspect is not None:
+            share, offset = self.suspect
+            deliveries = share.stored.deliveries
+            if deliveries is None or not deliveries.is_held_by(self.member_id, offset):
+                self.suspect = None
+        return self.suspect is not None
+
+    def release(self, *, is_crash: bool) -> None:
         """May pause."""
         self.clear()
         for share in sliced(list(self.holds.values())):
-            share.release_all(self.member_id)
+            share.release_all(self.member_id, is_crash=is_crash, scatters=not self.reserves)
         self.holds.clear()
 
 
@@ -123,6 +137,7 @@ class Sessions:
         self._used(session)
         if old is not None:
             session.holds, old.holds = old.holds, {}
+            session.suspect, session.working_since_s = old.suspect, old.working_since_s
             self.close(old)
             old.clear()
         return session
@@ -157,7 +172,7 @@ class Sessions:
 
     def _lose(self, session: Session) -> None:
         self.close(session)
-        in_slices(session.release)
+        in_slices(partial(session.release, is_crash=True))
 
     def hurry(self) -> None:
         """For a test cluster: end the waiting fetches, so that the next ones meet an injected fault."""

@@ -9,9 +9,12 @@ from __future__ import annotations
 import asyncio
 from collections import Counter
 from collections.abc import Callable, Coroutine
+from dataclasses import field
 from functools import partial
 from math import inf
 from typing import Any, Final, Protocol
+from weakref import WeakValueDictionary
+from zlib import crc32
 
 from raftkafka.broker import background
 from raftkafka.broker.coordinators.timers import Timers
@@ -27,11 +30,14 @@ from raftkafka.model.ids import GroupId, MemberId, Offset, TimestampMs
 from raftkafka.model.settings.values import ShareGroupSettings
 from raftkafka.ports.clock import Clock
 from raftkafka.share.deliveries import Deliveries
+from raftkafka.share.portions import Pace
 from raftkafka.share.spans import Span
 from raftkafka.storage.log import LogChangedError
 
 SCAN_GAP_S: Final = 0.000_01
 """For each span, the least time between two searches for what is due."""
+CRASH_PAUSE_MAX: Final = 0.1
+"""The longest pause of a record that has crashed again, as a part of the lock duration."""
 
 
 class Sleeper(Protocol):
@@ -55,6 +61,7 @@ class Surroundings:
     counts: Outcomes
     skew_s: float = 0.0
     watch: Callable[[SharePartition, str, Span], None] | None = None
+    paces: WeakValueDictionary[GroupId, Pace] = field(default_factory=WeakValueDictionary)
 
     @property
     def outcomes(self) -> Counter[str]:
@@ -81,6 +88,7 @@ class SharePartition:
             group_id, partition, surroundings.link, surroundings.counts.of(group_id), self._loaded_or_closed
         )
         self.sessions = 0
+        self.pace = surroundings.paces.setdefault(group_id, Pace())
         self.used_at_s = surroundings.now_s()
         self.obstacle: str | None = None
         self.record_bytes, self.batch_bytes = 1_000.0, 0
@@ -165,6 +173,7 @@ class SharePartition:
                 while asleep:
                     del asleep[sleeper := next(iter(asleep))]
                     if sleeper.wake():
+                        self.pace.is_contested |= bool(asleep)
                         break
         if asleep:
             self.partition.waiting_fetches.join(self, follower=False)
@@ -189,9 +198,13 @@ class SharePartition:
     def _letters_failed(self, problem: str) -> None:
         self.obstacle = problem
 
-    def release_all(self, member_id: MemberId) -> None:
+    def release_all(self, member_id: MemberId, *, is_crash: bool, scatters: bool) -> None:
+        """`scatters`: the member's client cannot keep suspects from different brokers apart."""
         if (deliveries := self.stored.deliveries) is not None:
-            deliveries.release_all(member_id, self.settings, self._surroundings.now_s())
+            settings, now_s = self.settings, self._surroundings.now_s()
+            part = crc32(f"{member_id}{self.partition}{now_s}".encode()) / (1 << 32) if scatters else 0.0
+            pause_s = part * CRASH_PAUSE_MAX * settings.record_lock_duration_ms / 1000
+            deliveries.release_all(member_id, settings, now_s, is_crash=is_crash, pause_s=pause_s)
             self.stored.store_changes()
             self.changed()
 

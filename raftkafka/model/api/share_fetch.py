@@ -14,7 +14,7 @@ from typing import Annotated, ClassVar, Final
 from raftkafka.model.api import Request, Response
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.fetch_memory import Reserved
-from raftkafka.model.fields import COUNT, KAFKA_ONLY, AnyPartition, Int8, Int32, Int64
+from raftkafka.model.fields import COUNT, KAFKA_ONLY, LAST_UNLESS_DEFAULT, AnyPartition, Int8, Int32, Int64
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import NO_EPOCH, NO_NODE, GroupId, LeaderEpoch, MemberId, NodeId, Offset, TopicId
 
@@ -26,22 +26,37 @@ TYPES_MAX: Final = 1 << 17
 
 BATCH_OPTIMIZED: Final = 0
 RECORD_LIMIT: Final = 1
+RESERVE: Final = 2
+"""Only the native protocol has this acquire mode, and the types START and RETURN."""
 
 
 class AcknowledgeType(IntEnum):
-    """GAP says that an acquired offset has no record."""
+    """GAP says that an acquired offset has no record. START and RETURN say that the work on a record begins, or will not."""
 
     GAP = 0
     ACCEPT = 1
     RELEASE = 2
     REJECT = 3
     RENEW = 4
+    START = 5
+    RETURN = 6
+
+
+class Caution(IntEnum):
+    """How a member must treat a reserved record that was lost with an earlier holder."""
+
+    NONE = 0
+    ANNOUNCE = 1
+    ALONE = 2
 
 
 @frozen
 class AcknowledgementBatch:
     """The acknowledgements for a range of offsets. `acknowledge_types` has one byte for the whole range, or one for
-    each offset: 0 gap, 1 accept, 2 release, 3 reject or 4 renew.
+    each offset: 0 gap, 1 accept, 2 release, 3 reject, 4 renew, 5 start or 6 return.
+
+    After a start, the delivery of a reserved record counts. A return gives back a record on which no work has begun, and
+    its delivery does not count. A node that refuses acquire mode 2 also refuses these two types.
     """
 
     first_offset: Int64
@@ -62,8 +77,10 @@ class SharePartitionRow:
 class ShareFetch(Request):
     """Acknowledges records, and acquires others. `partitions` are added to the session, and `forgotten` ones leave it.
 
-    `acquire_mode` 0 may exceed `max_records` to finish a batch, and 1 may not. A request that renews locks needs
-    `is_renew_ack`. It acquires nothing, so its wait and its three limits must be 0.
+    With `acquire_mode` 0, the broker may exceed `max_records` to finish a batch, and may leave records to other members.
+    Mode 1 does neither. Mode 2 is like 1, but only *reserves* the records: a delivery that ends before the member has
+    announced its start does not count. A request that renews locks needs `is_renew_ack`. It acquires nothing, so its wait
+    and its three limits must be 0.
     """
 
     api_key: ClassVar[int] = 78
@@ -83,14 +100,19 @@ class ShareFetch(Request):
 
 @frozen
 class AcquiredRecords:
+    """Only reserved records have a `caution`. With 1, the member works on a record only after the broker has confirmed its
+    start. With 2, it also works on nothing else until the record is acknowledged.
+    """
+
     first_offset: Offset
     last_offset: Offset
     delivery_count: int
+    caution: Annotated[Caution, LAST_UNLESS_DEFAULT] = Caution.NONE
 
 
 @frozen
 class ShareFetchPartitionResponse:
-    """`records` holds whole batches. Only the records in the `acquired` ranges are the member's."""
+    """`records` holds batches, which may lack other records than the `acquired` ones. Only those are the member's."""
 
     topic_id: TopicId
     partition: AnyPartition
@@ -122,7 +144,7 @@ class ShareFetchResponse(Response):
 
 @frozen
 class ShareAcknowledge(Request):
-    """The response waits until the acknowledgements are stored."""
+    """The response waits until the acknowledgements are stored, unless they are all starts."""
 
     api_key: ClassVar[int] = 79
 

@@ -55,9 +55,9 @@ def release_the_records_of_all_members() -> Bug:
     """The end of one session ends every lock in its partitions."""
 
     def make(original: Any) -> Any:
-        def release_all(self: Deliveries, member_id: Any, *given: Any) -> None:
+        def release_all(self: Deliveries, member_id: Any, *given: Any, **named: Any) -> None:
             for holder in dict.fromkeys(each.holder for each in self.spans if each.holder):
-                original(self, holder, *given)
+                original(self, holder, *given, **named)
 
         return release_all
 

@@ -8,16 +8,18 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from raftkafka.model.api.share_fetch import TYPES_MAX, AcknowledgementBatch
+from raftkafka.model.api.share_fetch import TYPES_MAX, AcknowledgementBatch, Caution
 from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode
 from raftkafka.model.settings.values import ShareGroupSettings
 from raftkafka.share import snapshot
 from raftkafka.share.acknowledgements import check_form
-from raftkafka.share.deliveries import DELIVERY_SPANS_MAX, OVERSHOOT_MAX, Deliveries, Delivery
+from raftkafka.share.deliveries import Deliveries
+from raftkafka.share.delivery import DELIVERY_SPANS_MAX, Delivery
+from raftkafka.share.portions import spare_for
 from raftkafka.share.spans import State
 from tests.example_counts import examples
 
-GAP, ACCEPT, RELEASE, REJECT, RENEW = range(5)
+GAP, ACCEPT, RELEASE, REJECT, RENEW, START, RETURN = range(7)
 
 
 class Queue:
@@ -27,10 +29,11 @@ class Queue:
         self.deliveries, self.settings = Deliveries(0), ShareGroupSettings(**configs)
         self.end, self.batch, self.now = end, batch, 1.0
 
-    def fetch(self, member: str, count: int, *, finishes_batches: bool = True) -> list[tuple[int, int, int]]:
-        self.last = Delivery(member_id=member, left=count, finishes_batches=finishes_batches, acquired=[])
+    def fetch(self, member: str, count: int, *, finishes_batches: bool = True, **more) -> list[tuple[int, int, int]]:
+        spare = spare_for(count) if finishes_batches else 0
+        self.last = Delivery(member_id=member, left=count, spare=spare, acquired=[], **more)
         self.deliveries.acquire(self.last, range(self.end), self.batch_end, self.settings, self.now)
-        return self.last.acquired
+        return [each[:3] for each in self.last.acquired]
 
     def batch_end(self, offset: int) -> int:
         return offset - offset % self.batch + self.batch - 1
@@ -38,11 +41,14 @@ class Queue:
     def ack(self, member: str, *batches: tuple[int, ...]) -> ErrorCode:
         rows = [AcknowledgementBatch(first_offset=a, last_offset=b, acknowledge_types=bytes(t)) for a, b, *t in batches]
         try:
-            check_form(rows, may_renew=True)
+            check_form(rows, may_renew=True, is_native=True)
             self.deliveries.acknowledge(member, rows, self.settings, self.now)
         except ApiError as error:
             return error.code
         return ErrorCode.NONE
+
+    def crash(self, member: str, pause_s: float = 0.0) -> None:
+        self.deliveries.release_all(member, self.settings, self.now, is_crash=True, pause_s=pause_s)
 
     def wait(self, seconds: float) -> None:
         self.now += seconds
@@ -64,7 +70,13 @@ def test_a_fetch_finishes_its_batch_unless_it_has_a_record_limit():
     queue = Queue(batch=10)
     assert queue.fetch("a", 3) == [(0, 9, 1)]
     assert queue.fetch("b", 3, finishes_batches=False) == [(10, 12, 1)]
-    assert Queue(10**6, batch=10**6).fetch("a", 1) == [(0, OVERSHOOT_MAX, 1)]
+
+
+@pytest.mark.parametrize(
+    ("batch", "asked", "given_"), [(2, 1, 1), (1_000, 10, 10), (2_000, 500, 2_000), (9_000, 500, 500)]
+)
+def test_a_fetch_does_not_finish_a_batch_that_is_far_larger_than_it_has_asked_for(batch, asked, given_):
+    assert Queue(10**6, batch=batch).fetch("a", asked) == [(0, given_ - 1, 1)]
 
 
 @pytest.mark.parametrize(
@@ -78,7 +90,7 @@ def test_a_fetch_finishes_its_batch_unless_it_has_a_record_limit():
         ("a", [(2, 1, ACCEPT)], ErrorCode.INVALID_REQUEST),
         ("a", [(0, 2, ACCEPT, ACCEPT)], ErrorCode.INVALID_REQUEST),
         ("a", [(0, 2)], ErrorCode.INVALID_REQUEST),
-        ("a", [(0, 2, 5)], ErrorCode.INVALID_REQUEST),
+        ("a", [(0, 2, 7)], ErrorCode.INVALID_REQUEST),
     ],
 )
 def test_refused_acknowledgements_change_nothing(member, batches, code):
@@ -148,18 +160,77 @@ def test_the_back_off_doubles_up_to_its_limit():
         assert queue.fetch("a", 1) == [(0, 0, count)]
 
 
-def test_a_record_that_crashes_its_workers_takes_no_neighbour_with_it():
-    queue, sizes = Queue(8, dead_letter_topic="dlq.t"), []
+@pytest.mark.parametrize(
+    ("limit", "expected"),
+    [(2, [8, *[1] * 8]), (3, [8, 8, *[1] * 8]), (5, [8, 8, 8, *[1] * 9]), (6, [8, 8, 8, *[1] * 10])],
+)
+def test_a_record_that_crashes_its_workers_takes_no_neighbour_with_it(limit, expected):
+    queue, sizes = Queue(8, dead_letter_topic="dlq.t", delivery_count_limit=limit), []
     while taken := queue.fetch("a", 100):
         ((first, last, _),) = taken
         sizes.append(last - first + 1)
         if first <= 1 <= last:
-            queue.deliveries.release_all("a", queue.settings, queue.now)
+            queue.crash("a")
+            queue.fail_over()
         else:
             queue.ack("a", (first, last, ACCEPT))
+    assert (sizes, queue.states()) == (expected, {1: (State.EXHAUSTED, limit)})
+
+
+def test_released_records_come_in_halves_and_are_no_suspects():
+    queue, sizes = Queue(8), []
+    while taken := queue.fetch("a", 100):
+        ((first, last, _),) = taken
+        sizes.append(last - first + 1)
+        assert queue.last.acquired[0].caution is Caution.NONE
+        queue.ack("a", (first, last, RELEASE if first <= 1 <= last else ACCEPT))
     assert sizes == [8, 8, 8, 4, 1, 1, 1, 1, 4]
-    queue.fail_over()
-    assert queue.states() == {1: (State.EXHAUSTED, 5)}
+
+
+def test_a_suspect_does_not_join_the_records_of_another_partition():
+    queue = Queue(1, delivery_count_limit=2)
+    queue.fetch("a", 1)
+    queue.crash("a")
+    assert (queue.fetch("b", 5, has_company=True), queue.last.left) == ([], 0)
+    assert (queue.fetch("b", 5), queue.last.acquired[0].caution) == ([(0, 0, 2)], Caution.ALONE)
+
+
+@pytest.mark.parametrize("end", ["crash", "timeout"])
+def test_a_reserved_record_uses_an_attempt_and_a_back_off_only_after_its_start(end):
+    queue = Queue(3, retry_backoff_ms=60_000)
+    queue.fetch("a", 3, reserves=True)
+    queue.ack("a", (0, 2, START, RETURN, RENEW))
+    queue.crash("a") if end == "crash" else queue.wait(30)
+    queue.fetch("b", 3)
+    assert queue.last.acquired == [(1, 1, 1, Caution.NONE), (2, 2, 1, Caution.ANNOUNCE)]
+    assert queue.states()[0] == (State.WAITING, 1)
+
+
+@pytest.mark.parametrize("kind", [START, RETURN])
+def test_kafkas_protocol_has_no_start_and_no_return(kind):
+    row = AcknowledgementBatch(first_offset=0, last_offset=0, acknowledge_types=bytes([kind]))
+    with pytest.raises(ApiError, match="no acknowledge type"):
+        check_form([row], may_renew=True)
+
+
+def test_a_session_that_is_closed_in_order_causes_no_back_off_and_no_suspicion():
+    queue = Queue(2, retry_backoff_ms=60_000, delivery_count_limit=2)
+    queue.fetch("a", 1)
+    queue.fetch("a", 1, reserves=True)
+    queue.deliveries.release_all("a", queue.settings, queue.now, is_crash=False)
+    queue.fetch("b", 2)
+    assert queue.last.acquired == [(0, 0, 2, Caution.NONE), (1, 1, 1, Caution.NONE)]
+
+
+def test_a_record_pauses_from_its_second_crash_on():
+    queue = Queue(1)
+    queue.fetch("a", 1)
+    queue.crash("a", pause_s=2)
+    assert queue.fetch("a", 1) == [(0, 0, 2)]
+    queue.crash("a", pause_s=2)
+    assert not queue.fetch("a", 1)
+    queue.wait(2)
+    assert queue.fetch("a", 1) == [(0, 0, 3)]
 
 
 def test_a_delivery_that_is_taken_back_or_lost_in_a_failover_does_not_count():
@@ -181,7 +252,7 @@ def test_an_unknown_snapshot_is_refused(raw):
 OFFSETS = st.integers(0, 29)
 STEPS = st.one_of(
     st.tuples(st.just("fetch"), st.sampled_from("ab"), st.integers(1, 9), st.booleans()),
-    st.tuples(st.just("ack"), st.sampled_from("ab"), OFFSETS, st.lists(st.integers(0, 4), min_size=1, max_size=4)),
+    st.tuples(st.just("ack"), st.sampled_from("ab"), OFFSETS, st.lists(st.integers(0, 6), min_size=1, max_size=4)),
     st.tuples(st.just("skip"), OFFSETS, OFFSETS),
     st.tuples(st.sampled_from(["expire", "fail over", "archive"])),
 )
@@ -211,7 +282,9 @@ def test_the_spans_agree_with_a_state_for_each_record(steps):
             for at, kind in live.items() if is_right else ():
                 if kind == RELEASE:
                     release(at)
-                elif kind != RENEW:
+                elif kind == RETURN:
+                    owners[at], counts[at] = "free", counts[at] - 1
+                elif kind not in (RENEW, START):
                     owners[at] = "failed" if kind == REJECT else "done"
         elif step == "skip" and given_[0] <= queue.deliveries.next_offset and given_[0] < given_[1]:
             queue.deliveries.skip(range(*given_))
@@ -228,6 +301,8 @@ def test_the_spans_agree_with_a_state_for_each_record(steps):
             for span in queue.deliveries.failed():
                 queue.deliveries.archive(span.first, span.last)
             owners |= {at: "done" for at, owner in owners.items() if owner == "failed"}
+        free = [at for at, owner in owners.items() if owner == "free" and at < queue.deliveries.next_offset]
+        assert not free or queue.deliveries.wanted(0, 30, queue.settings).start == free[0]
         unfinished = [at for at, owner in owners.items() if owner != "done"]
         assert [*queue.states(), *range(queue.deliveries.next_offset, 30)] == unfinished
         assert snapshot.lag(queue.stored(), 0, 30) == len(unfinished)
