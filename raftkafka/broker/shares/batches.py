@@ -6,7 +6,7 @@ Layer 3; may pause. The read has verified the batches.
 from __future__ import annotations
 
 from bisect import bisect_left
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from struct import Struct
 from typing import Final
 
@@ -17,6 +17,11 @@ from raftkafka.replica.aborted import Aborted
 _HEADER: Final = Struct(">qi9xhi16xq6xi").unpack_from
 """Base offset, length, attributes, last offset delta, producer id and record count."""
 _BATCHES_PER_MARK: Final = 512
+SPARE_BYTES: Final = 2 << 10
+SPARE_BYTES_PER_RECORD: Final = 64
+"""A batch within one of these limits is sent whole, because cutting it would cost more than it saves."""
+
+Excerpt = Callable[[memoryview, Sequence[tuple[int, int]]], bytes | bytearray]
 
 
 class Batches:
@@ -68,13 +73,32 @@ class Batches:
         """The last offset of the batch that contains `offset`."""
         return self._lasts[bisect_left(self._lasts, offset)]
 
-    def containing(self, ranges: Sequence[Sequence[int]]) -> list[memoryview]:
-        """The batches that contain these ascending ranges. Each range begins with its first and its last offset."""
-        pieces: list[list[int]] = []
-        for first, last, *_ in ranges:
-            begin, end = self._ends[bisect_left(self._lasts, first)], self._ends[bisect_left(self._lasts, last) + 1]
-            if pieces and begin <= pieces[-1][1]:
-                pieces[-1][1] = end
+    def containing(self, ranges: Sequence[tuple[int, int]], excerpt: Excerpt) -> list[memoryview]:
+        """The batches that contain these ascending ranges of offsets. A large one that has other records too is replaced
+        by its `excerpt`. May pause.
+        """
+        ends, lasts, records = self._ends, self._lasts, self._records
+        small_bytes = max(SPARE_BYTES, SPARE_BYTES_PER_RECORD * sum([last - first + 1 for first, last in ranges]))
+        runs: list[list[int]] = []
+        edges: dict[int, list[tuple[int, int]]] = {}
+        for first, last in ranges:
+            low, high = bisect_left(lasts, first), bisect_left(lasts, last)
+            if runs and ends[low] <= runs[-1][1]:
+                runs[-1][1] = ends[high + 1]
             else:
-                pieces.append([begin, end])
-        return [self._records[begin:end] for begin, end in pieces]
+                runs.append([ends[low], ends[high + 1]])
+            for at in (low, high)[: 1 + (low < high)]:
+                if ends[at + 1] - ends[at] > small_bytes and (first > self._base(at) or last < lasts[at]):
+                    edges.setdefault(at, []).append((first, last))
+        pieces, cuts = [], list(reversed(edges))
+        for begin, end in runs:
+            while cuts and ends[at := cuts[-1]] < end:
+                pieces.append(records[begin : ends[at]])
+                pieces.append(memoryview(excerpt(records[ends[at] : ends[at + 1]], edges[cuts.pop()])))
+                begin = ends[at + 1]
+            pieces.append(records[begin:end])
+        return [each for each in pieces if len(each)]
+
+    def _base(self, at: int) -> int:
+        base: int = _HEADER(self._records, self._ends[at])[0]
+        return base

@@ -6,6 +6,7 @@ Layer 3. Reads go through the planned reads of the log, which verify every batch
 
 from __future__ import annotations
 
+from functools import partial
 from typing import Final
 
 from raftkafka.broker.fetch.memory import Reservation
@@ -143,13 +144,13 @@ class ShareReader:
             elif delivery.left > 0:
                 deliveries.acquire(delivery, offsets, batches.end_of, settings, now_s)
         added = [(max(first, begin), last) for first, last, *_ in delivery.acquired if last >= begin]
+        self._left_records -= left - delivery.left
         if added:
             if not taken.pieces:
                 self.taken.append(taken)
-            pieces = batches.containing(added)
+            pieces = batches.containing(added, partial(self._surroundings.open_batches.excerpt, share))
             taken.pieces += pieces
             self.size_bytes += sum(map(len, pieces))
-        self._left_records -= left - delivery.left
 
     def _read(self, share: SharePartition, wanted: range, end: Offset) -> ReadResult | None:
         """None if the records must wait. As in a fetch, only the first batch of a response may exceed its limits."""
@@ -162,6 +163,10 @@ class ShareReader:
                 return result
         reservation.take(self._max_bytes)
         room = min(reservation.size_bytes, self._max_bytes) - self.size_bytes
+        known = self._surroundings.open_batches.at(share, offset)
+        if known is not None and len(known.batch) <= room and known.header.next_offset <= end:
+            first, following = Offset(known.header.base_offset), Offset(known.header.next_offset)
+            return ReadResult(records=memoryview(known.batch), first_offset=first, next_offset=following)
         expected = int(min(len(wanted), self._left_records) * share.record_bytes * 1.1)
         # A read returns whole batches. Without room for the last one, the fetch would have to read twice more.
         size = max(0, min(room, expected + max(READ_MIN_BYTES, share.batch_bytes)))

@@ -19,6 +19,7 @@ from zlib import crc32
 from raftkafka.broker import background
 from raftkafka.broker.coordinators.timers import Timers
 from raftkafka.broker.partitions.partition import Partition
+from raftkafka.broker.shares.open_batches import OpenBatches
 from raftkafka.broker.shares.outcomes import Outcomes
 from raftkafka.broker.shares.state_exchange import StateLink
 from raftkafka.broker.shares.stored import StoredDeliveries
@@ -62,6 +63,7 @@ class Surroundings:
     skew_s: float = 0.0
     watch: Callable[[SharePartition, str, Span], None] | None = None
     paces: WeakValueDictionary[GroupId, Pace] = field(default_factory=WeakValueDictionary)
+    open_batches: OpenBatches = field(default_factory=OpenBatches)
 
     @property
     def outcomes(self) -> Counter[str]:
@@ -220,6 +222,7 @@ class SharePartition:
             self.changed()
             return
         self.partition.waiting_fetches.leave(self)
+        self._surroundings.open_batches.drop(self)
         if self._letters is not None:
             self._letters.cancel()
         asleep, self._asleep = self._asleep, {}

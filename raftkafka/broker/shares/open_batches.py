@@ -1,0 +1,54 @@
+"""The large batches that share groups are in the middle of.
+
+Layer 3. A worker that takes one job at a time would make the leader read, verify and unfold its batch for each job.
+Invariant: a batch is kept for one share-partition, which ends with its leadership, so its offsets never get other records.
+"""
+
+from __future__ import annotations
+
+from collections import OrderedDict
+from collections.abc import Hashable, Sequence
+from typing import Final
+
+from raftkafka.record.excerpts import IndexedBatch
+from raftkafka.record.header import read_header
+
+BYTES_MAX: Final = 32 << 20
+"""For all share-partitions of a node."""
+EACH_MAX: Final = 2
+"""For one share-partition: the batch of its new records, and one with retries."""
+
+
+class OpenBatches:
+    """`size_bytes` is read-only."""
+
+    def __init__(self) -> None:
+        self.size_bytes = 0
+        self._by_owner: OrderedDict[Hashable, list[IndexedBatch]] = OrderedDict()
+
+    def at(self, owner: Hashable, offset: int) -> IndexedBatch | None:
+        for each in self._by_owner.get(owner, ()):
+            if each.header.base_offset <= offset <= each.header.last_offset:
+                return each
+        return None
+
+    def excerpt(self, owner: Hashable, batch: memoryview, ranges: Sequence[tuple[int, int]]) -> bytes | bytearray:
+        """As `IndexedBatch.excerpt`. The batch stays open until its last record is asked for. May pause."""
+        header = read_header(batch)
+        indexed = self.at(owner, header.base_offset)
+        if indexed is None or indexed.header != header:
+            indexed = IndexedBatch(bytes(batch))
+        kept = [each for each in self.drop(owner) if each.header.base_offset != header.base_offset]
+        if ranges[-1][1] < header.last_offset:
+            kept = [indexed, *kept][:EACH_MAX]
+        if kept:
+            self._by_owner[owner] = kept
+            self.size_bytes += sum([each.size_bytes for each in kept])
+        while self.size_bytes > BYTES_MAX:
+            self.drop(next(iter(self._by_owner)))
+        return indexed.excerpt(ranges)
+
+    def drop(self, owner: Hashable) -> list[IndexedBatch]:
+        dropped = self._by_owner.pop(owner, [])
+        self.size_bytes -= sum([each.size_bytes for each in dropped])
+        return dropped
