@@ -176,23 +176,29 @@ class ShareFetching:
 
     def _attempt(self) -> None:
         """Nothing is acquired before the partitions that are new in the session have their start offsets stored."""
-        due, reader = self._session.due, self._reader
-        for row in sliced_rows(list(due)):
-            share = row.share
-            if share is not None and share.stored.is_open() and share.stored.deliveries is not None:
-                continue
-            try:
-                if row in due and not self._is_over:
-                    self._open(row)
-            except (ApiError, CorruptionError, StorageError) as error:
-                self._fail(row, error)
+        unopened, reader = self._session.unopened, self._reader
+        self._open_all()
         reader.lacks_memory = False
         # A client that fetches ahead would lose other records with a suspect. An acknowledgement ends this fetch.
         if not (self._opened and self._loads_left) and not self._session.holds_suspect():
+            count = len(unopened)
             self._read_due()
+            if len(unopened) > count and not reader.taken:
+                self._open_all()
         if reader.cold is not None and reader.cold.result is not None:
             reader.cold = None  # other members have taken its records
         reader.reservation.shrink(reader.size_bytes + (0 if reader.cold is None else reader.cold.max_bytes))
+
+    def _open_all(self) -> None:
+        unopened = self._session.unopened
+        for row in sliced_rows(list(unopened)):
+            try:
+                if row in unopened and not row.is_open and not self._is_over:
+                    self._open(row)
+            except (ApiError, CorruptionError, StorageError) as error:
+                self._fail(row, error)
+            if row.is_open:
+                unopened.pop(row, None)
 
     def _read_due(self) -> None:
         due, reader, min_bytes = self._session.due, self._reader, self._request.min_bytes
@@ -201,7 +207,10 @@ class ShareFetching:
         for row in sliced(list(due)):
             if reader.is_full or self._is_over:
                 break
-            if row not in due or (share := row.share) is None or share.stored.deliveries is None:
+            if row not in due:
+                continue
+            if (share := row.share) is None or not row.is_open:
+                self._session.make_due(row)
                 continue
             try:
                 check_right(self._context, self._store.image, row.key)

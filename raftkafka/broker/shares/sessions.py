@@ -47,6 +47,12 @@ class Row:
         self.share: SharePartition | None = None
         self.error = ErrorCode.NONE
 
+    @property
+    def is_open(self) -> bool:
+        """Whether it has a share-partition with a start offset."""
+        share = self.share
+        return share is not None and share.stored.is_open() and share.stored.deliveries is not None
+
     def attach(self, share: SharePartition | None) -> None:
         old, self.share = self.share, share
         if old is not None:
@@ -56,7 +62,7 @@ class Row:
             share.sessions += 1
 
     def wake(self) -> bool:
-        self.session.due[self] = None
+        self.session.make_due(self)
         fetch = self.session.fetch
         return fetch is not None and self.share is not None and fetch.wake(self.share)
 
@@ -72,6 +78,8 @@ class Session:
         self.epoch = OPEN_EPOCH
         self.rows: dict[TopicIdPartition, Row] = {}
         self.due: dict[Row, None] = {}
+        self.unopened: dict[Row, None] = {}
+        """The due rows that are known not to be open."""
         self.holds: dict[TopicIdPartition, SharePartition] = {}
         self.fetch: Fetching | None = None
         self.is_closed = self.reserves = False
@@ -90,11 +98,17 @@ class Session:
         if row is not None:
             if row.share is not None:
                 row.share.forget(row)
-            self.due[row] = None
+            self.make_due(row)
+
+    def make_due(self, row: Row) -> None:
+        self.due[row] = None
+        if not row.is_open:
+            self.unopened[row] = None
 
     def remove(self, key: TopicIdPartition) -> None:
         if (row := self.rows.pop(key, None)) is not None:
             self.due.pop(row, None)
+            self.unopened.pop(row, None)
             row.attach(None)
 
     def clear(self) -> None:
