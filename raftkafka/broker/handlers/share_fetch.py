@@ -13,7 +13,8 @@ from raftkafka.broker.requests.pending import Pending
 from raftkafka.broker.requests.services import Routes, Services
 from raftkafka.broker.shares import acknowledging
 from raftkafka.broker.shares.acknowledging import Acknowledging
-from raftkafka.broker.shares.fetching import ShareFetching, leader_hint
+from raftkafka.broker.shares.fetching import ShareFetching
+from raftkafka.broker.shares.responses import leader_hint
 from raftkafka.broker.shares.sessions import Session
 from raftkafka.broker.shares.shares import Shares
 from raftkafka.broker.shares.syncing import synced

@@ -91,7 +91,8 @@ class Batches:
                 if ends[at + 1] - ends[at] > small_bytes and (first > self._base(at) or last < lasts[at]):
                     edges.setdefault(at, []).append((first, last))
         pieces, cuts = [], list(reversed(edges))
-        for begin, end in runs:
+        for run in runs:
+            begin, end = run
             while cuts and ends[at := cuts[-1]] < end:
                 pieces.append(records[begin : ends[at]])
                 pieces.append(memoryview(excerpt(records[ends[at] : ends[at + 1]], edges[cuts.pop()])))

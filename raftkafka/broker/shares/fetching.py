@@ -13,29 +13,26 @@ from collections.abc import Callable, Sequence
 from typing import Final, TypeVar
 
 from raftkafka.broker.fetch.memory import Reservation
-from raftkafka.broker.fetch.records import trimmed
 from raftkafka.broker.membership.metadata_store import MetadataStore
 from raftkafka.broker.partitions.purgatory import WAIT_MAX_S
 from raftkafka.broker.requests.pending import Pending
 from raftkafka.broker.shares import acknowledging
 from raftkafka.broker.shares.acknowledging import FINE, Acknowledging, Verdict, check_right, verdict_of
 from raftkafka.broker.shares.reading import ShareReader, Taken
+from raftkafka.broker.shares.responses import response_row
 from raftkafka.broker.shares.sessions import Row, Session
 from raftkafka.broker.shares.share_partition import SharePartition
 from raftkafka.broker.shares.syncing import NOT_STORED, synced
 from raftkafka.broker.shares.table import ShareTable
 from raftkafka.broker.turns import in_slices
-from raftkafka.metadata.image import Image
 from raftkafka.model.api.share_fetch import (
-    AcquiredRecords,
     Caution,
     ShareFetch,
-    ShareFetchPartitionResponse,
     ShareFetchResponse,
 )
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode, StorageError
-from raftkafka.model.ids import NO_EPOCH, NO_NODE, LeaderEpoch, NodeId, Offset, TopicIdPartition
+from raftkafka.model.ids import TopicIdPartition
 from raftkafka.model.slices import FEW_ROWS, sliced, sliced_rows
 
 LOAD_TIMEOUT_S: Final = 5.0
@@ -46,13 +43,6 @@ POLL_S: Final = 0.01
 
 _T = TypeVar("_T")
 _NONE: Final = ErrorCode.NONE
-_MOVED: Final = (ErrorCode.NOT_LEADER_OR_FOLLOWER, ErrorCode.FENCED_LEADER_EPOCH)
-
-
-def leader_hint(image: Image, key: TopicIdPartition, *codes: ErrorCode) -> tuple[NodeId, LeaderEpoch]:
-    """Where a client with one of these errors should ask (KIP-951)."""
-    state = image.partition(key) if any(each in _MOVED for each in codes) else None
-    return (NO_NODE, NO_EPOCH) if state is None else (state.leader, state.leader_epoch)
 
 
 def _for_each(items: Sequence[_T], act: Callable[[_T], object]) -> None:
@@ -355,38 +345,10 @@ class ShareFetching:
     def _response(self) -> ShareFetchResponse:
         reader, verdicts, image = self._reader, self._acknowledged.verdicts, self._store.image
         taken, reader.taken = {each.share.partition.topic_partition: each for each in reader.taken}, []
-        rows = []
-        for key in sliced_rows(list({**verdicts, **self._errors, **taken})):
-            (code, message), (ack_code, ack_message) = self._errors.get(key, FINE), verdicts.get(key, FINE)
-            records: bytes | memoryview = b""
-            acquired: list[AcquiredRecords] = []
-            if (found := taken.get(key)) is not None:
-                code, message = FINE
-                records = trimmed(found.pieces[0])[0] if len(found.pieces) == 1 else b"".join(found.pieces)
-                acquired = [
-                    AcquiredRecords(
-                        first_offset=Offset(first),
-                        last_offset=Offset(last),
-                        delivery_count=count,
-                        caution=caution if found.delivery.reserves else Caution.NONE,
-                    )
-                    for first, last, count, caution in found.delivery.acquired
-                ]
-            leader, epoch = leader_hint(image, key, code, ack_code) if code or ack_code else (NO_NODE, NO_EPOCH)
-            rows.append(
-                ShareFetchPartitionResponse(
-                    topic_id=key.topic_id,
-                    partition=key.partition,
-                    error_code=code,
-                    error_message=message,
-                    acknowledge_error_code=ack_code,
-                    acknowledge_error_message=ack_message,
-                    current_leader=leader,
-                    current_leader_epoch=epoch,
-                    acquired=tuple(acquired),
-                    records=records,
-                )
-            )
+        rows = [
+            response_row(image, key, taken.get(key), self._errors.get(key, FINE), verdicts.get(key, FINE))
+            for key in sliced_rows(list({**verdicts, **self._errors, **taken}))
+        ]
         reader.reservation.shrink(reader.size_bytes if taken else 0)
         return ShareFetchResponse(
             lock_timeout_ms=self._lock_ms, partitions=tuple(rows), reserved=reader.reservation.answered()

@@ -1,6 +1,5 @@
 """An excerpt has exactly the records that were asked for, as any reader of batches decodes them."""
 
-import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
