@@ -29,7 +29,7 @@ class FeatureRange:
         return f"{self.lowest} to {self.highest}"
 
 
-SUPPORTED: Final = FeatureRange(lowest=1, highest=9)
+SUPPORTED: Final = FeatureRange(lowest=1, highest=10)
 """The levels of this version. A new command raises `highest` and names the level in `since_level`."""
 
 TRANSACTION_VERSION: Final = "transaction.version"
@@ -57,6 +57,11 @@ LINKS: Final = 8
 
 WRITE_JOURNAL: Final = 9
 """The first level at which a log directory has a journal. An older node would not replay it, and would lose records."""
+
+SHARE_CHANGES: Final = 10
+"""The first level at which the state of a share-partition is sent and stored as changes, and counts its lost records. An
+older coordinator would skip the changes, and an older leader could not read the counts.
+"""
 
 
 class KafkaFeature(NamedTuple):

@@ -1,6 +1,7 @@
 """Ranges of unfinished records, in the order of their offsets.
 
-Layer 1, pure. Invariants: spans never overlap, and `records` and `count` describe them exactly.
+Layer 1, pure. Invariants: spans never overlap, and `records` and `count` describe them exactly. Spans are split, but
+never joined or widened.
 """
 
 from __future__ import annotations
@@ -16,6 +17,8 @@ from raftkafka.model.ids import NO_MEMBER, MemberId
 
 _T = TypeVar("_T")
 _LAST: Final = attrgetter("last")
+_FAR: Final = 16
+"""A search costs less than a walk past this many spans."""
 
 
 class State(IntEnum):
@@ -64,15 +67,19 @@ class Span:
 
 
 class Spans:
-    """Only `set_state` may change the state of a span. `records` is read-only."""
+    """Only `set_state` may change the state of a span, and a step that changes another stored field must call it too.
+    `records` is read-only.
+    """
 
-    __slots__ = ("_available_from", "_counts", "_spans", "records")
+    __slots__ = ("_available_from", "_changed", "_changes_max", "_counts", "_spans", "records")
 
     def __init__(self) -> None:
         self._spans: list[Span] = []
         self._counts = [0] * len(State)
         self._available_from = 0
         """No available record is below this offset."""
+        self._changed: set[tuple[int, int]] | None = None
+        self._changes_max = 0
         self.records = 0
 
     def __iter__(self) -> Iterator[Span]:
@@ -85,7 +92,21 @@ class Spans:
         """The number of records in this state."""
         return self._counts[state]
 
+    def take_changes(self, limit: int) -> set[tuple[int, int]] | None:
+        """The first and last offsets of the spans that were added, changed or removed since the previous call. None if
+        they were more than the `limit` of that call. With a limit of 0, nothing is noted.
+        """
+        changed, self._changed, self._changes_max = self._changed, set() if limit else None, limit
+        return changed
+
+    def _note(self, span: Span) -> None:
+        if (changed := self._changed) is not None:
+            changed.add((span.first, span.last))
+            if len(changed) > self._changes_max:
+                self._changed = None
+
     def append(self, span: Span) -> None:
+        self._note(span)
         self._spans.append(span)
         self._counts[span.state] += span.size
         self.records += span.size
@@ -95,6 +116,7 @@ class Spans:
         self._counts[span.state] -= size
         self._counts[state] += size
         span.state, span.due_s, span.holder = state, due_s, holder
+        self._note(span)
         if not state and span.first < self._available_from:
             self._available_from = span.first
 
@@ -127,6 +149,10 @@ class Spans:
         passed: list[Span] = []
         found: list[tuple[Span, _T]] = []
         for first, last, tag in ranges:
+            if at + _FAR < count and spans[at + _FAR].last < first:
+                spans[begin:at], passed = passed, []
+                begin = at = bisect_left(spans, first, key=_LAST)
+                count = len(spans)
             while at < count and (span := spans[at]).first <= last:
                 if span.first < first <= span.last:
                     passed.append(span.split_off(first - 1))
@@ -141,6 +167,7 @@ class Spans:
         return found
 
     def remove(self, span: Span) -> None:
+        self._note(span)
         del self._spans[bisect_left(self._spans, span.last, key=_LAST)]
         self._counts[span.state] -= span.size
         self.records -= span.size
@@ -151,7 +178,12 @@ class Spans:
             return
         spans, firsts = self._spans, {span.first for span in gone}
         begin, end = bisect_left(spans, gone[0].last, key=_LAST), bisect_left(spans, gone[-1].last, key=_LAST) + 1
+        if end - begin > _FAR * len(gone):
+            for span in gone:
+                self.remove(span)
+            return
         spans[begin:end] = [span for span in spans[begin:end] if span.first not in firsts]
         for span in gone:
+            self._note(span)
             self._counts[span.state] -= (size := span.last - span.first + 1)
             self.records -= size

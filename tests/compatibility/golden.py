@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from tests.compatibility import samples
-from tests.compatibility.formats import files, groups, metadata, native, raft, write_journal
+from tests.compatibility.formats import files, groups, metadata, native, raft, shares, write_journal
 from tests.compatibility.formats.kinds import Format
 from tests.compatibility.lists import ACCEPT
 from tests.compatibility.values import evaluate, render
@@ -24,6 +24,7 @@ FORMATS: Final = (
     *raft.FORMATS,
     *files.FORMATS,
     *groups.FORMATS,
+    *shares.FORMATS,
     *write_journal.FORMATS,
 )
 _FOLDER: Final = Path(__file__).parent / "golden"

@@ -65,7 +65,8 @@ class ShareStateKeeper:
     ) -> list[ShareStateResult] | asyncio.Future[list[ShareStateResult]]:
         """May pause."""
         parts, results, position = self._parts, [], 0
-        for row in sliced_rows(rows):
+        # One change can take milliseconds to apply, so even a few rows need marks.
+        for row in sliced(rows):
             try:
                 group, membership = self._groups.changeable(row.group_id)
             except ApiError as error:

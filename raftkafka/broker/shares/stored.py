@@ -2,6 +2,7 @@
 
 Layer 3. The state changes in memory first. Invariants: one exchange is in flight at a time, and `sync` succeeds only
 through an exchange that began after the call. So a client hears nothing from a leader whose claim was void by then (S6).
+No two writes of a claim have the same number, and a change builds only on a write that the coordinator has confirmed.
 """
 
 from __future__ import annotations
@@ -14,8 +15,9 @@ from typing import Final
 
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.shares.state_exchange import StateLink
-from raftkafka.model.api.share_state import NO_CLAIM, ShareStateResult, ShareStateRow
+from raftkafka.model.api.share_state import NO_BASE, NO_CLAIM, ShareStateResult, ShareStateRow
 from raftkafka.model.errors import CorruptionError, ErrorCode
+from raftkafka.model.features import SHARE_CHANGES
 from raftkafka.model.ids import GroupId, LeaderEpoch
 from raftkafka.share import snapshot
 from raftkafka.share.deliveries import Deliveries
@@ -55,7 +57,10 @@ class StoredDeliveries:
         self._outcomes = outcomes
         self._on_change = on_change
         self._claim = NO_CLAIM
-        self._stored_version = 0
+        self._stored_version = self._sent_version = 0
+        self._number = 0
+        self._base = NO_BASE
+        """The number of the last write, once it is confirmed."""
         self._is_busy = False
         self._next: list[OnSynced] | None = None
         """Those who wait for the next exchange. None if there need not be one."""
@@ -144,19 +149,30 @@ class StoredDeliveries:
             return None
         self._current += self._next or ()
         self._next, deliveries = None, self.deliveries
-        version = 0 if deliveries is None else deliveries.version
-        content = b""
-        if deliveries is not None and version > self._stored_version:
-            content = snapshot.encode(deliveries.next_offset, deliveries.spans, self._epoch)
+        base, content = NO_BASE, b""
+        if deliveries is not None and deliveries.version > self._stored_version:
+            base, content = self._encoded(deliveries)
+            self._number, self._base, self._sent_version = self._number + 1, NO_BASE, deliveries.version
         return ShareStateRow(
             group_id=self._group_id,
             topic_id=self._partition.topic_partition.topic_id,
             partition=self._partition.topic_partition.partition,
             leader_epoch=self._epoch,
             claim=self._claim,
-            number=version,
+            number=self._number,
             snapshot=content,
+            base=base,
         )
+
+    def _encoded(self, deliveries: Deliveries) -> tuple[int, bytes]:
+        """A change and its base, or a whole snapshot."""
+        next_offset, spans, losses = deliveries.next_offset, deliveries.spans, deliveries.losses
+        if self._link.feature_level < SHARE_CHANGES:
+            return NO_BASE, snapshot.encode(next_offset, spans, self._epoch)
+        changed = spans.take_changes(snapshot.changes_max(len(spans)))
+        if changed is None or self._base == NO_BASE:
+            return NO_BASE, snapshot.encode(next_offset, spans, self._epoch, losses)
+        return self._base, snapshot.encode_change(next_offset, spans, changed, self._epoch, losses)
 
     def on_result(self, row: ShareStateRow, result: ShareStateResult) -> bool:
         if not self.is_open():
@@ -168,7 +184,7 @@ class StoredDeliveries:
             return True
         if row.claim == NO_CLAIM:
             self._load(result)
-        self._stored_version = row.number
+        self._stored_version, self._base = self._sent_version, row.number
         waiting, self._current, self._is_busy = self._current, [], self._next is not None
         if self._is_busy:
             self._link.send(self)
@@ -189,6 +205,7 @@ class StoredDeliveries:
             if spans:
                 spans[-1].last = min(spans[-1].last, end - 1)
             self.deliveries = Deliveries(end, spans, self._outcomes)
+            self.deliveries.losses = summary.losses
         self._claim = result.claim
         self._on_change()
 

@@ -5,11 +5,13 @@ Layer 1, pure; may pause. After compaction the records come in any order, so the
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
+from itertools import count
 
 from raftkafka.group.effects import Now
 from raftkafka.group.share.membership import ShareMembership
-from raftkafka.group.share.records import Kind, Profile, StoredState, Subject, Value
+from raftkafka.group.share.records import ChangePlace, Kind, Profile, StoredChange, StoredState, Subject, Value
+from raftkafka.group.share.states import ShareStates
 from raftkafka.model.ids import GenerationId, GroupId, TopicIdPartition
 from raftkafka.model.slices import sliced
 
@@ -25,6 +27,7 @@ def restored(
         return None, list(values)
     group = ShareMembership(group_id)
     unused: list[Key] = []
+    replayed: set[Key] = set()
     group.generation, states = GenerationId(epoch), group.states
     for (kind, subject), value in sliced(values.items()):
         if isinstance(subject, str) and isinstance(value, Profile):
@@ -36,6 +39,16 @@ def restored(
                 unused.append((kind, subject))
             else:
                 states.by_topic.setdefault(subject.topic_id, {})[subject.partition] = value
+                replayed.update(_replayed(states, subject, values))
         elif kind is not Kind.EPOCH:
             unused.append((kind, subject))
-    return group, unused
+    return group, [each for each in sliced(unused) if each not in replayed]
+
+
+def _replayed(states: ShareStates, place: TopicIdPartition, values: Mapping[Key, Value | None]) -> Iterator[Key]:
+    """Apply the changes that follow the partition's whole state, and yield their keys."""
+    for sequence in sliced(count()):
+        change = values.get(key := (Kind.CHANGE, ChangePlace(*place, sequence)))
+        if not isinstance(change, StoredChange) or not states.replay(place, change):
+            return
+        yield key

@@ -1,13 +1,14 @@
 """The records of share groups in `__consumer_offsets` (ADR 46).
 
 Layer 1, pure; may pause. Their types are raftkafka's own, so Kafka's tools skip them. A key is its type and the group id,
-followed by a member id, a topic id, or a topic id and a partition. A value is version 0, which is flexible.
+followed by a member id, a topic id, a topic id and a partition, or those two and a sequence number. A value is version 0,
+which is flexible.
 """
 
 from __future__ import annotations
 
 from enum import IntEnum
-from typing import Final
+from typing import Final, NamedTuple
 
 from raftkafka.model.errors import ProtocolError
 from raftkafka.model.frozen import frozen
@@ -18,13 +19,14 @@ from raftkafka.model.slices import sliced_sort, sliced_sparsely
 
 class Kind(IntEnum):
     """The value of EPOCH is the group epoch. That of TOPIC is the number of partitions that the topic had when the group
-    first saw it.
+    first saw it. CHANGE exists from feature level 10.
     """
 
     EPOCH = 10_001
     MEMBER = 10_002
     TOPIC = 10_003
     STATE = 10_004
+    CHANGE = 10_005
 
 
 @frozen
@@ -45,8 +47,27 @@ class StoredState:
     snapshot: bytes
 
 
-Subject = MemberId | TopicId | TopicIdPartition | None
-Value = int | Profile | StoredState
+@frozen
+class StoredChange:
+    """It turns the state with this `claim` and the number `base` into the one with `number`."""
+
+    leader_epoch: LeaderEpoch
+    claim: str
+    number: int
+    base: int
+    content: bytes
+
+
+class ChangePlace(NamedTuple):
+    """`sequence` counts the changes between the partition's last whole state and this one."""
+
+    topic_id: TopicId
+    partition: PartitionIndex
+    sequence: int
+
+
+Subject = MemberId | TopicId | TopicIdPartition | ChangePlace | None
+Value = int | Profile | StoredState | StoredChange
 
 
 @frozen
@@ -68,6 +89,8 @@ def encode(record: ShareRecord) -> tuple[bytes, bytes | None]:
     if isinstance(subject, tuple):
         key.uuid(subject[0])
         key.int32(subject[1])
+        if isinstance(subject, ChangePlace):
+            key.int32(subject.sequence)
     elif isinstance(subject, bytes):
         key.uuid(subject)
     elif subject is not None:
@@ -75,11 +98,15 @@ def encode(record: ShareRecord) -> tuple[bytes, bytes | None]:
     if value is None:
         return key.done(), None
     writer = FlexibleWriter(0)
-    if isinstance(value, StoredState):
+    if isinstance(value, (StoredState, StoredChange)):
         writer.int32(value.leader_epoch)
         writer.string(value.claim)
         writer.int64(value.number)
-        writer.byte_string(value.snapshot)
+        if isinstance(value, StoredState):
+            writer.byte_string(value.snapshot)
+        else:
+            writer.int64(value.base)
+            writer.byte_string(value.content)
     elif isinstance(value, Profile):
         for each in (value.rack_id, value.client_id, value.client_host):
             writer.string(each)
@@ -105,6 +132,8 @@ def decode_key(key: bytes) -> ShareRecord | None:
         subject = TopicId(reader.uuid())
     elif kind is Kind.STATE:
         subject = TopicIdPartition(TopicId(reader.uuid()), PartitionIndex(reader.int32()))
+    elif kind is Kind.CHANGE:
+        subject = ChangePlace(TopicId(reader.uuid()), PartitionIndex(reader.int32()), reader.int32())
     return ShareRecord(kind=kind, group_id=group_id, subject=subject)
 
 
@@ -119,6 +148,14 @@ def decode_value(kind: Kind, raw: bytes) -> Value:
             claim=reader.string(),
             number=reader.int64(),
             snapshot=reader.byte_string(),
+        )
+    if kind is Kind.CHANGE:
+        return StoredChange(
+            leader_epoch=LeaderEpoch(reader.int32()),
+            claim=reader.string(),
+            number=reader.int64(),
+            base=reader.int64(),
+            content=reader.byte_string(),
         )
     if kind is Kind.MEMBER:
         return Profile(

@@ -12,7 +12,7 @@ from typing import Annotated, ClassVar, Final
 
 from raftkafka.model.api import Request, Response
 from raftkafka.model.errors import ErrorCode
-from raftkafka.model.fields import AnyPartition, Int8, Size
+from raftkafka.model.fields import LAST_UNLESS_DEFAULT, AnyPartition, Int8, Size
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import (
     NO_MEMBER,
@@ -27,6 +27,7 @@ from raftkafka.model.ids import (
 )
 
 NO_CLAIM: Final = ""
+NO_BASE: Final = 0
 
 
 class RecordState(IntEnum):
@@ -41,7 +42,8 @@ class RecordState(IntEnum):
 class ShareStateRow:
     """Without a `claim`, the leader asks for the state and a new claim, which voids all earlier ones. With a claim, it
     stores `snapshot`, unless the coordinator has this `number` or a higher one. A row with a claim and no snapshot only
-    checks the claim.
+    checks the claim. From feature level 10, a row may have a `base`: `snapshot` then holds only what has changed since
+    the state with that number.
     """
 
     group_id: GroupId
@@ -51,6 +53,7 @@ class ShareStateRow:
     claim: str = NO_CLAIM
     number: Size = 0
     snapshot: bytes = b""
+    base: Annotated[Size, LAST_UNLESS_DEFAULT] = NO_BASE
 
 
 @frozen
@@ -69,6 +72,7 @@ class ShareStateResult:
 
     FENCED_STATE_EPOCH: the claim is void. FENCED_LEADER_EPOCH: a later leader has claimed the state.
     UNKNOWN_TOPIC_OR_PARTITION: the group does not exist, or has not subscribed to the topic.
+    OUT_OF_ORDER_SEQUENCE_NUMBER: the change does not fit the stored state, so the leader must send a whole snapshot.
     """
 
     error_code: ErrorCode = ErrorCode.NONE

@@ -18,16 +18,20 @@ _LENGTHS: Final = Struct(">ii")
 _TOMBSTONE: Final = -1
 
 
-def _write_record(record: Any) -> bytes:
+def write_record(record: Any) -> bytes:
     """Length of the key, length of the value, key, value."""
     key, value = records.encode(record)
     return _LENGTHS.pack(len(key), _TOMBSTONE if value is None else len(value)) + key + (value or b"")
 
 
-def _read_record(content: bytes, _: Any) -> Any:
+def key_and_value(content: bytes) -> tuple[bytes, bytes | None]:
     key_bytes, value_bytes = _LENGTHS.unpack_from(content)
     behind = _LENGTHS.size + key_bytes
-    key, value = content[_LENGTHS.size : behind], None if value_bytes == _TOMBSTONE else content[behind:]
+    return content[_LENGTHS.size : behind], None if value_bytes == _TOMBSTONE else content[behind:]
+
+
+def _read_record(content: bytes, _: Any) -> Any:
+    key, value = key_and_value(content)
     if (found := codec.decode_key(key)) is None:
         return records.decode(key, value)
     return found if value is None else replace(found, value=codec.decode_value(found.kind, value))
@@ -147,7 +151,7 @@ FORMATS: Final = (
         effect="groups lose their committed offsets with an upgrade",
         kinds=(records.GroupRecord,),
         more=_records,
-        write=_write_record,
+        write=write_record,
         read=_read_record,
         names=vars(records),
     ),
@@ -156,7 +160,7 @@ FORMATS: Final = (
         head="Records of groups with the consumer protocol (KIP-848), laid out as in group-records.txt",
         effect="a new coordinator gives away partitions that members still own",
         more=_consumer_records,
-        write=_write_record,
+        write=write_record,
         read=_read_record,
         names={**vars(values), "frozenset": frozenset},
     ),

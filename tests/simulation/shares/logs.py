@@ -1,7 +1,8 @@
 """Copies what the logs commit into the history, before deletion or compaction can remove it.
 
 Every committed batch has passed a follower. It counts when a leader's high watermark passes it. The stored states are
-read by the formats of ADR 46, without the broker's decoders.
+read by the formats of ADR 46, without the broker's decoders. A simulated state has few records, so two seeds in three
+lower the size from which it is stored as changes.
 """
 
 from __future__ import annotations
@@ -12,8 +13,10 @@ from collections.abc import Iterator
 from math import inf
 from struct import Struct
 from typing import Any, Final
+from unittest.mock import patch
 
 from raftkafka.broker.partitions.partition import Partition
+from raftkafka.group.share import chain
 from raftkafka.model import dead_letters
 from raftkafka.model.ids import Offset, TopicIdPartition
 from raftkafka.model.kafka_types import FlexibleReader
@@ -21,6 +24,7 @@ from raftkafka.model.topics import OFFSETS_TOPIC
 from raftkafka.record.header import crc_ok, iter_headers
 from raftkafka.record.iterate import Record, decode_records
 from raftkafka.record.markers import read_marker
+from raftkafka.share import snapshot
 from raftkafka.storage.log import Log
 from tests.simulation.observers import replaced_on
 from tests.simulation.shares.history import Letter, Logged, Stored, Unfinished
@@ -28,7 +32,11 @@ from tests.simulation.shares.queue import LETTERS_TOPIC, PARTITIONS_MAX, SOURCE_
 
 _KNOWN_TOPIC: Final = 10_003
 _STATE: Final = 10_004
+_CHANGE: Final = 10_005
 _HEAD: Final = Struct(">bqqiii")
+_LOSSES: Final = Struct(">qqq")
+_FINISHED: Final = -1
+_FAILED: Final = (3, 4)
 _RANGE: Final = Struct(">qibh")
 
 
@@ -62,6 +70,7 @@ class Logs:
         with (
             replaced_on(hosts, Log, "append_as_follower", lambda _: following),
             replaced_on(hosts, Partition, "watermark_moved", lambda _: leading),
+            _storing_changes() if self._queue.world.seed % 3 else contextlib.nullcontext(),
         ):
             yield
 
@@ -116,23 +125,41 @@ class Logs:
             for partition in range(PARTITIONS_MAX):
                 self._history.states[partition].append(Stored(now))
         elif kind == _STATE and record.value is not None:
-            partition, state = int.from_bytes(key[-4:], "big"), _stored(now, record.value)
-            self._history.states[partition].append(state)
-            if self._queue.world.readable:
-                self._queue.tell(f"stored for {partition}: {_text(state)}")
+            self._note_stored(int.from_bytes(key[-4:], "big"), _stored(now, record.value))
+        elif kind == _CHANGE and record.value is not None:
+            partition = int.from_bytes(key[-8:-4], "big")
+            self._note_stored(partition, _stored(now, record.value, self._history.states[partition][-1]))
+            self._queue.actions["changes stored"] += 1
+
+    def _note_stored(self, partition: int, state: Stored) -> None:
+        self._history.states[partition].append(state)
+        if self._queue.world.readable:
+            self._queue.tell(f"stored for {partition}: {_text(state)}")
 
 
-def _stored(at: float, value: bytes) -> Stored:
+@contextlib.contextmanager
+def _storing_changes() -> Iterator[None]:
+    with patch.object(snapshot, "changes_max", lambda _: 6), patch.object(chain, "BYTES_PER_SNAPSHOT_BYTE", 20):
+        yield
+
+
+def _stored(at: float, value: bytes, base: Stored | None = None) -> Stored:
+    """`base` is the state before a change."""
     reader = FlexibleReader(value)
     state = Stored(at, reader.int32(), reader.string(), reader.int64())
-    if not (snapshot := reader.byte_string()):
+    if base is not None:
+        assert (state.claim, reader.int64()) == (base.claim, base.number), "a change does not follow its base"
+    if not (content := reader.byte_string()):
         return state
-    unfinished = {
-        offset: Unfinished(deliveries, kind != 0)
-        for first, size, kind, deliveries in _RANGE.iter_unpack(snapshot[_HEAD.size :])
-        for offset in range(first, first + size)
-    }
-    return state._replace(next_offset=_HEAD.unpack_from(snapshot)[2], unfinished=unfinished)
+    version, _, next_offset, count, *_ = _HEAD.unpack_from(content)
+    unfinished = {} if base is None else dict(base.unfinished)
+    for first, size, kind, deliveries in _RANGE.iter_unpack(content[_HEAD.size + version * _LOSSES.size :]):
+        for offset in range(first, first + size):
+            unfinished[offset] = Unfinished(deliveries, kind in _FAILED)
+            if kind == _FINISHED:
+                del unfinished[offset]
+    assert len(unfinished) == count, "the head of a state miscounts its records"
+    return state._replace(next_offset=next_offset, unfinished=dict(sorted(unfinished.items())))
 
 
 def _text(state: Stored) -> str:
