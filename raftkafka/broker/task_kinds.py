@@ -101,6 +101,8 @@ class TaskKind(StrEnum):
     GROUP_TIMER = "timeouts of a group", Unit.GROUP
     OFFSET_EXPIRY = "expiry of committed offsets", Unit.TASK, _RESTARTS
     SHARE_STATES = "the states of share groups", Unit.GROUP
+    SHARE_CALLS = "calls to members of share groups", Unit.TASK, _RESTARTS
+    SHARE_CALL = "a call to members of share groups", Unit.REQUEST
     SHARE_UPKEEP = "upkeep of share groups", Unit.TASK, _RESTARTS
     DEAD_LETTERS = "dead letters", Unit.GROUP, _RESTARTS
 

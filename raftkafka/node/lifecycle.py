@@ -217,6 +217,7 @@ class Node:
         parts.rejoining.stop()
         await parts.housekeeping.stop()
         parts.shares.table.stop()  # first, so that the connections that close use up no delivery attempts
+        parts.shares.calls.stop()
         for server in parts.servers:
             await server.stop()
         if parts.http is not None:

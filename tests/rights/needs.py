@@ -35,6 +35,7 @@ NODES_ONLY = {
     "BrokerHeartbeat",
     "SetMachine",
     "ExchangeShareState",
+    "CallShareMembers",
     "DescribeMirrors",
     "CopyOffsets",
     "AlterPartition",

@@ -79,6 +79,7 @@ from raftkafka.model.api.quotas import AlterClientQuotas, DescribeClientQuotas
 from raftkafka.model.api.reassignments import AlterPartitionReassignments, ListPartitionReassignments
 from raftkafka.model.api.sasl import SaslAuthenticate, SaslHandshake
 from raftkafka.model.api.scram import AlterUserScramCredentials, DescribeUserScramCredentials
+from raftkafka.model.api.share_calls import CallShareMembers
 from raftkafka.model.api.share_fetch import ShareAcknowledge, ShareFetch
 from raftkafka.model.api.share_groups import (
     AlterShareGroupOffsets,
@@ -218,6 +219,7 @@ RULES: Final[Mapping[type[Request], Rule]] = {
     AlterPartition: unrestricted,
     AllocateProducerIds: unrestricted,
     ExchangeShareState: unrestricted,
+    CallShareMembers: unrestricted,
     DescribeMirrors: unrestricted,
     CopyOffsets: unrestricted,
     SetMachine: unrestricted,

@@ -1,4 +1,4 @@
-"""ShareFetch, ShareAcknowledge and DescribeSharePartitions, served by the leader of a partition (KIP-932). Layer 3."""
+"""The requests that the leader of a partition serves for share groups (KIP-932). Layer 3."""
 
 from __future__ import annotations
 
@@ -6,6 +6,7 @@ from asyncio.tasks import sleep
 from typing import Final
 
 from raftkafka.broker.fetch.memory import FetchMemory
+from raftkafka.broker.handlers.controller import NodesOnly
 from raftkafka.broker.handlers.share_groups import check_supported
 from raftkafka.broker.membership.metadata_store import MetadataStore
 from raftkafka.broker.partitions.purgatory import WAIT_MAX_S
@@ -13,12 +14,14 @@ from raftkafka.broker.requests.pending import Pending
 from raftkafka.broker.requests.services import Routes, Services
 from raftkafka.broker.shares import acknowledging
 from raftkafka.broker.shares.acknowledging import Acknowledging
+from raftkafka.broker.shares.calls import tours
 from raftkafka.broker.shares.fetching import ShareFetching
 from raftkafka.broker.shares.responses import leader_hint
 from raftkafka.broker.shares.sessions import Session
 from raftkafka.broker.shares.shares import Shares
 from raftkafka.broker.shares.syncing import synced
 from raftkafka.broker.turns import in_slices
+from raftkafka.model.api.share_calls import CallShareMembers, CallShareMembersResponse
 from raftkafka.model.api.share_fetch import (
     BATCH_OPTIMIZED,
     CLOSE_EPOCH,
@@ -49,6 +52,7 @@ class ShareFetchHandler:
         self._sessions = shares.sessions
         self._store = store
         self._memory = memory
+        self._nodes = NodesOnly()
 
     def fetch(self, context: RequestContext, request: ShareFetch) -> ShareFetchResponse | Pending[ShareFetchResponse]:
         try:
@@ -63,6 +67,7 @@ class ShareFetchHandler:
         acknowledged = self._acknowledge(context, request, session)
         if not session.is_closed:
             session.reserves = request.acquire_mode == RESERVE
+            session.tour = self._shares.calls if tours(context.software[0], request.acquire_mode) else None
             for key in sliced_rows(list(acknowledged.verdicts)):
                 session.add(key)
             for each in sliced_rows(request.forgotten):
@@ -146,6 +151,11 @@ class ShareFetchHandler:
             session.release(is_crash=False)
         return acknowledged
 
+    def call(self, context: RequestContext, request: CallShareMembers) -> CallShareMembersResponse:
+        self._nodes.demand(context, request, request.broker_id)
+        self._shares.calls.hear(request)
+        return CallShareMembersResponse()
+
     async def describe(
         self, context: RequestContext, request: DescribeSharePartitions
     ) -> DescribeSharePartitionsResponse:
@@ -155,4 +165,9 @@ class ShareFetchHandler:
 
 def routes(services: Services) -> Routes:
     handler = ShareFetchHandler(shares=services.shares, store=services.store, memory=services.fetch_memory)
-    return {ShareFetch: handler.fetch, ShareAcknowledge: handler.acknowledge, DescribeSharePartitions: handler.describe}
+    return {
+        ShareFetch: handler.fetch,
+        ShareAcknowledge: handler.acknowledge,
+        DescribeSharePartitions: handler.describe,
+        CallShareMembers: handler.call,
+    }

@@ -99,9 +99,12 @@ class ShareFetching:
 
     # For the session
 
+    @property
+    def is_waiting(self) -> bool:
+        return self._waiting is not None and not self._is_over
+
     def wake(self, share: SharePartition) -> bool:
-        is_waiting = self._waiting is not None and not self._is_over
-        if is_waiting:
+        if is_waiting := self.is_waiting:
             self._woken_by.append(share)
         self._rouse()
         return is_waiting
@@ -139,6 +142,8 @@ class ShareFetching:
         finally:
             if self._session.fetch is self:
                 self._session.fetch = None
+                if self._session.tour is not None and self._session.due:
+                    self._session.tour.miss(self._session)
             self._pass_on()
 
     async def _collect(self) -> None:
@@ -159,7 +164,7 @@ class ShareFetching:
                 await self._read_cold()
             elif self._acknowledged.unstored:
                 await self._sync([], acknowledging.TIMEOUT_S)
-            elif is_last:
+            elif is_last or (not self._has_news and (tour := self._session.tour) and tour.is_called(self._session)):
                 return
             else:
                 await self._wait()

@@ -27,6 +27,9 @@ ROWS_MAX: Final = 100_000
 class Fetching(Protocol):
     """The fetch that a session is serving."""
 
+    @property
+    def is_waiting(self) -> bool: ...
+
     def wake(self, share: SharePartition) -> bool: ...
 
     def hurry(self) -> None:
@@ -34,6 +37,14 @@ class Fetching(Protocol):
 
     def abandon(self) -> None:
         """The member will not get the response."""
+
+
+class Tour(Protocol):
+    """Directs the members that fetch from one broker at a time."""
+
+    def miss(self, session: Session) -> None: ...
+
+    def is_called(self, session: Session) -> bool: ...
 
 
 class Row:
@@ -64,6 +75,8 @@ class Row:
     def wake(self) -> bool:
         self.session.make_due(self)
         fetch = self.session.fetch
+        if fetch is None and self.session.tour is not None:
+            self.session.tour.miss(self.session)
         return fetch is not None and self.share is not None and fetch.wake(self.share)
 
 
@@ -82,6 +95,7 @@ class Session:
         """The due rows that are known not to be open."""
         self.holds: dict[TopicIdPartition, SharePartition] = {}
         self.fetch: Fetching | None = None
+        self.tour: Tour | None = None
         self.is_closed = self.reserves = False
         self.suspect: tuple[SharePartition, int] | None = None
         self.working_since_s = 0.0
@@ -116,6 +130,20 @@ class Session:
         for key in sliced_rows(list(self.rows)):
             self.remove(key)
 
+    def find_work(self) -> tuple[SharePartition, int] | None:
+        """A partition with records for a member that is not fetching here, and about how many. May pause."""
+        for row in sliced(list(self.due)):
+            if self.fetch is not None or self.holds_suspect():
+                break
+            if row in self.due and (share := row.share) is not None and row.is_open:
+                settings, deliveries = share.settings, share.ready()
+                if deliveries is not None and deliveries.wanted(0, end := share.end_offset(settings), settings):
+                    return share, deliveries.waiting(end)
+                if row.is_open:
+                    del self.due[row]
+                    share.sleep(row)
+        return None
+
     def holds_suspect(self) -> bool:
         if self.suspect is not None:
             share, offset = self.suspect
@@ -139,6 +167,9 @@ class Sessions:
 
     def __len__(self) -> int:
         return len(self._sessions)
+
+    def get(self, group_id: GroupId, member_id: MemberId) -> Session | None:
+        return self._sessions.get((group_id, member_id))
 
     def open(self, group_id: GroupId, member_id: MemberId, context: RequestContext, limit: int) -> Session:
         """As in Kafka, a member that replaces its session keeps its records. May pause. Raises ApiError."""

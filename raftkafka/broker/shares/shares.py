@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Final
 
 from raftkafka.broker.groups.coordinator import GroupCoordinator
+from raftkafka.broker.shares.calls import Calls
 from raftkafka.broker.shares.descriptions import ShareDescriptions
 from raftkafka.broker.shares.sessions import Sessions
 from raftkafka.broker.shares.table import ShareTable
@@ -18,6 +19,7 @@ TIDY_INTERVAL_S: Final = 10.0
 class Shares:
     table: ShareTable
     sessions: Sessions
+    calls: Calls
     descriptions: ShareDescriptions
     groups: GroupCoordinator
 

@@ -6,6 +6,7 @@ from collections.abc import Callable
 
 from raftkafka.broker.groups.coordinator import GroupCoordinator
 from raftkafka.broker.partitions.replicas import ReplicaTable
+from raftkafka.broker.shares.calls import Calls
 from raftkafka.broker.shares.descriptions import ShareDescriptions
 from raftkafka.broker.shares.letters import DeadLetters
 from raftkafka.broker.shares.sessions import Sessions
@@ -31,9 +32,11 @@ def build_shares(
     )
     link = StateLink(node_id=node_id, store=store, groups=groups, peers=raft.peers)
     table = ShareTable(store=store, replicas=replicas, groups=groups, link=link, letters=letters, clock=given.clock)
+    sessions = Sessions(table.surroundings.loop_time)
     return Shares(
         table=table,
-        sessions=Sessions(table.surroundings.loop_time),
+        sessions=sessions,
+        calls=Calls(node_id=node_id, store=store, peers=raft.peers, sessions=sessions),
         descriptions=ShareDescriptions(node_id=node_id, store=store, peers=raft.peers, table=table),
         groups=groups,
     )

@@ -1,0 +1,158 @@
+"""Calls members that wait at one broker while another has records for them.
+
+Layer 3. Some clients *tour*: they fetch from one broker at a time, and wait there for `fetch.max.wait.ms`. With jobs on
+one of three nodes, such a worker would do one job each second. A lost call costs only that wait. Invariant: a call ends
+a bounded number of fetches, so a stale one cannot make idle members spin.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+from asyncio.tasks import sleep
+from functools import partial
+from typing import Final
+
+from raftkafka.broker import background
+from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.shares.sessions import Session, Sessions
+from raftkafka.broker.shares.share_partition import SharePartition
+from raftkafka.broker.task_kinds import TaskKind
+from raftkafka.broker.turns import in_slices
+from raftkafka.model.api.share_calls import CallShareMembers, ShareCall
+from raftkafka.model.api.share_fetch import RECORD_LIMIT
+from raftkafka.model.consumer_pace import is_librdkafka
+from raftkafka.model.errors import ApiError
+from raftkafka.model.features import SHARE_CHANGES
+from raftkafka.model.frozen import mutable
+from raftkafka.model.ids import GroupId, MemberId, NodeId
+from raftkafka.model.slices import sliced, sliced_sparsely
+from raftkafka.ports.peer import Peers, PeerUnavailableError
+
+_log = logging.getLogger("raftkafka.shares")
+
+PURPOSE: Final = "share calls"
+INTERVAL_S: Final = 0.05
+INTERVAL_PER_MEMBER_S: Final = 0.000_25
+"""Calls are repeated while records wait, and less often if they name hundreds of members."""
+VALID_S: Final = 1.0
+FETCHES_PER_RECORD: Final = 2
+"""Java tours by partition, so it may come to the same broker twice."""
+
+
+def tours(software_name: str, acquire_mode: int) -> bool:
+    return is_librdkafka(software_name) or (software_name == "apache-kafka-java" and acquire_mode == RECORD_LIMIT)
+
+
+@mutable
+class _Call:
+    member_ids: frozenset[MemberId]
+    fetches: int
+    """How many more it may end."""
+    ends_s: float
+
+
+class Calls:
+    def __init__(self, *, node_id: NodeId, store: MetadataStore, peers: Peers, sessions: Sessions) -> None:
+        self._node_id = node_id
+        self._store = store
+        self._peers = peers
+        self._sessions = sessions
+        self._now_s = asyncio.get_running_loop().time
+        self._heard: dict[NodeId, dict[GroupId, _Call]] = {}
+        self._missed: dict[Session, None] = {}
+        """The sessions for which this broker may have records."""
+        self._is_told: dict[NodeId, bool | None] = {}
+        """Whether the last request to each broker has arrived. None while it is in flight."""
+        self._calling = background.Single(TaskKind.SHARE_CALLS, self._call_all)
+        self._requests = background.Tasks()
+        self._is_stopped = False
+
+    def stop(self) -> None:
+        self._is_stopped = True
+        self._calling.cancel()
+        self._requests.cancel()
+
+    # The receiver
+
+    def hear(self, request: CallShareMembers) -> None:
+        """May pause."""
+        ends_s = self._now_s() + VALID_S
+        self._heard[request.broker_id] = {
+            each.group_id: _Call(
+                member_ids=frozenset(each.member_ids), fetches=FETCHES_PER_RECORD * each.record_count, ends_s=ends_s
+            )
+            for each in sliced(request.calls)
+        }
+        for each in sliced(request.calls):
+            for member_id in sliced_sparsely(each.member_ids):
+                session = self._sessions.get(each.group_id, member_id)
+                if session is not None and (fetch := session.fetch) and fetch.is_waiting and self.is_called(session):
+                    fetch.hurry()
+
+    def is_called(self, session: Session) -> bool:
+        """Whether the member's fetch should end instead of waiting. That uses up a part of the call."""
+        for calls in self._heard.values():
+            call = calls.get(session.group_id)
+            if call and call.fetches > 0 and session.member_id in call.member_ids and self._now_s() < call.ends_s:
+                call.fetches -= 1
+                return True
+        return False
+
+    # The sender
+
+    def miss(self, session: Session) -> None:
+        """The member has no waiting fetch here, and one of its partitions may have records."""
+        if session not in self._missed and not self._is_stopped and len(self._store.image.brokers) > 1:
+            self._missed[session] = None
+            self._calling.start()
+
+    async def _call_all(self) -> None:
+        were_sent = False
+        while self._missed or were_sent:
+            calls = await in_slices(self._calls)
+            if calls or were_sent:
+                request = CallShareMembers(broker_id=self._node_id, calls=calls)
+                for broker in self._store.image.brokers.values():
+                    is_other = broker.node_id != self._node_id and not broker.fenced and not broker.is_controller_only
+                    if is_other and SHARE_CHANGES in broker.features:
+                        self._begin(broker.node_id, request)
+                await sleep(max(INTERVAL_S, INTERVAL_PER_MEMBER_S * len(self._missed)))
+            elif self._missed:
+                await sleep(INTERVAL_S)
+            were_sent = bool(calls)
+
+    def _calls(self) -> tuple[ShareCall, ...]:
+        """May pause."""
+        found: dict[GroupId, tuple[list[MemberId], dict[SharePartition, int]]] = {}
+        for session in sliced(list(self._missed)):
+            del self._missed[session]
+            if (work := session.find_work()) is not None:
+                self._missed[session] = None
+                member_ids, waiting = found.setdefault(session.group_id, ([], {}))
+                member_ids.append(session.member_id)
+                waiting[work[0]] = work[1]
+        return tuple(
+            [
+                ShareCall(group_id=group_id, member_ids=tuple(member_ids), record_count=sum(waiting.values()))
+                for group_id, (member_ids, waiting) in found.items()
+            ]
+        )
+
+    def _begin(self, node_id: NodeId, request: CallShareMembers) -> None:
+        if (was_told := self._is_told.get(node_id, True)) is not None:
+            self._is_told[node_id] = None
+            self._requests.start(
+                TaskKind.SHARE_CALL,
+                partial(self._tell, node_id, request, was_told=was_told),
+                on_failure=lambda _: self._is_told.pop(node_id),
+            )
+
+    async def _tell(self, node_id: NodeId, request: CallShareMembers, *, was_told: bool) -> None:
+        try:
+            await self._peers.request(node_id, request, timeout_s=VALID_S, purpose=PURPOSE)
+            self._is_told[node_id] = True
+        except (PeerUnavailableError, ApiError) as error:
+            self._is_told[node_id] = False
+            if was_told:
+                _log.info("members of share groups may wait at node %d while jobs wait here: %s", node_id, error)

@@ -1,0 +1,36 @@
+"""CallShareMembers (key 10020), in the native protocol only. Layer 0."""
+
+from __future__ import annotations
+
+from typing import ClassVar
+
+from raftkafka.model.api import Request, Response
+from raftkafka.model.fields import Size
+from raftkafka.model.frozen import frozen
+from raftkafka.model.ids import GroupId, MemberId, NodeId
+
+
+@frozen
+class ShareCall:
+    """About `record_count` records of one group wait for these members."""
+
+    group_id: GroupId
+    member_ids: tuple[MemberId, ...]
+    record_count: Size
+
+
+@frozen
+class CallShareMembers(Request):
+    """A leader names the members of share groups that it has records for, and that fetch from one broker at a time. The
+    receiver ends their empty fetches early. The request replaces the sender's earlier ones. Only nodes may send it.
+    """
+
+    api_key: ClassVar[int] = 10_020
+
+    broker_id: NodeId
+    calls: tuple[ShareCall, ...]
+
+
+@frozen
+class CallShareMembersResponse(Response):
+    pass
