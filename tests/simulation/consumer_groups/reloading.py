@@ -15,6 +15,7 @@ from raftkafka.group.loading import LoadedGroups
 from raftkafka.model.errors import RaftKafkaError
 from tests.simulation.consumer_groups.group import Group
 from tests.simulation.consumer_groups.log import Entry, compacted, entries_of
+from tests.simulation.disk import DeadProcessError
 
 
 class Reloader:
@@ -94,7 +95,7 @@ async def _read(shard: GroupShard) -> list[Entry] | None:
                 read = read or await log.reads.read_cold(offset, max_bytes=1 << 20, end=end)
                 entries += entries_of(bytes(read.records))
                 offset = read.next_offset if read.next_offset > offset else end
-    except (RaftKafkaError, TimeoutError):
+    except (RaftKafkaError, TimeoutError, DeadProcessError):
         return None  # a damaged disk, or the node has died
     return entries if log.log_end_offset == end and shard.log.is_led else None
 
