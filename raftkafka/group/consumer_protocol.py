@@ -24,6 +24,8 @@ AssignedPartition = tuple[str, PartitionIndex]
 """A topic's name and one of its partitions."""
 
 _TOPIC_MIN_BYTES: Final = 6
+_GENERATION_BYTES: Final = 4
+_STICKY_ASSIGNORS: Final = ("sticky", "cooperative-sticky")
 
 
 @frozen
@@ -102,6 +104,23 @@ def decode_assignment(raw: bytes) -> Assignment:
     reader = _open(raw)
     partitions = _read_partitions(reader)
     return Assignment(partitions=partitions, user_data=reader.nullable_byte_string())
+
+
+def is_sticky_hint(assignor: str, user_data: bytes) -> bool:
+    """Whether the user data is only a sticky assignor's memory of the last rebalance. May pause.
+
+    That is a generation, or the member's partitions with or without one. Members put it into their subscriptions.
+    sarama also puts it into assignments, and a librdkafka leader copies it there, whichever client has written it.
+    """
+    if assignor not in _STICKY_ASSIGNORS:
+        return False
+    reader = Reader(user_data, 0)
+    try:
+        if reader.left > _GENERATION_BYTES:
+            _read_partitions(reader)
+    except ProtocolError:
+        return False
+    return reader.left in (0, _GENERATION_BYTES)
 
 
 def _begin(version: int) -> Writer:

@@ -190,15 +190,20 @@ async def _has_members(scene: Scene, count: int) -> bool:
 
 @pytest.mark.parametrize(
     ("client", "classic"),
-    cases(CLIENTS, ["eager", "cooperative"], mark=pytest.mark.long, on=[f"{JAVA.name}-eager"]),
+    [
+        *cases(CLIENTS, ["eager", "cooperative"], mark=pytest.mark.long, on=[f"{JAVA.name}-eager"]),
+        *cases([each for each in CLIENTS if each is not LIBRDKAFKA], ["sticky"], mark=pytest.mark.long, on=[]),
+    ],
     indirect=["client"],
 )
 async def test_a_classic_group_migrates_and_returns(client, classic, cluster, members):
     """A rolling restart in each direction."""
     async with under_load(cluster, members) as scene:
         program = scene.program(client)
-        for name in ("old1", "old2"):
-            program.join(name, GROUP, TOPIC, protocol=classic)
+        # Sticky assignors have user data from their second rebalance on.
+        program.join("old1", GROUP, TOPIC, protocol=classic)
+        await scene.settles("old1", kind="CLASSIC")
+        program.join("old2", GROUP, TOPIC, protocol=classic)
         await scene.settles("old1", "old2", kind="CLASSIC")
         program.join("new1", GROUP, TOPIC)
         await scene.settles("old1", "old2", "new1")
@@ -214,6 +219,21 @@ async def test_a_classic_group_migrates_and_returns(client, classic, cluster, me
         await scene.settles("new2", "old3", "old4")
         program.leave("new2")
         await scene.settles("old3", "old4", kind="CLASSIC")
+
+
+async def test_a_group_migrates_whose_librdkafka_leader_has_copied_the_user_data_of_all_clients(cluster, members):
+    if missing := next((each.missing for each in CLIENTS if each.missing), ""):
+        pytest.skip(missing)
+    async with under_load(cluster, members) as scene:
+        programs, old = [scene.program(each) for each in CLIENTS], []
+        for program in [*programs, programs[0]]:
+            old.append(f"old{len(old)}")
+            program.join(old[-1], GROUP, TOPIC, protocol="cooperative")
+            await scene.settles(*old, kind="CLASSIC")
+        programs[0].join("new", GROUP, TOPIC)
+        await scene.settles(*old, "new")
+        programs[0].leave("new")
+        await scene.settles(*old, kind="CLASSIC")
 
 
 async def test_all_clients_and_protocols_share_a_group_while_the_coordinator_stops(cluster, members):

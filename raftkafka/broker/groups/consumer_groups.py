@@ -7,6 +7,7 @@ checks again what a pause may have changed. Methods raise ApiError for a request
 from __future__ import annotations
 
 import asyncio
+import logging
 from collections.abc import Callable
 from typing import Final, TypeAlias, TypeVar
 
@@ -28,6 +29,8 @@ from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import NO_MEMBER, GenerationId, GroupId, MemberId
 from raftkafka.model.settings.values import ConsumerGroupSettings
 from raftkafka.model.slices import sliced
+
+_log = logging.getLogger("raftkafka.groups")
 
 _T = TypeVar("_T")
 _E: Final = ErrorCode
@@ -256,7 +259,15 @@ class ConsumerGroups:
             raise ApiError(_E.GROUP_ID_NOT_FOUND, f"Group {request.group_id} is not a consumer group.")
         if parts.journal.refusal is not _E.NONE:
             raise ApiError(parts.journal.refusal, "the coordinator cannot write at the moment")
-        found = migration.upgraded(group.group_id, old, self._topics, settings, parts.now())
+        try:
+            found = migration.upgraded(group.group_id, old, self._topics, settings, parts.now())
+        except ApiError as error:
+            # librdkafka shows only the error code, which says that the group does not exist.
+            reason = f"a member with the consumer protocol is refused. {error.message}"
+            if not old.history or old.history[-1].reason != reason:
+                old.note(reason, parts.now())
+                _log.warning("group %s: %s", group.group_id, reason)
+            raise
         parts.check_open()
         if group.membership is not old and isinstance(group.membership, ConsumerMembership):
             return self._made(request, settings)  # another member has upgraded it

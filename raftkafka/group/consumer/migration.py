@@ -30,6 +30,7 @@ from raftkafka.model.slices import sliced
 
 _UPGRADES: Final = ("bidirectional", "upgrade")
 _DOWNGRADES: Final = ("bidirectional", "downgrade")
+_STREAMS_ASSIGNOR: Final = "stream"
 
 
 def upgraded(
@@ -47,6 +48,9 @@ def upgraded(
             raise _refusal(f"group.consumer.migration.policy is {settings.migration_policy}")
         if classic.protocol_type != consumer_protocol.PROTOCOL_TYPE:
             raise _refusal("its members are not consumers")
+        # Its assignments, which show that too, are missing during a part of each rebalance.
+        if classic.protocol == _STREAMS_ASSIGNOR:
+            raise _user_data_refusal(_STREAMS_ASSIGNOR)
         if len(classic.members) > settings.max_size:
             raise _refusal("it has more members than group.consumer.max.size")
         group.generation = GenerationId(max(FIRST_EPOCH, classic.generation))
@@ -70,6 +74,10 @@ def _refusal(why: str) -> ApiError:
     return ApiError(ErrorCode.GROUP_ID_NOT_FOUND, f"The classic group cannot become a consumer group: {why}.")
 
 
+def _user_data_refusal(assignor: str) -> ApiError:
+    return _refusal(f"its assignor '{assignor[:200]}' passes user data, which would be lost. Stop all members first")
+
+
 def _essentials(classic: ClassicMembership) -> object:
     rows = [(each.member_id, each.protocols, each.assignment) for each in classic.members]
     return classic.state, classic.generation, rows
@@ -86,8 +94,9 @@ def _take_members(group: ConsumerMembership, classic: ClassicMembership, topics:
         assigned: Partitions = NOTHING
         if old.assignment:
             assignment = consumer_protocol.decode_assignment(old.assignment)
-            if assignment.user_data:
-                raise _refusal("its assignor passes user data, which would be lost")
+            assignor = classic.protocol or ""
+            if assignment.user_data and not consumer_protocol.is_sticky_hint(assignor, assignment.user_data):
+                raise _user_data_refusal(assignor)
             assigned = by_id(assignment.partitions, topics)
         profile = Profile(
             instance_id=old.group_instance_id,

@@ -13,7 +13,7 @@ public class Members implements ConsumerRebalanceListener {
     static final OutputStream OUT = new FileOutputStream(FileDescriptor.out);
     static final Set<String> STAYING = ConcurrentHashMap.newKeySet();
     static final Map<String, Class<?>> STRATEGIES =
-        Map.of("eager", RangeAssignor.class, "cooperative", CooperativeStickyAssignor.class);
+        Map.of("eager", RangeAssignor.class, "sticky", StickyAssignor.class, "cooperative", CooperativeStickyAssignor.class);
     final String name;
 
     Members(String name) {

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 from raftkafka.broker.handlers.consumer_groups import ConsumerGroupsHandler
 from raftkafka.broker.turns import in_slices
 from raftkafka.group import consumer_protocol
@@ -20,6 +22,8 @@ ALL = {0, 1, 2, 3}
 class Coordinator(Broker):
     """The topic `foo` has four partitions."""
 
+    software = CONTEXT.software[0]
+
     @classmethod
     async def of(cls, world, level: int = CONSUMER_GROUPS) -> Coordinator:
         self = cls(world)
@@ -35,7 +39,7 @@ class Coordinator(Broker):
         self.world.commit(CreateTopic(name=name, topic_id=topic_id, partitions=((2,),) * partitions, configs={}))
 
     async def ask(self, handler, request):
-        outcome = await in_slices(handler, CONTEXT, request)
+        outcome = await in_slices(handler, replace(CONTEXT, software=(self.software, "")), request)
         return await outcome if hasattr(outcome, "__await__") else outcome
 
     async def described(self):
@@ -102,8 +106,10 @@ async def joined(coordinator: Coordinator, *names: str, **fields) -> list[Consum
 class Classic:
     """A cooperative member with the classic protocol. As a leader, it takes `claims` for itself."""
 
-    def __init__(self, coordinator: Coordinator, instance_id: str | None = None) -> None:
-        self.coordinator, self.instance_id = coordinator, instance_id
+    def __init__(
+        self, coordinator: Coordinator, instance_id: str | None = None, assignor: str = "cooperative-sticky"
+    ) -> None:
+        self.coordinator, self.instance_id, self.assignor = coordinator, instance_id, assignor
         self.member_id, self.generation, self.assigned = "", -1, set()
 
     async def join(self):
@@ -116,7 +122,7 @@ class Classic:
             member_id=self.member_id,
             group_instance_id=self.instance_id,
             protocol_type="consumer",
-            protocols=(JoinGroupProtocol(name="cooperative-sticky", metadata=metadata),),
+            protocols=(JoinGroupProtocol(name=self.assignor, metadata=metadata),),
         )
         answer = await self.coordinator.ask(self.coordinator.members.join, request)
         self.member_id, self.generation = answer.member_id, answer.generation_id

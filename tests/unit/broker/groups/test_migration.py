@@ -6,11 +6,13 @@ import asyncio
 
 import pytest
 
+from raftkafka.client.consumer.group.assignors.sticky import encode_owned
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.settings.values import ConsumerGroupSettings
 from tests.unit.broker.groups.consumers import ALL, Classic, Consumer, Coordinator, joined, settle
 
 E = ErrorCode
+HINT = encode_owned([("foo", 0), ("foo", 1)], 3)
 
 
 @pytest.fixture
@@ -113,6 +115,37 @@ async def test_a_refused_upgrade_changes_nothing(make_world, policy, user_data):
     await (old := Classic(node)).rejoin(user_data=user_data)
     assert (await Consumer(node, "new").join()).error_code is E.GROUP_ID_NOT_FOUND
     assert (node.kind(), await old.beat()) == ("classic", E.NONE)
+
+
+@pytest.mark.parametrize(
+    ("assignor", "user_data"),
+    [("cooperative-sticky", HINT), ("cooperative-sticky", HINT[-4:]), ("sticky", HINT), ("sticky", HINT[:-4])],
+    ids=range(4),
+)
+async def test_the_user_data_of_a_sticky_assignor_does_not_prevent_an_upgrade(node, assignor, user_data):
+    await (old := Classic(node, assignor=assignor)).rejoin(user_data=user_data)
+    answer = await (new := Consumer(node, "new")).join()
+    assert (answer.error_code, new.assigned) == (E.NONE, set())
+    await old.rejoin()
+    await old.rejoin()
+    await settle(new)
+    assert (len(new.assigned), old.assigned) == (2, ALL - new.assigned)
+
+
+@pytest.mark.parametrize(
+    ("assignor", "user_data"),
+    [("by-tenant", HINT), ("cooperative-sticky", HINT + b"more"), ("sticky", b"abc"), ("stream", None)],
+    ids=range(4),
+)
+async def test_an_assignor_that_needs_its_user_data_is_named_in_the_refusal(node, caplog, assignor, user_data):
+    await Classic(node, assignor=assignor).rejoin(user_data=user_data)
+    for _ in range(2):
+        answer = await Consumer(node, "new").join()
+        assert answer.error_code is E.GROUP_ID_NOT_FOUND
+        assert f"its assignor '{assignor}' passes user data" in answer.error_message
+    (group,) = node.world.groups.shard_of("g")
+    assert [answer.error_message in each.reason for each in group.membership.history][-2:] == [False, True]
+    assert sum(answer.error_message in each for each in caplog.messages) == 1
 
 
 async def test_a_classic_heartbeat_leaves_the_assignment_to_the_new_members(node):

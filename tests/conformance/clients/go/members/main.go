@@ -45,6 +45,8 @@ func settings(name, group, topics string, options []string) []kgo.Opt {
 			found = append(found, kgo.ServerSideBalancer())
 		case value == "eager":
 			found = append(found, kgo.Balancers(kgo.RangeBalancer()), heartbeats)
+		case value == "sticky":
+			found = append(found, kgo.Balancers(kgo.StickyBalancer()), heartbeats)
 		case value == "cooperative":
 			found = append(found, kgo.Balancers(kgo.CooperativeStickyBalancer()), heartbeats)
 		case value == "range":
