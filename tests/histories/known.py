@@ -77,9 +77,11 @@ KNOWN: Final = (
     Known(
         "consumer protocol: revocation",
         "A partition is not revoked before the member has reported owning it, unless its topic is deleted or unsubscribed. "
-        "An owned list from before that report releases nothing.",
+        "An owned list from before that report releases nothing. An unreported partition of an unsubscribed topic is "
+        "offered again until the member acknowledges an assignment with or without it.",
         "librdkafka reports nothing as owned until it has applied its first assignment. Kafka takes that for a release, and "
-        "gives the partition a second owner.",
+        "gives the partition a second owner. If librdkafka has skipped the assignment, Kafka waits for a release that "
+        "never comes.",
         consumers.revocation_waits_for_report,
         diverges=True,
     ),

@@ -13,10 +13,12 @@ from typing import Final
 
 from raftkafka.group.consumer.membership import ConsumerMembership
 from raftkafka.group.consumer.partitions import Partitions, Topics, minus
+from raftkafka.group.consumer.reconciliation import Sign, owes_release
 from raftkafka.group.consumer.roster import Member
-from raftkafka.group.consumer.values import Matches
+from raftkafka.group.consumer.values import Matches, MemberState
 from raftkafka.group.effects import Client, Now
 from raftkafka.model.api.consumer_groups import JOIN_EPOCH, LEAVE_EPOCH, STATIC_LEAVE_EPOCH, ConsumerGroupHeartbeat
+from raftkafka.model.context import NATIVE_SOFTWARE
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import MemberId, TopicId
@@ -25,6 +27,10 @@ from raftkafka.model.settings.values import ConsumerGroupSettings
 from raftkafka.model.slices import unpaused
 
 _E: Final = ErrorCode
+_SILENCE: Final = {NATIVE_SOFTWARE[0]: Sign.DROPPED, "apache-kafka-java": Sign.PENDING}
+"""What a heartbeat without an owned list means. Our client lists a partition before it reads it, and Java's reports
+after every change of its assignment. librdkafka is silent both while it applies a partition and if it has skipped it.
+"""
 
 
 @frozen
@@ -36,6 +42,21 @@ class Beat:
     client: Client
     names: frozenset[str] | None
     owned: Partitions | None
+
+    @property
+    def is_full(self) -> bool:
+        """Whether it has all fields, as after an error."""
+        subscribes = self.names is not None or self.request.subscribed_topic_regex is not None
+        return subscribes and self.request.rebalance_timeout_ms != -1 and self.owned is not None
+
+    @property
+    def sign(self) -> Sign:
+        """A list on its own acknowledges an assignment. A full heartbeat may repeat an old list while a newer assignment
+        is being applied.
+        """
+        if self.owned is None:
+            return _SILENCE.get(self.client.software[0], Sign.UNCLEAR)
+        return Sign.RESTATED if self.is_full else Sign.DROPPED
 
 
 def check_fields(request: ConsumerGroupHeartbeat, settings: ConsumerGroupSettings, *, makes_own_id: bool) -> None:
@@ -178,12 +199,13 @@ def advance(group: ConsumerMembership, member: Member, beat: Beat, topics: Topic
     is_current = is_join or request.member_epoch == member.holding.epoch
     if beat.owned is not None:
         group.report(member, beat.owned)
+    # After a doubt, the member may have either of two assignments waiting to be applied.
+    was_in_doubt = member.holding.state is MemberState.UNREVOKED and not owes_release(member.holding)
     if is_current:
-        group.reconcile(member, beat.owned, is_join=is_join, topics=topics, now=now)
-    subscribes = beat.names is not None or request.subscribed_topic_regex is not None
-    is_full = subscribes and request.rebalance_timeout_ms != -1 and beat.owned is not None
+        group.reconcile(member, beat.owned, sign=beat.sign, is_join=is_join, topics=topics, now=now)
     holding = member.holding
-    return is_full or not is_current or holding.assigned is not before or bool(holding.unreported or holding.revoking)
+    is_news = was_in_doubt or not is_current or holding.assigned is not before
+    return beat.is_full or is_news or bool(holding.unreported or holding.revoking)
 
 
 def leave(group: ConsumerMembership, request: ConsumerGroupHeartbeat, now: Now) -> None:

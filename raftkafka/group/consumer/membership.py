@@ -14,7 +14,7 @@ from typing import Final
 
 from raftkafka.group import consumer_protocol
 from raftkafka.group.consumer.partitions import NOTHING, Partitions, Topics, granted, minus
-from raftkafka.group.consumer.reconciliation import Goal, after_report, next_holding
+from raftkafka.group.consumer.reconciliation import Goal, Sign, after_report, next_holding, owes_release, while_in_doubt
 from raftkafka.group.consumer.roster import NO_HOLDING, NO_PROFILE, Member, Roster
 from raftkafka.group.consumer.values import (
     FIRST_EPOCH,
@@ -236,7 +236,14 @@ class ConsumerMembership:
             self._hold(member, after_report(member.holding, owned))
 
     def reconcile(
-        self, member: Member, owned: Partitions | None, *, is_join: bool = False, topics: Topics, now: Now
+        self,
+        member: Member,
+        owned: Partitions | None,
+        *,
+        sign: Sign = Sign.DROPPED,
+        is_join: bool = False,
+        topics: Topics,
+        now: Now,
     ) -> None:
         """Move the member a step towards its target. May pause before it changes anything.
 
@@ -248,13 +255,14 @@ class ConsumerMembership:
         before, profile, planned = member.holding, member.profile, None
         while planned is not self.target_epoch:
             planned = self.target_epoch
-            holding, owes = self._next_holding(member, owned, topics, is_join=is_join)
+            holding, owes = self._next_holding(member, owned, sign, topics, is_join=is_join)
             is_same = member.holding is before and member.profile is profile
             if self.is_dead or member not in self.members or not is_same:
                 raise ApiError(ErrorCode.COORDINATOR_LOAD_IN_PROGRESS, "the member has changed in the meantime")
         member.is_resubscribed &= owes
-        has_new_revocation = bool(holding.revoking) and holding.revoking is not member.holding.revoking
-        if has_new_revocation or not owes:
+        # A release has a deadline of its own. Offering partitions again gives the member no more time.
+        has_progressed = holding.revoking is not before.revoking and (owes_release(holding) or owes_release(before))
+        if has_progressed or not owes:
             member.step_ends_s = inf
         if owes:
             self.expect_step(member, now)
@@ -264,14 +272,16 @@ class ConsumerMembership:
             self.note("every member has its target", now)
 
     def _next_holding(
-        self, member: Member, owned: Partitions | None, topics: Topics, *, is_join: bool
+        self, member: Member, owned: Partitions | None, sign: Sign, topics: Topics, *, is_join: bool
     ) -> tuple[Holding, bool]:
         """A member that joins owns nothing, whatever it was given before."""
         holding, owes = member.holding, False
         if is_join or member.is_classic:
             holding = replace(holding, unreported=NOTHING)
         if not self.has_arrived(member):
-            holding, owes = next_holding(holding, self._goal(member, topics), owned)
+            goal = self._goal(member, topics, sign)
+            waiting = while_in_doubt(holding, goal)
+            holding, owes = next_holding(holding, goal, owned) if waiting is None else (waiting, True)
         if member.is_classic:
             # A classic member reports only when it joins, and by then it has applied its last assignment.
             holding = replace(holding, unreported=NOTHING)
@@ -284,13 +294,14 @@ class ConsumerMembership:
         name, matches = topics.name_of(topic), self.matches.get(member.profile.regex)
         return name in member.profile.topics or (matches is not None and name in matches.topics)
 
-    def _goal(self, member: Member, topics: Topics) -> Goal:
+    def _goal(self, member: Member, topics: Topics, sign: Sign) -> Goal:
         return Goal(
             self.target_epoch.epoch,
             member.target,
             self.members.holders,
             lambda topic: topics.name_of(topic) is not None,
             partial(self.subscribes, member, topics),
+            sign,
         )
 
     def _hold(self, member: Member, holding: Holding) -> None:

@@ -68,10 +68,13 @@ def overlap(partitions: AnyPartitions, others: Partitions) -> bool:
 
 def granted(partitions: AnyPartitions, epoch: int, *, besides: Grants = NOTHING) -> Grants:
     """`besides` and `partitions`, which are granted in `epoch`."""
-    added = {topic: dict.fromkeys(indexes, epoch) for topic, indexes in by_topic(partitions)}
-    for topic in sliced_sparsely(list(added.keys() & besides.keys())):
-        added[topic].update(besides[topic])
-    return {**besides, **added}
+    return merged(besides, {topic: dict.fromkeys(indexes, epoch) for topic, indexes in by_topic(partitions)})
+
+
+def merged(grants: Grants, others: Grants) -> Grants:
+    """A partition that is in both keeps its epoch in `grants`."""
+    both = {topic: {**others[topic], **grants[topic]} for topic in sliced_sparsely(list(grants.keys() & others.keys()))}
+    return {**grants, **others, **both}
 
 
 def without(grants: Grants, others: Partitions) -> Grants:

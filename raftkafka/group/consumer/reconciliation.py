@@ -5,12 +5,17 @@ the target is never revoked (G6).
 
 A member lists the partitions that it has *applied*, and librdkafka may list none long after it has received some. The
 absence of a partition therefore counts as a release only after the member has listed it once.
+
+A member may never list a partition of a topic that it has left. Such a partition is *in doubt* once it is revoked: the
+member may be applying it still, or may have skipped it and so have nothing to report. Unless a heartbeat settles
+this, the partition is offered again. The member then applies it or has applied it, lists it, and can release it.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from dataclasses import replace
+from enum import Enum, auto
 from typing import NamedTuple
 
 from raftkafka.group.consumer.partitions import (
@@ -18,6 +23,7 @@ from raftkafka.group.consumer.partitions import (
     Partitions,
     by_topic,
     granted,
+    merged,
     minus,
     only,
     overlap,
@@ -28,14 +34,29 @@ from raftkafka.group.consumer.values import Holding, MemberState
 from raftkafka.model.ids import PartitionIndex, TopicId
 
 
+class Sign(Enum):
+    """What a heartbeat shows about the partitions in doubt that it does not list."""
+
+    DROPPED = auto()
+    """The member does not read them, and will not begin to."""
+    PENDING = auto()
+    """The member's report will follow."""
+    UNCLEAR = auto()
+    RESTATED = auto()
+    """Unclear, and the member may have missed the last response."""
+
+
 class Goal(NamedTuple):
-    """`target` belongs to `epoch`. `holders` counts the members that hold each partition of a topic."""
+    """`target` belongs to `epoch`. `holders` counts the members that hold each partition of a topic. `sign` is
+    that of the member's heartbeat.
+    """
 
     epoch: int
     target: Partitions
     holders: Callable[[TopicId], Mapping[PartitionIndex, int]]
     exists: Callable[[TopicId], bool]
     is_subscribed: Callable[[TopicId], bool]
+    sign: Sign
 
 
 def after_report(holding: Holding, owned: Partitions) -> Holding:
@@ -44,22 +65,46 @@ def after_report(holding: Holding, owned: Partitions) -> Holding:
     return replace(holding, unreported=minus(holding.unreported, owned))
 
 
+def owes_release(holding: Holding) -> bool:
+    """Whether the member must release a partition that it has listed. It is certain to report that release."""
+    unreported = holding.unreported
+    return any(
+        topic not in unreported or not unreported[topic].issuperset(each) for topic, each in holding.revoking.items()
+    )
+
+
+def while_in_doubt(holding: Holding, goal: Goal) -> Holding | None:
+    """The next holding, if only partitions in doubt keep the member from its step. A deleted topic leaves no doubt."""
+    if goal.sign is Sign.DROPPED or owes_release(holding) or not any(map(goal.exists, holding.revoking)):
+        return None
+    if goal.sign is Sign.PENDING:
+        return holding
+    return replace(holding, assigned=merged(holding.assigned, holding.revoking), revoking=NOTHING)
+
+
 def next_holding(holding: Holding, goal: Goal, owned: Partitions | None) -> tuple[Holding, bool]:
-    """The new holding, and whether the member owes a report or a release. `owned` is None if it has sent no list."""
-    if holding.revoking and (owned is None or overlap(holding.revoking, owned)):
+    """The new holding, and whether the member owes a report or a release. `owned` is None if it has sent no list.
+
+    `while_in_doubt` has found no reason to wait.
+    """
+    if owes_release(holding) if owned is None else overlap(holding.revoking, owned):
         return holding, True
     released = holding.revoking
     target = {topic: indexes for topic, indexes in by_topic(goal.target) if goal.is_subscribed(topic)}
-    kept, unreported = holding.assigned, holding.unreported
+    kept, unreported = holding.assigned, minus(holding.unreported, released) if released else holding.unreported
     if taken := minus(kept, target):
         unconfirmed = [each for each, indexes in by_topic(taken) if not indexes.isdisjoint(unreported.get(each, ()))]
+        # The member must notice that a doubt begins, so it must have had the offer. It must also notice the end, and
+        # only a new epoch shows whether it has missed that response.
+        may_doubt = goal.sign is not Sign.RESTATED and goal.epoch > holding.epoch
         # A client may never learn the name of a topic that is deleted or unsubscribed, and then cannot report it.
-        if any(map(goal.is_subscribed, unconfirmed)):
+        if any(map(goal.is_subscribed if may_doubt else goal.exists, unconfirmed)):
             return replace(holding, revoking=NOTHING), True
-        kept, unreported = without(kept, taken), minus(unreported, taken)
-        never_read = {each: holding.unreported[each] for each in unconfirmed if not goal.exists(each)}
-        revoking = minus(taken, never_read)
-        if revoking and (owned is None or overlap(revoking, owned) or len(never_read) < len(unconfirmed)):
+        listed = minus(taken, unreported)
+        in_doubt = {each: taken[each] & unreported[each] for each in unconfirmed if goal.exists(each)}
+        revoking = union(listed, in_doubt) if owned is None or overlap(listed, owned) else in_doubt
+        kept, unreported = without(kept, taken), minus(unreported, minus(taken, in_doubt))
+        if revoking:
             unrevoked = Holding(
                 epoch=holding.epoch,
                 previous_epoch=holding.epoch,

@@ -77,7 +77,7 @@ class MemberState(IntEnum):
 class Holding:
     """The partitions that a member may be reading: those `assigned`, and those that it is `revoking`.
 
-    `unreported` are the assigned ones that the member has not yet listed as owned. Kafka's record has no such field.
+    `unreported` are those of both that the member has not yet listed as owned. Kafka's record has no such field.
     """
 
     epoch: int

@@ -74,11 +74,11 @@ def assignment_is_repeated(found: Difference) -> Predictions:
 
 @predicts(BEAT)
 def revocation_waits_for_report(found: Difference) -> Predictions:
-    """The member's target lacks a partition that it has not reported."""
+    """The member has not reported a partition that its target lacks, or that it was told to release."""
     if is_beat(found, "beat"):
         roster, name = roster_of(found), found.kafkas_answer["member"]
         unreported = roster.holdings[name].unreported - (roster.owned(found.step) or set())
-        if unreported - set(dict(found.kafkas_answer["group targets"])[name]):
+        if unreported - (set(dict(found.kafkas_answer["group targets"])[name]) - roster.holdings[name].revoking):
             yield _as_in_kafkas_group(found, roster)
 
 

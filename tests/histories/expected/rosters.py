@@ -26,6 +26,8 @@ class Holding:
     unreported: set[str] = field(default_factory=set)
     previous: int = 0
     assignor: str | None = None
+    is_behind: bool = False
+    """It was told to release partitions, and has not reached a newer epoch since."""
 
 
 def places_in(assignment: str) -> list[str]:
@@ -196,15 +198,17 @@ class Roster:
         holding.assignor = step.assignor or holding.assignor
         before, is_current = holding.assigned, is_join or self.sent_epoch(step) == holding.epoch
         holding.unreported = set() if is_join else holding.unreported - (owned or set())
-        if is_current:
-            self._move(name, owned, frame)
-        if is_join:
-            holding.unreported = set(holding.assigned)
         subscribes = step.lacks != "subscribed_topic_names" or (step.version and step.regex is not None)
         is_full = is_join or (
             step.is_full and subscribes and owned is not None and step.lacks != "rebalance_timeout_ms"
         )
+        was_in_doubt = holding.is_behind and holding.revoking <= holding.unreported
+        if is_current:
+            self._move(name, owned, frame, is_full=bool(is_full))
+        if is_join:
+            holding.unreported = set(holding.assigned)
         is_told = bool(is_full or not is_current or holding.assigned != before or holding.unreported | holding.revoking)
+        is_told |= was_in_doubt
         if name not in client.ids:
             client.ids.append(name)
         client.topics = client.topics if step.topics is None else step.topics
@@ -219,23 +223,29 @@ class Roster:
             client.advance(holding.epoch)
         return told | {"has_interval": True}
 
-    def _move(self, name: str, owned: set[str] | None, frame: Answer) -> None:
+    def _move(self, name: str, owned: set[str] | None, frame: Answer, *, is_full: bool = False) -> None:
         def may_own(places: set[str]) -> bool:
             return bool(places if owned is None else places & owned)
 
         holding, subscribed = self.holdings[name], self.subscribed(frame, name)
         target = set(dict(frame["group targets"])[name])
         has_arrived = (holding.epoch, holding.assigned) == (frame["group assignment_epoch"], target)
-        if may_own(holding.revoking) or (has_arrived and not holding.revoking):
+        is_in_doubt = holding.revoking <= holding.unreported and any(map(self.logs.exists, holding.revoking))
+        if is_in_doubt and (owned is None or is_full):
+            holding.assigned, holding.revoking = holding.assigned | holding.revoking, set()
             return
+        if may_own(holding.revoking - holding.unreported) or (has_arrived and not holding.revoking):
+            return
+        holding.unreported -= holding.revoking
         taken, holding.revoking = holding.assigned - target, set()
-        if (unreported := taken & holding.unreported) & subscribed:
+        listed, in_doubt = taken - holding.unreported, set(filter(self.logs.exists, taken & holding.unreported))
+        if in_doubt and (is_full or in_doubt & subscribed):
             return
-        holding.assigned, holding.unreported = holding.assigned - taken, holding.unreported - taken
+        holding.assigned, holding.unreported = holding.assigned - taken, holding.unreported - (taken - in_doubt)
         holding.previous = holding.epoch
-        taken -= {each for each in unreported if not self.logs.exists(each)}
-        if may_own(taken) or taken & unreported:
-            holding.revoking = taken
+        holding.revoking = in_doubt | (listed if may_own(listed) else set())
+        holding.is_behind = bool(holding.revoking)
+        if holding.revoking:
             return
         free = target - {place for other, places in frame["group assignments"] if other != name for place in places}
         holding.unreported |= free - holding.assigned

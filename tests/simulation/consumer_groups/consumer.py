@@ -1,9 +1,13 @@
-"""A member with the consumer protocol (KIP-848), in the style of Java's client or of librdkafka.
+"""A member with the consumer protocol (KIP-848), in the style of Java's client, of librdkafka or of raftkafka's.
 
-Both send only the fields that have changed, and acknowledge an assignment as soon as the application has applied it.
-Java's client sends all fields after any error. librdkafka uses the last heartbeat interval as the timeout of its next
-heartbeat, does not always send all fields after a timeout, and reports that it owns nothing until the application has
-applied its first assignment.
+Java and librdkafka send only the fields that have changed, and acknowledge an assignment as soon as the application has
+applied it.
+
+- Java sends all fields after any error. It acknowledges every change of its assignment, also one that moves nothing.
+- librdkafka uses the last heartbeat interval as the timeout of its next heartbeat, and does not always send all fields
+  after a timeout. It looks up a new topic before it applies an assignment, and skips one that is replaced meanwhile.
+  It takes topics that it has left, and applies nothing while an acknowledgement is open.
+- raftkafka sends all fields or none. It takes only subscribed topics, and lists a partition before it reads it.
 """
 
 from __future__ import annotations
@@ -53,7 +57,8 @@ class Consumer(Member):
 
     def __init__(self, group: Group, random: Random, *, label: str, instance_id: str | None, kafka: bool) -> None:
         super().__init__(group, random, label=label, instance_id=instance_id, kafka=kafka)
-        self.is_librdkafka = random.random() < 0.6
+        self.style = random.choice(["librdkafka", "librdkafka", "librdkafka", "Java"]) if kafka else "raftkafka"
+        self.is_librdkafka = self.style == "librdkafka"
         self.member_id = MemberId(label)
         self.assignor = random.choice([None, None, "uniform", "range"])
         self.refusal: ErrorCode | None = None
@@ -66,16 +71,21 @@ class Consumer(Member):
         self._settled_at = group.now
         self._is_settled = False
         self._has_resubscribed = False
-        self._has_applied = False
+        self._told_at = group.now
+        self._owes_report = False
+        self._must_apply = False
         self._application: asyncio.Task[None] | None = None
 
     async def take_part(self) -> None:
-        self.tell(f"starts as {'librdkafka' if self.is_librdkafka else 'Java'}: {self.subscription}, {self.assignor}")
+        self.tell(f"starts as {self.style}: {self.subscription}, {self.assignor}")
         try:
             while not self.is_leaving and self.refusal is None:
-                if await self._beat():
+                has_succeeded = await self._beat()
+                # The application changes its mind again before the response to the last change has arrived.
+                is_hasty = self._has_resubscribed and self.group.misbehaves(self.random, 0.15)
+                if has_succeeded and not is_hasty:
                     await self._rest(self._interval_s)
-                if self.group.misbehaves(self.random, 0.08 * self._interval_s):
+                if is_hasty or self.group.misbehaves(self.random, 0.15 * self._interval_s):
                     self._resubscribe()
             if self.refusal is None:
                 await self._leave()
@@ -92,6 +102,8 @@ class Consumer(Member):
             group_id=self.group.group_id, member_id=self.member_id, member_epoch=epoch, **changed
         )
         self._is_settled = False
+        if _OWNED in changed and not self.is_librdkafka:
+            self._owes_report = False
         response = await self.link.ask(request, timeout_s=self._interval_s if self.is_librdkafka else 2.0)
         if response is not None and response.error_code is E.NONE:
             self._acknowledged.update(changed)
@@ -101,7 +113,8 @@ class Consumer(Member):
             f"epoch {epoch} with {list(changed)}: {'no response' if response is None else response.error_code.name}"
         )
         is_partial = response is None and self.is_librdkafka and self.random.random() < 0.6
-        self._acknowledged = {key: was for key, was in self._acknowledged.items() if is_partial and key not in changed}
+        if not is_partial or "rebalance_timeout_ms" in changed:
+            self._acknowledged = {}
         if response is not None:
             await self._on_error(response, epoch)
         return False
@@ -117,9 +130,10 @@ class Consumer(Member):
         }
         if self.stint is None:
             return fields
-        always = (_OWNED,) if self.is_librdkafka and not self._has_applied else ()
-        always += () if self.is_librdkafka else ("instance_id",)
-        return {key: now for key, now in fields.items() if key in always or self._acknowledged.get(key, ...) != now}
+        always = (_OWNED,) if self._owes_report else ()
+        always += ("instance_id",) if self.style == "Java" else ()
+        changed = {key: now for key, now in fields.items() if key in always or self._acknowledged.get(key, ...) != now}
+        return fields if changed and self.style == "raftkafka" else changed
 
     def _accept(self, request: ConsumerGroupHeartbeat, response: ConsumerGroupHeartbeatResponse, at: float) -> None:
         group, before = self.group, self._target
@@ -127,7 +141,10 @@ class Consumer(Member):
         if request.topic_partitions is not None:
             self._reported = places_of(request.topic_partitions)
         if response.assignment is not None:
-            self._target = places_of(response.assignment)
+            self._target, self._told_at = places_of(response.assignment), at
+        self._must_apply |= self.style == "Java" and self._target != before
+        if self.is_librdkafka and request.topic_partitions is not None and self._reported == self.owned:
+            self._owes_report = False
         # The coordinator waits for the release of a partition that was reported while it was assigned.
         self._confirmed = self._reported & (self._confirmed | self._target)
         # The rebalance timeout may be running unless the member has reported all that it was told.
@@ -144,8 +161,9 @@ class Consumer(Member):
             if not self._has_resubscribed:
                 group.history.revoked.append(Revoked(self._settled_at, group.now, stint, place))
         self._count_holdings(at)
-        if self._target != self.owned and (self._application is None or self._application.done()):
-            self._applying = self._target
+        is_busy = self._owes_report if self.is_librdkafka else False
+        is_busy |= self._application is not None and not self._application.done()
+        if (self._wanted() != self.owned or self._must_apply) and not is_busy:
             self._application = asyncio.create_task(self._apply())
 
     async def _on_error(self, response: ConsumerGroupHeartbeatResponse, epoch: int) -> None:
@@ -182,13 +200,31 @@ class Consumer(Member):
 
     async def _apply(self) -> None:
         """Apply one assignment. The client does not interrupt this when the next one arrives."""
+        if self.is_librdkafka and {each.topic_id for each in self._target} - {each.topic_id for each in self.owned}:
+            await asyncio.sleep(self.random.choice([0.001, 0.1, 0.4]))
+        if self._wanted() == self.owned and not self._must_apply:
+            self.group.actions["assignments skipped"] += 1
+            return
+        self._applying, self._must_apply = self._wanted(), False
+        self._count_holdings(self._told_at)
         if self.owned - self._applying and self.group.misbehaves(self.random, 0.05):
             await self._withhold()
         await asyncio.sleep(self._callback_s())
-        self.owned, self._applying, self._has_applied = self._applying, NOTHING, True
+        if self.style == "raftkafka":
+            self._applying = self._wanted() - (self.owned - self._applying)
+        self.owned, self._applying, self._owes_report = self._applying, NOTHING, True
         self.tell(f"owns {self.group.topics.text(self.owned)}")
-        self._count_holdings(self.group.now)
+        self._count_holdings(self._told_at)
         self._woken.set()
+
+    def _wanted(self) -> frozenset[Place]:
+        """What the application would get of the last assignment."""
+        if self.style != "raftkafka":
+            return self._target
+        name_of = self.group.topics.name_of
+        return frozenset(
+            each for each in self._target if each in self.owned or self.subscription.covers(name_of(each.topic_id))
+        )
 
     async def _withhold(self) -> None:
         """Hang until the rebalance timeout removes the member, or until the faults end if none is certain to run.
@@ -211,18 +247,18 @@ class Consumer(Member):
         self.group.actions["subscriptions and assignors changed"] += 1
 
     def _count_holdings(self, asked_at: float) -> None:
-        """The coordinator does not wait for a member to report a partition whose topic the member has given up."""
-        claimed = self.owned | self._applying | self._target
+        """A partition of a topic that the member has left counts only once the application begins to take it."""
         name_of = self.group.topics.name_of
-        unwanted = {each for each in claimed - self._reported if not self.subscription.covers(name_of(each.topic_id))}
-        self._forsaken = (self._forsaken | unwanted) & claimed
-        self._hold(claimed - self._forsaken, asked_at)
+        unwanted = {each for each in self._target if not self.subscription.covers(name_of(each.topic_id))}
+        self._forsaken = (self._forsaken | unwanted) & self._target
+        applying = NOTHING if self.style == "raftkafka" else self._applying
+        self._hold(self.owned | applying | (self._target - self._forsaken), asked_at)
 
     def _drop_everything(self) -> None:
         self._stop_application()
         self._end_stint()
         self._target = self._applying = self._reported = self._confirmed = self._forsaken = NOTHING
-        self._settled_at, self._has_applied = self.group.now, False
+        self._settled_at, self._owes_report, self._must_apply = self.group.now, False, False
 
     def _stop_application(self) -> None:
         if self._application is not None:
