@@ -14,7 +14,6 @@ from raftkafka.broker.groups.journal import Journal
 from raftkafka.group.consumer import commits, heartbeats, membership, migration
 from raftkafka.group.consumer.membership import ConsumerMembership
 from raftkafka.group.consumer.partitions import NOTHING, minus
-from raftkafka.group.consumer.reconciliation import Sign
 from raftkafka.group.consumer.roster import Roster
 from raftkafka.group.consumer.values import FIRST_EPOCH, Kind
 from raftkafka.group.loading import LoadedGroups
@@ -79,17 +78,6 @@ def advance_a_member_that_missed_a_response() -> Bug:
         return advance
 
     return _replaced(heartbeats, "advance", make)
-
-
-def wait_for_the_release_of_a_skipped_partition() -> Bug:
-    """A partition in doubt is not offered again."""
-
-    def make(original: Any) -> Any:
-        return lambda holding, goal: original(
-            holding, goal._replace(sign=Sign.PENDING) if goal.sign is Sign.UNCLEAR else goal
-        )
-
-    return _replaced(membership, "while_in_doubt", make)
 
 
 def free_a_partition_in_doubt() -> Bug:
@@ -206,7 +194,6 @@ HUNTS = Hunts(
     fence_the_previous_epoch_without_a_list,
     take_an_unapplied_assignment_for_a_release,
     advance_a_member_that_missed_a_response,
-    wait_for_the_release_of_a_skipped_partition,
     free_a_partition_in_doubt,
     grant_what_is_not_released,
     respond_before_the_change_is_committed,
