@@ -1,4 +1,4 @@
-"""One node of RabbitMQ from Debian's package, with default settings, on loopback ports and in a temporary directory."""
+"""Nodes of RabbitMQ from Debian's package, with default settings, on loopback ports and in a temporary directory."""
 
 from __future__ import annotations
 
@@ -20,42 +20,62 @@ SERVER: Final = Path("/usr/lib/rabbitmq/bin/rabbitmq-server")
 """The script on the PATH would switch to the user and the directories of the system's service."""
 MISSING: Final = None if SERVER.exists() and shutil.which("epmd") else "needs RabbitMQ: apt install rabbitmq-server"
 START_S: Final = 120
+_JOIN: Final = """cluster_formation.peer_discovery_backend = classic_config
+cluster_formation.classic_config.nodes.1 = node0@localhost
+"""
 
 
 @contextmanager
 def rabbitmq(directory: Path) -> Iterator[Broker]:
-    port, distribution_port, epmd_port = free_ports(3)
+    with rabbitmq_cluster(directory, 1) as [node]:
+        yield node
+
+
+@contextmanager
+def rabbitmq_cluster(directory: Path, count: int) -> Iterator[list[Broker]]:
+    """The nodes start one after another, and each joins the first."""
+    epmd_port, *ports = free_ports(1 + 2 * count)
     with tempfile.TemporaryDirectory(dir=directory) as name, ExitStack() as running:
-        home = Path(name)
+        home = Path(name).absolute()
         (home / "plugins").write_text("[].")
-        (home / "rabbitmq.conf").write_text(f"listeners.tcp.default = 127.0.0.1:{port}\n")
-        environment = {
+        shared = {
             **os.environ,
-            "HOME": name,
+            "HOME": str(home),
             "ERL_EPMD_ADDRESS": "127.0.0.1",
             "ERL_EPMD_PORT": str(epmd_port),
-            "RABBITMQ_NODENAME": "benchmark@localhost",
-            "RABBITMQ_DIST_PORT": str(distribution_port),
             "RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS": "-kernel inet_dist_use_interface {127,0,0,1}",
             "RABBITMQ_CONF_ENV_FILE": str(home / "absent"),
-            "RABBITMQ_CONFIG_FILE": str(home / "rabbitmq.conf"),
             "RABBITMQ_ENABLED_PLUGINS_FILE": str(home / "plugins"),
             "RABBITMQ_MNESIA_BASE": str(home / "queues"),
-            "RABBITMQ_LOG_BASE": name,
+            "RABBITMQ_LOG_BASE": str(home),
             # With this variable, the script replaces itself with Erlang's virtual machine, whose pid is then known.
             "RUNNING_UNDER_SYSTEMD": "true",
         }
-        log = home / "output"
-        # Erlang would start its port mapper as a daemon, which would outlive the benchmark.
-        for command, opened in (("epmd", epmd_port), (SERVER, port)):
+
+        def start(command: str | Path, environment: dict[str, str], port: int) -> int:
+            log = home / "output"
             with log.open("ab") as out:
                 process = subprocess.Popen(
                     [command], env=environment, cwd=home, stdin=subprocess.DEVNULL, stdout=out, stderr=out
                 )
             running.callback(process.wait)
             running.callback(process.kill)
-            _wait_until_open(process, opened, log)
-        yield Broker(f"127.0.0.1:{port}", process.pid)
+            _wait_until_open(process, port, log)
+            return process.pid
+
+        # Erlang would start its port mapper as a daemon, which would outlive the benchmark.
+        start("epmd", shared, epmd_port)
+        nodes = []
+        for at, port in enumerate(ports[:count]):
+            config = home / f"node{at}.conf"
+            config.write_text(f"listeners.tcp.default = 127.0.0.1:{port}\n{_JOIN if at else ''}")
+            own = {
+                "RABBITMQ_NODENAME": f"node{at}@localhost",
+                "RABBITMQ_DIST_PORT": str(ports[count + at]),
+                "RABBITMQ_CONFIG_FILE": str(config),
+            }
+            nodes.append(Broker(f"127.0.0.1:{port}", start(SERVER, shared | own, port)))
+        yield nodes
 
 
 def _wait_until_open(process: subprocess.Popen[bytes], port: int, log: Path) -> None:

@@ -64,6 +64,7 @@ class ProbedProcess(NodeProcess):
             "group.consumer.min.session.timeout.ms": 1,
             "group.consumer.min.heartbeat.interval.ms": 1,
             "group.share.min.session.timeout.ms": 1,
+            "group.share.max.session.timeout.ms": PATIENCE_MS,
             "group.share.min.heartbeat.interval.ms": 1,
             "group.share.max.record.lock.duration.ms": 3_600_000,
             "group.share.record.lock.duration.ms": 3_600_000,

@@ -69,7 +69,7 @@ def _in_turns(held: Held, types: bytes) -> tuple[SharePartitionRow, ...]:
     return acknowledgements(single, lambda offset: bytes([types[offset % len(types)]]))
 
 
-async def _unfinished(scene: Scene, queue: Queue) -> list[int]:
+async def unfinished(scene: Scene, queue: Queue) -> list[int]:
     """The state of each unfinished range. A busy leader may have to be asked again."""
     busy = ErrorCode.COORDINATOR_NOT_AVAILABLE
 
@@ -137,7 +137,7 @@ async def _connection_ends(scene: Scene, protocol: str) -> None:
         await Worker(link, queue.group).take(queue.partitions)
         async with scene.measured():
             link.close()
-        demand(set(await _unfinished(scene, queue)) == {RecordState.AVAILABLE}, "the records are not released")
+        demand(set(await unfinished(scene, queue)) == {RecordState.AVAILABLE}, "the records are not released")
 
 
 # Acknowledgements
@@ -174,7 +174,7 @@ async def _locks_end(scene: Scene, queue_of: Any = _all_partitions) -> None:
             await worker.link.ask(worker.acknowledge(_in_turns(held, RENEW + ACCEPT), is_renew_ack=True))
         async with scene.measured():
             await scene.node.order("shift_shares", BEYOND_LOCKS_S)
-        demand(set(await _unfinished(scene, queue)) == {RecordState.AVAILABLE}, "some locks have not ended")
+        demand(set(await unfinished(scene, queue)) == {RecordState.AVAILABLE}, "some locks have not ended")
 
 
 async def _letters(scene: Scene, queue_of: Any = _all_partitions, types: bytes = REJECT) -> None:
@@ -184,7 +184,7 @@ async def _letters(scene: Scene, queue_of: Any = _all_partitions, types: bytes =
     async with queue_of(scene, *_WITH_LETTERS) as queue, _holding(scene, queue) as (worker, held):
 
         async def is_done() -> bool:
-            return not await _unfinished(scene, queue)
+            return not await unfinished(scene, queue)
 
         await scene.measure([(worker.link, [worker.acknowledge(_in_turns(held, types))])], done=is_done)
     await scene.operator.ask(delete_topics([_LETTERS]))

@@ -1,0 +1,1 @@
+"""Slow jobs in a share group, beside a quorum queue of RabbitMQ."""

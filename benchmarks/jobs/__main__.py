@@ -1,0 +1,54 @@
+"""Workers do slow jobs from a share group and from a quorum queue of RabbitMQ. The exit code is 1 if a row misses."""
+
+from __future__ import annotations
+
+import argparse
+import asyncio
+import sys
+from pathlib import Path
+
+from benchmarks.jobs.ledger import SHORTEST_MS
+from benchmarks.jobs.programs import CLIENTS
+from benchmarks.jobs.runs import FORMS, Workload
+from benchmarks.jobs.table import HEADING, results, rows_of
+from benchmarks.queues.rabbitmq import MISSING
+
+
+def main() -> int:
+    usual = Workload()
+    parser = argparse.ArgumentParser(prog="python -m benchmarks.jobs", description=__doc__)
+    parser.add_argument("--client", nargs="+", choices=CLIENTS, default=["python"], help="of the share group's workers")
+    parser.add_argument("--partitions", nargs="+", type=int, default=[1, 4, 32])
+    parser.add_argument("--forms", nargs="+", choices=FORMS, default=FORMS)
+    parser.add_argument("--jobs", type=int, default=usual.jobs)
+    parser.add_argument("--workers", type=int, default=usual.workers)
+    parser.add_argument("--longest-ms", type=int, default=usual.longest_ms, help="of a job")
+    parser.add_argument("--seed", type=int, default=usual.seed, help="of the jobs' durations")
+    parser.add_argument("--backlog", action="store_true", help="send the jobs first, and time the workers' joins too")
+    parser.add_argument("--at-once", type=int, default=1, metavar="ROWS", help="run this many rows side by side")
+    parser.add_argument("--directory", type=Path, help="where the nodes keep their files")
+    given = parser.parse_args()
+    if min(*given.partitions, given.jobs, given.workers, given.at_once) < 1:
+        parser.error("--partitions, --jobs, --workers and --at-once must be at least 1")
+    if not SHORTEST_MS <= given.longest_ms <= 1000 * usual.patience_s / 2:
+        parser.error(f"--longest-ms must be {SHORTEST_MS} to {1000 * usual.patience_s / 2:.0f}")
+    if MISSING is not None:
+        sys.exit(f"this benchmark {MISSING}")
+    workload = Workload(
+        jobs=given.jobs, workers=given.workers, longest_ms=given.longest_ms, seed=given.seed, is_backlog=given.backlog
+    )
+    rows = rows_of(given.forms, given.client, given.partitions)
+
+    async def show() -> int:
+        missed = 0
+        async for result in results(rows, workload, given.at_once, given.directory):
+            print(result.line(), flush=True)
+            missed += bool(result.misses)
+        return missed
+
+    print(HEADING, flush=True)
+    return 1 if asyncio.run(show()) else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())
