@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import asyncio
+import sys
 import tempfile
+import time
 from collections.abc import AsyncIterator, Sequence
 from contextlib import AsyncExitStack
 from pathlib import Path
@@ -83,7 +85,9 @@ async def results(rows: Sequence[Row], workload: Workload, at_once: int, parent:
                     if row.partitions is None:
                         queue = await playing.enter_async_context(QuorumQueue(f"jobs-{at}", theirs).created())
                     else:
-                        queue = await playing.enter_async_context(ShareQueue(f"jobs-{at}", ours).created(row.partitions))
+                        queue = await playing.enter_async_context(
+                            ShareQueue(f"jobs-{at}", ours).created(row.partitions)
+                        )
                     runs[row] = Run(workload, row.form, queue, commands[row.client], directory)
                 await _play(list(runs.values()), playing)
             for row, run in runs.items():
@@ -92,7 +96,15 @@ async def results(rows: Sequence[Row], workload: Workload, at_once: int, parent:
 
 async def _play(runs: Sequence[Run], playing: AsyncExitStack) -> None:
     """Each phase ends for all runs before the next begins, so that no run's preparation delays another's jobs."""
-    for phase in (lambda run: playing.enter_async_context(run.loaded()), Run.prepare, Run.measure, Run.check):
+    phases = {
+        "loading the workers": lambda run: playing.enter_async_context(run.loaded()),
+        "preparing": Run.prepare,
+        "doing the jobs": Run.measure,
+        "checking": Run.check,
+    }
+    for name, phase in phases.items():
+        began_s = time.monotonic()
         async with asyncio.TaskGroup() as group:
             for run in runs:
                 group.create_task(phase(run))
+        print(f"{name} took {time.monotonic() - began_s:.0f} s", file=sys.stderr)

@@ -14,7 +14,7 @@ def main(addresses: str, name: str) -> None:
     stopping = threading.Event()
     wait_for_start()
     on_stop(stopping.set)
-    with pika.BlockingConnection(pika.URLParameters(f"amqp://{addresses.split(',')[0]}")) as connection:
+    with pika.BlockingConnection(pika.URLParameters(f"amqp://{addresses.partition(',')[0]}")) as connection:
         channel = connection.channel()
         channel.basic_qos(prefetch_count=1)
         for delivery, _, body in channel.consume(name, inactivity_timeout=0.1):
