@@ -13,23 +13,26 @@ from collections.abc import Callable, Sequence
 from typing import Final, TypeVar
 
 from raftkafka.broker.fetch.memory import Reservation
-from raftkafka.broker.fetch.records import trimmed
 from raftkafka.broker.membership.metadata_store import MetadataStore
 from raftkafka.broker.partitions.purgatory import WAIT_MAX_S
 from raftkafka.broker.requests.pending import Pending
 from raftkafka.broker.shares import acknowledging
 from raftkafka.broker.shares.acknowledging import FINE, Acknowledging, Verdict, check_right, verdict_of
 from raftkafka.broker.shares.reading import ShareReader, Taken
+from raftkafka.broker.shares.responses import response_row
 from raftkafka.broker.shares.sessions import Row, Session
 from raftkafka.broker.shares.share_partition import SharePartition
 from raftkafka.broker.shares.syncing import NOT_STORED, synced
 from raftkafka.broker.shares.table import ShareTable
 from raftkafka.broker.turns import in_slices
-from raftkafka.metadata.image import Image
-from raftkafka.model.api.share_fetch import AcquiredRecords, ShareFetch, ShareFetchPartitionResponse, ShareFetchResponse
+from raftkafka.model.api.share_fetch import (
+    Caution,
+    ShareFetch,
+    ShareFetchResponse,
+)
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode, StorageError
-from raftkafka.model.ids import NO_EPOCH, NO_NODE, LeaderEpoch, NodeId, Offset, TopicIdPartition
+from raftkafka.model.ids import TopicIdPartition
 from raftkafka.model.slices import FEW_ROWS, sliced, sliced_rows
 
 LOAD_TIMEOUT_S: Final = 5.0
@@ -40,13 +43,6 @@ POLL_S: Final = 0.01
 
 _T = TypeVar("_T")
 _NONE: Final = ErrorCode.NONE
-_MOVED: Final = (ErrorCode.NOT_LEADER_OR_FOLLOWER, ErrorCode.FENCED_LEADER_EPOCH)
-
-
-def leader_hint(image: Image, key: TopicIdPartition, *codes: ErrorCode) -> tuple[NodeId, LeaderEpoch]:
-    """Where a client with one of these errors should ask (KIP-951)."""
-    state = image.partition(key) if any(each in _MOVED for each in codes) else None
-    return (NO_NODE, NO_EPOCH) if state is None else (state.leader, state.leader_epoch)
 
 
 def _for_each(items: Sequence[_T], act: Callable[[_T], object]) -> None:
@@ -86,7 +82,9 @@ class ShareFetching:
         self._written = set(acknowledged.unstored)
         self._reader = ShareReader(request, reservation, table.surroundings)
         self._loop = asyncio.get_running_loop()
-        self._deadline = self._loop.time() + min(WAIT_MAX_S, request.max_wait_ms / 1000)
+        self._deadline = self._loop.time() + (
+            min(WAIT_MAX_S, request.max_wait_ms / 1000) if request.max_records > 0 else 0
+        )
         self._lock_ms = table.surroundings.settings_of(request.group_id).record_lock_duration_ms
         self._errors: dict[TopicIdPartition, Verdict] = {}
         self._opened: list[SharePartition] = []
@@ -95,7 +93,7 @@ class ShareFetching:
         self._woken_by: list[SharePartition] = []
         self._waiting: asyncio.Future[None] | None = None
         self._has_news = self._must_poll = self._has_new_error = False
-        self._is_over = session.is_closed or request.is_renew_ack or request.max_records <= 0
+        self._is_over = session.is_closed or request.is_renew_ack
         if not session.is_closed:
             session.fetch = self
 
@@ -168,22 +166,29 @@ class ShareFetching:
 
     def _attempt(self) -> None:
         """Nothing is acquired before the partitions that are new in the session have their start offsets stored."""
-        due, reader = self._session.due, self._reader
-        for row in sliced_rows(list(due)):
-            share = row.share
-            if share is not None and share.stored.is_open() and share.stored.deliveries is not None:
-                continue
-            try:
-                if row in due and not self._is_over:
-                    self._open(row)
-            except (ApiError, CorruptionError, StorageError) as error:
-                self._fail(row, error)
+        unopened, reader = self._session.unopened, self._reader
+        self._open_all()
         reader.lacks_memory = False
-        if not (self._opened and self._loads_left):
+        # A client that fetches ahead would lose other records with a suspect. An acknowledgement ends this fetch.
+        if not (self._opened and self._loads_left) and not self._session.holds_suspect():
+            count = len(unopened)
             self._read_due()
+            if len(unopened) > count and not reader.taken:
+                self._open_all()
         if reader.cold is not None and reader.cold.result is not None:
             reader.cold = None  # other members have taken its records
         reader.reservation.shrink(reader.size_bytes + (0 if reader.cold is None else reader.cold.max_bytes))
+
+    def _open_all(self) -> None:
+        unopened = self._session.unopened
+        for row in sliced_rows(list(unopened)):
+            try:
+                if row in unopened and not row.is_open and not self._is_over:
+                    self._open(row)
+            except (ApiError, CorruptionError, StorageError) as error:
+                self._fail(row, error)
+            if row.is_open:
+                unopened.pop(row, None)
 
     def _read_due(self) -> None:
         due, reader, min_bytes = self._session.due, self._reader, self._request.min_bytes
@@ -192,7 +197,10 @@ class ShareFetching:
         for row in sliced(list(due)):
             if reader.is_full or self._is_over:
                 break
-            if row not in due or (share := row.share) is None or share.stored.deliveries is None:
+            if row not in due:
+                continue
+            if (share := row.share) is None or not row.is_open:
+                self._session.make_due(row)
                 continue
             try:
                 check_right(self._context, self._store.image, row.key)
@@ -238,6 +246,9 @@ class ShareFetching:
         has_taken = len(self._reader.taken) > count
         if has_taken:
             session.holds[row.key] = share
+            session.working_since_s = self._loop.time()
+            if (acquired := self._reader.taken[-1].delivery.acquired[0]).caution is Caution.ALONE:
+                session.suspect = share, acquired.first
         else:
             share.stored.store_changes()  # it may have skipped offsets
         if not share.stored.is_open():
@@ -334,33 +345,10 @@ class ShareFetching:
     def _response(self) -> ShareFetchResponse:
         reader, verdicts, image = self._reader, self._acknowledged.verdicts, self._store.image
         taken, reader.taken = {each.share.partition.topic_partition: each for each in reader.taken}, []
-        rows = []
-        for key in sliced_rows(list({**verdicts, **self._errors, **taken})):
-            (code, message), (ack_code, ack_message) = self._errors.get(key, FINE), verdicts.get(key, FINE)
-            records: bytes | memoryview = b""
-            acquired: list[AcquiredRecords] = []
-            if (found := taken.get(key)) is not None:
-                code, message = FINE
-                records = trimmed(found.pieces[0])[0] if len(found.pieces) == 1 else b"".join(found.pieces)
-                acquired = [
-                    AcquiredRecords(first_offset=Offset(first), last_offset=Offset(last), delivery_count=count)
-                    for first, last, count in found.delivery.acquired
-                ]
-            leader, epoch = leader_hint(image, key, code, ack_code) if code or ack_code else (NO_NODE, NO_EPOCH)
-            rows.append(
-                ShareFetchPartitionResponse(
-                    topic_id=key.topic_id,
-                    partition=key.partition,
-                    error_code=code,
-                    error_message=message,
-                    acknowledge_error_code=ack_code,
-                    acknowledge_error_message=ack_message,
-                    current_leader=leader,
-                    current_leader_epoch=epoch,
-                    acquired=tuple(acquired),
-                    records=records,
-                )
-            )
+        rows = [
+            response_row(image, key, taken.get(key), self._errors.get(key, FINE), verdicts.get(key, FINE))
+            for key in sliced_rows(list({**verdicts, **self._errors, **taken}))
+        ]
         reader.reservation.shrink(reader.size_bytes if taken else 0)
         return ShareFetchResponse(
             lock_timeout_ms=self._lock_ms, partitions=tuple(rows), reserved=reader.reservation.answered()
