@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import asyncio
+import os
 import sys
 import tempfile
 import time
-from collections.abc import AsyncIterator, Sequence
+from collections.abc import AsyncIterator, Mapping, Sequence
 from contextlib import AsyncExitStack
 from pathlib import Path
 from typing import Final, NamedTuple
@@ -16,6 +17,7 @@ from benchmarks.jobs.programs import CLIENTS, pika_worker
 from benchmarks.jobs.queues import NODES, QuorumQueue, ShareQueue
 from benchmarks.jobs.runs import Run, Workload
 from benchmarks.nodes import all_ready, bootstrap, cluster
+from benchmarks.processes import cpu_s
 from benchmarks.queues.rabbitmq import rabbitmq_cluster
 
 RATIO_MAX: Final = 1.1
@@ -75,9 +77,10 @@ async def results(rows: Sequence[Row], workload: Workload, at_once: int, parent:
     peer_s: dict[str, float] = {}
     async with AsyncExitStack() as running:
         directory = Path(running.enter_context(tempfile.TemporaryDirectory(prefix="raftkafka-jobs-", dir=parent)))
-        theirs = [each.bootstrap for each in running.enter_context(rabbitmq_cluster(directory, NODES))]
+        rabbits = running.enter_context(rabbitmq_cluster(directory, NODES))
         await all_ready(nodes := running.enter_context(cluster(NODES, parent=directory)))
-        ours = bootstrap(nodes).split(",")
+        ours, theirs = bootstrap(nodes).split(","), [each.bootstrap for each in rabbits]
+        pids = {"raftkafka": [each.pid for each in nodes], "RabbitMQ": [each.pid for each in rabbits]}
         for first in range(0, len(rows), at_once):
             runs: dict[Row, Run] = {}
             async with AsyncExitStack() as playing:
@@ -89,12 +92,12 @@ async def results(rows: Sequence[Row], workload: Workload, at_once: int, parent:
                             ShareQueue(f"jobs-{at}", ours).created(row.partitions)
                         )
                     runs[row] = Run(workload, row.form, queue, commands[row.client], directory)
-                await _play(list(runs.values()), playing)
+                await _play(list(runs.values()), playing, pids)
             for row, run in runs.items():
                 yield Result(row, run.ledger, run.seconds, peer_s.setdefault(row.form, run.seconds))
 
 
-async def _play(runs: Sequence[Run], playing: AsyncExitStack) -> None:
+async def _play(runs: Sequence[Run], playing: AsyncExitStack, pids: Mapping[str, Sequence[int]]) -> None:
     """Each phase ends for all runs before the next begins, so that no run's preparation delays another's jobs."""
     phases = {
         "loading the workers": lambda run: playing.enter_async_context(run.loaded()),
@@ -103,8 +106,10 @@ async def _play(runs: Sequence[Run], playing: AsyncExitStack) -> None:
         "checking": Run.check,
     }
     for name, phase in phases.items():
-        began_s = time.monotonic()
+        began_s, used_s = time.monotonic(), {broker: sum(map(cpu_s, each)) for broker, each in pids.items()}
         async with asyncio.TaskGroup() as group:
             for run in runs:
                 group.create_task(phase(run))
-        print(f"{name} took {time.monotonic() - began_s:.0f} s", file=sys.stderr)
+        took_s = time.monotonic() - began_s
+        cores = [f"{broker} {(sum(map(cpu_s, each)) - used_s[broker]) / took_s:.2f}" for broker, each in pids.items()]
+        print(f"{name}: {took_s:.0f} s; cores: {', '.join(cores)}; load: {os.getloadavg()[0]:.1f}", file=sys.stderr)
