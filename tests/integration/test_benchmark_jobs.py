@@ -42,6 +42,7 @@ async def test_a_worker_that_crashes_fails_the_run(shared_cluster, tmp_path):
 
 
 @pytest.mark.skipif(bool(MISSING), reason=MISSING or "")
+@pytest.mark.filterwarnings("ignore:BlockingConnection is deprecated")
 async def test_rabbitmq_meets_the_same_troubles(tmp_path):
     [result] = [each async for each in results(rows_of(["troubled"], [], []), SMALL, 1, tmp_path)]
     assert result.misses == []
