@@ -43,7 +43,9 @@ def main() -> int:
         missed = 0
         async for result in results(rows, workload, given.at_once, given.directory):
             print(result.line(), flush=True)
-            missed += bool(result.misses)
+            if result.misses:
+                print(result.tail(), file=sys.stderr)
+                missed += 1
         return missed
 
     print(HEADING, flush=True)

@@ -69,6 +69,11 @@ class Ledger:
     def poison_runs(self) -> int:
         return sum(self.starts[each] for each in self.poison)
 
+    def latest(self, count: int) -> list[tuple[int, float]]:
+        """The jobs that were settled last, each with the seconds from its end to that of the run."""
+        ordered = sorted(self.settled_at_s.items(), key=lambda each: -each[1])[:count]
+        return [(number, ordered[0][1] - at_s) for number, at_s in ordered]
+
     def failures(self) -> list[str]:
         found = list(self.faults)
         if missing := {each.number for each in self.jobs} - self.settled_at_s.keys():

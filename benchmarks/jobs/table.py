@@ -21,6 +21,7 @@ from benchmarks.processes import cpu_s
 from benchmarks.queues.rabbitmq import rabbitmq_cluster
 
 RATIO_MAX: Final = 1.1
+_TAIL_JOBS: Final = 6
 HEADING: Final = (
     "| form | queue | worker | time, s | ratio | jobs per worker | repeated runs | poison runs | dead letters | verdict |\n"
     "|---|---|---|---|---|---|---|---|---|---|"
@@ -47,6 +48,15 @@ class Result(NamedTuple):
     def misses(self) -> list[str]:
         is_slow = self.seconds > RATIO_MAX * self.peer_s
         return self.ledger.failures() or ([f"over {RATIO_MAX} times RabbitMQ's time"] if is_slow else [])
+
+    def tail(self) -> str:
+        """Shows whether a slow row waited for a few jobs, or was slow throughout."""
+        ledger = self.ledger
+        ends = [
+            f"{'poison' if number in ledger.poison else number} at {self.seconds - before_s:.1f} s"
+            for number, before_s in ledger.latest(_TAIL_JOBS)
+        ]
+        return f"the last jobs: {', '.join(ends)}"
 
     def line(self) -> str:
         row, ledger = self.row, self.ledger

@@ -48,6 +48,13 @@ def test_the_runs_of_the_poison_job_are_not_counted_as_repeated():
     assert (ledger.repeated, ledger.poison_runs) == (1, 3)
 
 
+def test_the_tail_names_the_last_jobs_with_their_times_in_the_run():
+    ledger = Ledger(draw_jobs(2, 100, seed=1, poison=0), slots=1)
+    ledger.finish(1, 0, now_s=103)
+    ledger.add_letter(0, now_s=130)
+    assert Result(Row("troubled"), ledger, 30, 30).tail() == "the last jobs: poison at 30.0 s, 1 at 3.0 s"
+
+
 def test_rabbitmq_runs_first_in_each_form():
     rows = rows_of(["calm", "troubled"], ["java"], [4, 4])
     assert rows == [Row("calm"), Row("calm", "java", 4), Row("troubled"), Row("troubled", "java", 4)]
