@@ -58,7 +58,6 @@ CLIENTS: Final[dict[str, Callable[[], list[str]]]] = {
     "python": lambda: _python("with_raftkafka.py"),
     "confluent-kafka": _confluent,
     "franz-go": _franz_go,
-    "franz-go-on-demand": lambda: [*_franz_go(), "-on-demand"],
     "java": _java,
 }
 

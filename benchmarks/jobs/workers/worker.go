@@ -4,7 +4,6 @@ package main
 import (
 	"bufio"
 	"context"
-	"flag"
 	"fmt"
 	"io"
 	"log"
@@ -15,8 +14,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 )
-
-var onDemand = flag.Bool("on-demand", false, "fetch only during a poll, and not ahead")
 
 func work(value []byte) {
 	var number, durationMs int
@@ -32,13 +29,9 @@ func work(value []byte) {
 }
 
 func main() {
-	flag.Parse()
 	options := []kgo.Opt{
-		kgo.SeedBrokers(strings.Split(flag.Arg(0), ",")...), kgo.ShareGroup(flag.Arg(1)), kgo.ConsumeTopics(flag.Arg(1)),
+		kgo.SeedBrokers(strings.Split(os.Args[1], ",")...), kgo.ShareGroup(os.Args[2]), kgo.ConsumeTopics(os.Args[2]),
 		kgo.ShareMaxRecords(1), kgo.ShareMaxRecordsStrict(),
-	}
-	if *onDemand {
-		options = append(options, kgo.MaxConcurrentFetches(0))
 	}
 	fmt.Println("ready")
 	input := bufio.NewReader(os.Stdin)
