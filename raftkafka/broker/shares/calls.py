@@ -38,10 +38,11 @@ INTERVAL_PER_MEMBER_S: Final = 0.000_25
 VALID_S: Final = 1.0
 FETCHES_PER_RECORD: Final = 2
 """Java tours by partition, so it may come to the same broker twice."""
+_TOUR_WITH_A_LIMIT: Final = frozenset({"apache-kafka-java", "kgo"})
 
 
 def tours(software_name: str, acquire_mode: int) -> bool:
-    return is_librdkafka(software_name) or (software_name == "apache-kafka-java" and acquire_mode == RECORD_LIMIT)
+    return is_librdkafka(software_name) or (software_name in _TOUR_WITH_A_LIMIT and acquire_mode == RECORD_LIMIT)
 
 
 @mutable
