@@ -261,13 +261,17 @@ class ShareGroupStatistics:
 
 @frozen
 class ShareStatistics:
-    """Share group figures. `offsets` are those of the groups that this node coordinates, at most GROUP_OFFSETS_MAX."""
+    """Share group figures. `offsets` are those of the groups that this node coordinates, at most GROUP_OFFSETS_MAX.
+
+    `oldest_waiting_s` has the SHARE_GROUPS_MAX groups whose records have waited longest in the partitions that it leads.
+    """
 
     sessions: int = 0
     loaded_partitions: int = 0
     groups: tuple[ShareGroupStatistics, ...] = ()
     offsets: tuple[ShareOffsetStatistics, ...] = ()
     omitted_offsets: int = 0
+    oldest_waiting_s: tuple[tuple[str, float], ...] = ()
 
 
 @frozen

@@ -2,7 +2,8 @@
 
 Layer 1, pure; nothing here pauses. Only unfinished records take memory: a record below `next_offset` that is in no span
 is finished. Invariants: a record has one holder, and only the holder's acknowledgement counts (S2). A finished record
-never returns (S3). With a dead-letter topic, only `archive` finishes a record that has failed (S8).
+never returns (S3). With a dead-letter topic, only `archive` finishes a record that has failed (S8). A record that leaves
+without an acceptance or a dead letter is noted in `lost`.
 """
 
 from __future__ import annotations
@@ -10,7 +11,6 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable, Iterable, Sequence
 from math import inf
-from typing import NamedTuple
 
 from raftkafka.model.api.share_fetch import AcknowledgementBatch, AcknowledgeType, Caution
 from raftkafka.model.errors import ApiError, ErrorCode
@@ -18,7 +18,10 @@ from raftkafka.model.ids import MemberId
 from raftkafka.model.settings.values import ShareGroupSettings
 from raftkafka.share.acknowledgements import runs
 from raftkafka.share.delivery import Delivery, allowed_together, caution_of
+from raftkafka.share.losses import Loss, Losses, Lost
 from raftkafka.share.spans import Span, Spans, State
+
+__all__ = ["Deliveries", "Losses"]
 
 _AVAILABLE, _ACQUIRED, _WAITING, _REJECTED = State.AVAILABLE, State.ACQUIRED, State.WAITING, State.REJECTED
 _ACCEPT, _RELEASE = AcknowledgeType.ACCEPT, AcknowledgeType.RELEASE
@@ -27,18 +30,10 @@ _START, _RETURN = AcknowledgeType.START, AcknowledgeType.RETURN
 """Looking up an enum member costs ten times as much as reading a global."""
 
 
-class Losses(NamedTuple):
-    """How many records have left the group without an acceptance or a dead letter, and the wall time of the latest."""
-
-    given_up: int = 0
-    expired: int = 0
-    last_ms: int = 0
-
-
 class Deliveries:
     """The attributes are read-only. `version` rises with each change that must be stored, and `due_s` is a lower bound
     for the time at which `expire` has work. `outcomes` counts records by what has happened to them. A test cluster
-    sets `watch` to hear of each such outcome, and of each span that is archived.
+    sets `watch` to hear of each such outcome, and of each span that is archived or lost.
     """
 
     def __init__(self, next_offset: int, spans: Iterable[Span] = (), outcomes: Counter[str] | None = None) -> None:
@@ -49,6 +44,7 @@ class Deliveries:
         self.version = 0
         self.due_s = inf
         self.losses = Losses()
+        self.lost: dict[Loss, Lost] = {}
         self.outcomes = Counter() if outcomes is None else outcomes
         self.watch: Callable[[str, Span], None] | None = None
 
@@ -78,6 +74,13 @@ class Deliveries:
     def waiting(self, end: int) -> int:
         """How many offsets below `end` wait for a member."""
         return self.spans.count(_AVAILABLE) + max(0, end - self.next_offset)
+
+    def first_waiting(self, end: int) -> int | None:
+        """The first offset below `end` that is available, or will be after its back-off."""
+        first = self.next_offset
+        if self.spans.count(_AVAILABLE) or self.spans.count(_WAITING):
+            first = next(each.first for each in self.spans if each.state is _AVAILABLE or each.state is _WAITING)
+        return first if first < end else None
 
     def is_held_by(self, member_id: MemberId, offset: int) -> bool:
         return any(span.holder == member_id for span in self.spans.touching(offset, offset))
@@ -136,14 +139,18 @@ class Deliveries:
         self.spans.set_state(span, _AVAILABLE)
         span.deliveries -= 1
 
-    def skip(self, offsets: range) -> None:
-        """The log has nothing to deliver at these offsets: they are deleted, compacted, aborted or markers."""
+    def skip(self, offsets: range, loss: Loss | None = None) -> None:
+        """The log has nothing to deliver at these offsets: they are deleted, compacted, aborted or markers. With `loss`,
+        those that the group has not finished count as lost.
+        """
         if self.spans.count(_AVAILABLE) or self.spans.count(_WAITING):
             for span in self.spans.cut(offsets.start, offsets.stop - 1):
                 if span.state is _AVAILABLE or span.state is _WAITING:
                     self.spans.remove(span)
                     self.version += 1
+                    self._lose(loss, span)
         if self.next_offset in offsets:
+            self._lose(loss, Span(self.next_offset, offsets.stop - 1, _AVAILABLE, 0, 0))
             self.next_offset = offsets.stop
             self.version += 1
 
@@ -179,6 +186,8 @@ class Deliveries:
                 finished.append(span)
                 if kind is _ACCEPT:
                     self._count("accepted", span)
+                else:
+                    self._lose(Loss.COMPACTED, span)
         self.version += len(finished)
         self.spans.remove_all(finished)
         return sum([last - first + 1 for first, last, kind in held_runs if _ACCEPT <= kind <= _REJECT])
@@ -264,11 +273,34 @@ class Deliveries:
             self.spans.set_state(span, state)
         else:
             self.spans.remove(span)
+            self._lose(Loss.REJECTED if state is _REJECTED else Loss.EXHAUSTED, span)
 
     def _count(self, outcome: str, span: Span) -> None:
         self.outcomes[outcome] += span.size
         if self.watch is not None:
             self.watch(outcome, span)
+
+    # Losses
+
+    def _lose(self, loss: Loss | None, span: Span) -> None:
+        if loss is not None:
+            self.lost[loss] = Lost(span.size, span.first, span.last).joined(self.lost.get(loss))
+            if self.watch is not None:
+                self.watch(loss.outcome, span)
+
+    def losses_at(self, now_ms: int) -> Losses:
+        """With those that are not booked yet."""
+        losses = self.losses
+        for loss, lost in self.lost.items():
+            losses = losses.plus(loss, lost.records, now_ms)
+        return losses
+
+    def book_losses(self, now_ms: int) -> dict[Loss, Lost]:
+        """Move `lost` into `losses`, and return it. This must precede the next snapshot, so that one write has both the
+        records' end and their count.
+        """
+        booked, self.losses, self.lost = self.lost, self.losses_at(now_ms), {}
+        return booked
 
     # Dead letters
 
@@ -276,11 +308,13 @@ class Deliveries:
         """Copies of the spans that wait for their letters."""
         return [each.copy() for each in self.spans if each.state >= _REJECTED]
 
-    def archive(self, first: int, last: int) -> None:
-        """The letters of these failed records are committed."""
+    def archive(self, first: int, last: int, *, has_letters: bool = True) -> None:
+        """The letters of these failed records are committed, or the group no longer has a topic for them."""
         for span in self.spans.cut(first, last):
             self.spans.remove(span)
-            if self.watch is not None:
+            if not has_letters:
+                self._lose(Loss.LETTER_CANCELED, span)
+            elif self.watch is not None:
                 self.watch("archived", span)
         self.version += 1
 

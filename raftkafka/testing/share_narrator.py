@@ -55,7 +55,11 @@ class ShareNarrator:
             self._story.tell(self._clients.get(span.holder, "a client"), action)
         elif outcome == "exhausted":
             self._story.tell(group, f"gives up {records} after {span.deliveries} deliveries")
-        elif topic := share.settings.dead_letter_topic:
+        elif outcome == "given_up":
+            self._story.tell(group, f"drops {records} without a dead letter")
+        elif outcome == "expired":
+            self._story.tell(group, f"loses {records}, which the topic has deleted")
+        elif outcome == "archived" and (topic := share.settings.dead_letter_topic):
             letters = "a dead letter" if span.size == 1 else "dead letters"
             self._story.tell(group, f"writes {letters} for {records} to {topic}")
 

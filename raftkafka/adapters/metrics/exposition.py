@@ -60,6 +60,7 @@ _READERS: Final = {
     "raftkafka_share_group_lag_records": attrgetter("lag"),
 }
 _OUTCOMES: Final = ("accepted", "rejected", "released", "timed_out", "abandoned", "exhausted")
+_LOSSES: Final = ("given_up", "expired", "compacted")
 
 
 def family(metric: Metric, samples: Iterable[Sample]) -> str:
@@ -190,6 +191,10 @@ def _shares(shares: ShareStatistics) -> Iterator[str]:
     )
     yield family(table.DEAD_LETTERS, [((each.group,), each.outcomes.get("dead_letters", 0)) for each in groups])
     yield family(table.BLOCKED_LETTERS, [((each.group,), each.blocked_letters) for each in groups])
+    yield family(
+        table.LOST_RECORDS, [((each.group, name), each.outcomes.get(name, 0)) for each in groups for name in _LOSSES]
+    )
+    yield family(table.OLDEST_WAITING, [((group,), seconds) for group, seconds in shares.oldest_waiting_s])
     yield value(table.SHARE_OFFSETS_UNEXPORTED, shares.omitted_offsets)
     labelled = [(_of_group(each), each) for each in shares.offsets]
     for metric in table.OF_SHARE_PARTITIONS:

@@ -283,6 +283,19 @@ BLOCKED_LETTERS: Final = _row(
     "failed records in partitions led by this node that wait because the last attempt to write their letters failed",
     "group",
 )
+LOST_RECORDS: Final = _row(
+    "share_group_lost_records_total",
+    "counter",
+    "records in partitions led by this node that ended with neither an acceptance nor a dead letter: given_up (failed "
+    "without a dead-letter topic), expired (deleted unfinished) or compacted (removed by compaction, perhaps long ago)",
+    *("group", "outcome"),
+)
+OLDEST_WAITING: Final = _row(
+    "share_group_oldest_waiting_seconds",
+    "gauge",
+    "age, by its timestamp, of the oldest record that waits for a member or a retry in partitions led by this node",
+    "group",
+)
 SHARE_OFFSETS_UNEXPORTED: Final = _row(
     "share_group_offsets_without_series",
     "gauge",
@@ -517,6 +530,8 @@ METRICS: Final = (
     SHARE_OUTCOMES,
     DEAD_LETTERS,
     BLOCKED_LETTERS,
+    LOST_RECORDS,
+    OLDEST_WAITING,
     SHARE_OFFSETS_UNEXPORTED,
     *OF_SHARE_PARTITIONS,
     OPEN_TRANSACTIONS,

@@ -7,7 +7,7 @@ of a state only once it is committed.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from typing import Final, NamedTuple
 
 from raftkafka.broker.groups.parts import ShardParts
@@ -28,11 +28,12 @@ from raftkafka.model.api.share_groups import (
 )
 from raftkafka.model.api.share_state import NO_CLAIM, ShareStateResult, ShareStateRow
 from raftkafka.model.errors import ApiError, ErrorCode
-from raftkafka.model.ids import NO_EPOCH, GroupId, LeaderEpoch, PartitionIndex, TopicId, TopicIdPartition
+from raftkafka.model.ids import NO_EPOCH, GroupId, LeaderEpoch, PartitionIndex, TopicId
 from raftkafka.model.slices import sliced, sliced_rows, sliced_sort
 from raftkafka.share import snapshot
 
-FROM_START: Final = snapshot.encode(0)
+FROM_START: Final = snapshot.encode(0, (), 0)
+"""It has a leader epoch, unlike a reset, so records that are deleted before the first fetch count as expired."""
 
 _E: Final = ErrorCode
 _NOT_COMMITTED: Final = "the change is not committed"
@@ -185,9 +186,9 @@ class ShareStateKeeper:
 
     # Background work
 
-    def tidy(self) -> dict[GroupId, list[TopicIdPartition]]:
-        """Forget deleted topics, and return the partitions in which dead letters are due. May pause."""
-        parts, due = self._parts, {}
+    def tidy(self) -> None:
+        """Forget deleted groups and topics. May pause."""
+        parts = self._parts
         for group_id in sliced(list(parts.share_groups)):
             try:
                 group, membership = self._groups.changeable(group_id)
@@ -195,17 +196,9 @@ class ShareStateKeeper:
                 if error.code is _E.GROUP_ID_NOT_FOUND:
                     parts.share_groups.pop(group_id, None)
                 continue
-            if found := list(self._tidied(group, membership)):
-                due[group_id] = found
-        return due
-
-    def _tidied(self, group: Group, membership: ShareMembership) -> Iterator[TopicIdPartition]:
-        states = membership.states
-        for topic_id in sliced(list(states.first_counts)):
-            if self._catalog.name_of(topic_id) is not None:
-                for index, state in sliced_rows(list(states.by_topic.get(topic_id, {}).items())):
-                    if snapshot.is_readable(state.snapshot) and snapshot.summary(state.snapshot).letters_due:
-                        yield TopicIdPartition(topic_id, index)
-            elif topic_id in states.first_counts and not membership.is_dead and group in self._parts.groups:
-                states.forget(topic_id)
-                self._parts.changed(group)
+            states = membership.states
+            for topic_id in sliced(list(states.first_counts)):
+                is_deleted = self._catalog.name_of(topic_id) is None and topic_id in states.first_counts
+                if is_deleted and not membership.is_dead and group in parts.groups:
+                    states.forget(topic_id)
+                    parts.changed(group)

@@ -1,7 +1,7 @@
 """DescribeSharePartitions, at the leader and as other nodes ask it. Layer 3.
 
 Describing a share-partition with its records loads it and checks its claim. So a coordinator also uses the request to
-tell a leader of a reset, and to make a new leader write the dead letters that are due.
+tell a leader of a reset, and to make a leader look after unfinished records (`reminders.py`).
 """
 
 from __future__ import annotations
@@ -15,6 +15,7 @@ from raftkafka.broker.membership.metadata_store import MetadataStore
 from raftkafka.broker.shares.share_partition import SharePartition
 from raftkafka.broker.shares.syncing import synced
 from raftkafka.broker.shares.table import ShareTable
+from raftkafka.broker.shares.waits import age_ms, measure
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.api.share_state import (
     DescribedSharePartition,
@@ -31,6 +32,7 @@ from raftkafka.ports.peer import Peers, PeerUnavailableError
 from raftkafka.share.spans import State
 
 TIMEOUT_S: Final = 2.0
+MEASURE_S: Final = 1.0
 RANGES_MAX: Final = 50_000
 """A response takes no further partition once it has this many ranges."""
 ROWS_MAX: Final = 500
@@ -62,7 +64,10 @@ class ShareDescriptions:
             outcomes = await synced(opened, TIMEOUT_S)
             shares |= {share.partition.topic_partition: (share, code) for share, code in outcomes.items()}
             left = [each.partition.topic_partition for each in opened if each.stored.is_loaded and each.stored.error]
-        return DescribeSharePartitionsResponse(partitions=await in_slices(self._rows, keys, shares))
+        if request.include_account:
+            await measure([share for share, _ in shares.values()], self._table.surroundings.clock, within_s=MEASURE_S)
+        rows = await in_slices(self._rows, keys, shares, request.include_account)
+        return DescribeSharePartitionsResponse(partitions=rows)
 
     def _opened(self, group_id: GroupId, keys: list[TopicIdPartition]) -> list[SharePartition]:
         opened = []
@@ -74,14 +79,19 @@ class ShareDescriptions:
         return opened
 
     def _rows(
-        self, keys: list[TopicIdPartition], shares: dict[TopicIdPartition, tuple[SharePartition, ErrorCode]]
+        self,
+        keys: list[TopicIdPartition],
+        shares: dict[TopicIdPartition, tuple[SharePartition, ErrorCode]],
+        include_account: bool,
     ) -> tuple[DescribedSharePartition, ...]:
         rows, ranges = [], 0
         for key in sliced_rows(keys):
             try:
                 if ranges >= RANGES_MAX:
                     raise ApiError(ErrorCode.MESSAGE_TOO_LARGE)
-                rows.append(self._row(key, *shares.get(key, (None, ErrorCode.NONE))))
+                share, code = shares.get(key, (None, ErrorCode.NONE))
+                row = self._row(key, share, code)
+                rows.append(self._with_account(row, share) if include_account and share is not None else row)
                 ranges += len(rows[-1].unfinished)
             except ApiError as error:
                 rows.append(DescribedSharePartition(topic_id=key[0], partition=key[1], error_code=error.code))
@@ -121,6 +131,13 @@ class ShareDescriptions:
             for first, last, state, count, holder, due_s in sliced_sparsely(spans)
         ]
         return replace(row, unfinished=tuple(unfinished))
+
+    def _with_account(self, row: DescribedSharePartition, share: SharePartition) -> DescribedSharePartition:
+        if (deliveries := share.stored.deliveries) is None:
+            return row
+        now_ms = self._table.surroundings.clock.now_ms()
+        given_up, expired, last_ms = deliveries.losses_at(now_ms)
+        return replace(row, given_up=given_up, expired=expired, last_loss_ms=last_ms, waiting_ms=age_ms(share, now_ms))
 
     async def ask_leaders(
         self, group_id: GroupId, keys: Sequence[TopicIdPartition], *, include_records: bool

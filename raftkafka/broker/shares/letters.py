@@ -21,12 +21,12 @@ from raftkafka.broker.produce.commits import PendingProduce, PendingProduces
 from raftkafka.broker.requests.pending import Pending
 from raftkafka.broker.shares.share_partition import SharePartition
 from raftkafka.broker.turns import in_slices
-from raftkafka.metadata.image import Topic
+from raftkafka.metadata.image import Image, Topic
 from raftkafka.model import dead_letters
 from raftkafka.model.api.produce import Produce, ProducePartition, ProducePartitionResponse, ProduceResponse
 from raftkafka.model.api.topics import CreateTopics, CreateTopicsResponse, NewTopic
 from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode, StorageError
-from raftkafka.model.ids import NO_EPOCH, NO_NODE, NodeId, Offset, PartitionIndex
+from raftkafka.model.ids import NO_EPOCH, NO_NODE, GroupId, NodeId, Offset, PartitionIndex, TopicId
 from raftkafka.model.settings.values import ShareGroupSettings
 from raftkafka.model.slices import sliced, sliced_sparsely
 from raftkafka.ports.clock import Clock
@@ -91,7 +91,8 @@ class DeadLetters:
                 return
             try:
                 async with self._steps:
-                    done = await self._step(share, failed)
+                    has_topic = bool(share.settings.dead_letter_topic)  # an operator may have unset it
+                    done = await self._step(share, failed) if has_topic else failed[-1].last
             except (ApiError, PeerUnavailableError) as error:
                 share.obstacle = error.message if isinstance(error, ApiError) else str(error)
                 if retry_s < RETRY_MAX_S <= 2 * retry_s:
@@ -105,16 +106,13 @@ class DeadLetters:
             share.obstacle, retry_s = None, RETRY_MIN_S
             for span in failed:
                 if span.first <= done:
-                    deliveries.archive(span.first, min(span.last, done))
+                    deliveries.archive(span.first, min(span.last, done), has_letters=has_topic)
             share.stored.store_changes()
             share.changed()
 
     async def _step(self, share: SharePartition, failed: list[Span]) -> int:
         """Write the letters of the first failed records, and return the offset up to which all have one."""
-        settings = share.settings
-        if not settings.dead_letter_topic:
-            return failed[-1].last  # the operator has taken the topic from the group
-        topic = await self._topic(settings)
+        topic = await self._topic(share.settings)
         log, first = share.partition.log, failed[0].first
         records: bytes | memoryview = b""
         last = log.log_start_offset - 1
@@ -161,7 +159,7 @@ class DeadLetters:
                 raise _obstacle(f"{name} cannot be created: {created.error_message or created.error_code.name}")
         if (topic := self._store.image.topic_by_name(name)) is None:
             raise _obstacle(f"the topic {name} does not exist")
-        if topic.configs.get(TOPIC_CONFIG, "").strip().lower() != "true":
+        if not _takes_letters(topic):
             raise _obstacle(f"the topic {name} lacks the config {TOPIC_CONFIG}=true")
         return topic
 
@@ -207,6 +205,16 @@ class DeadLetters:
             waiting.await_commit(partition, 0, end)
         answer = waiting.start(TIMEOUT_S)
         return (await answer if isinstance(answer, Pending) else answer).partitions[0]
+
+
+def keeps_redrive_progress(image: Image, group_id: GroupId, topic_id: TopicId) -> bool:
+    """Whether the group's offsets in this topic only say how far `rk group redrive` has come."""
+    topic = image.topics.get(topic_id)
+    return group_id.endswith(".redrive") and topic is not None and _takes_letters(topic)
+
+
+def _takes_letters(topic: Topic) -> bool:
+    return topic.configs.get(TOPIC_CONFIG, "").strip().lower() == "true"
 
 
 def _obstacle(why: str) -> ApiError:

@@ -9,8 +9,10 @@ from collections import Counter
 from collections.abc import Container
 from typing import Final
 
+from raftkafka.broker.shares.loss_log import LossLog
 from raftkafka.model.ids import GroupId
 from raftkafka.ports.probe import GROUP_ID_MAX_CHARS, SHARE_GROUPS_MAX
+from raftkafka.share.losses import Loss, Lost
 
 OTHERS: Final = GroupId("")
 """Stands for all groups that have no counts of their own."""
@@ -23,6 +25,7 @@ class Outcomes:
 
     def __init__(self) -> None:
         self.by_group: dict[GroupId, Counter[str]] = {}
+        self.log = LossLog()
         self._unused_since_s: dict[GroupId, float] = {}
 
     def of(self, group_id: GroupId) -> Counter[str]:
@@ -32,6 +35,11 @@ class Outcomes:
             group_id = OTHERS
         self._unused_since_s.pop(group_id, None)
         return by_group.setdefault(group_id, Counter())
+
+    def lose(self, group_id: GroupId, place: str, loss: Loss, lost: Lost) -> None:
+        """Count and log a loss that is stored."""
+        self.of(group_id)[loss.outcome] += lost.records
+        self.log.note(group_id, place, loss, lost)
 
     def total(self) -> Counter[str]:
         return sum(self.by_group.values(), Counter())

@@ -11,12 +11,14 @@ from typing import Final
 from raftkafka.broker.fetch.memory import Reservation
 from raftkafka.broker.fetch.records import ON_LOOP_BYTES
 from raftkafka.broker.shares.batches import Batches
+from raftkafka.broker.shares.gaps import pass_over
 from raftkafka.broker.shares.share_partition import SharePartition, Surroundings
 from raftkafka.model.api.share_fetch import BATCH_OPTIMIZED, RESERVE, ShareFetch
 from raftkafka.model.frozen import mutable
 from raftkafka.model.ids import Offset
 from raftkafka.record.header import iter_headers
 from raftkafka.share.delivery import Delivery
+from raftkafka.share.losses import Loss
 from raftkafka.share.portions import spare_for
 from raftkafka.storage.read.planned_read import ReadResult
 
@@ -109,7 +111,7 @@ class ShareReader:
                 break
             if not len(read.records):
                 # Compaction has removed every batch from here to the end.
-                deliveries.skip(range(wanted.start, end))
+                deliveries.skip(range(wanted.start, end), Loss.COMPACTED)
                 continue
             is_committed = settings.isolation_level == "read_committed"
             aborted = share.partition.log.aborted.between(wanted.start, read.next_offset) if is_committed else ()
@@ -139,7 +141,7 @@ class ShareReader:
         left, begin = delivery.left, batches.stretches[0][0].start
         for offsets, has_records in batches.stretches:
             if not has_records:
-                deliveries.skip(offsets)
+                pass_over(deliveries, offsets, batches)
             elif delivery.left > 0:
                 deliveries.acquire(delivery, offsets, batches.end_of, settings, now_s)
         added = [(max(first, begin), last) for first, last, *_ in delivery.acquired if last >= begin]

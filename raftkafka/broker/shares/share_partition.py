@@ -12,16 +12,16 @@ from collections.abc import Callable, Coroutine
 from dataclasses import field
 from functools import partial
 from math import inf
-from typing import Any, Final, Protocol
+from typing import Any, Final, NamedTuple, Protocol
 from weakref import WeakValueDictionary
 from zlib import crc32
 
 from raftkafka.broker import background
 from raftkafka.broker.coordinators.timers import Timers
 from raftkafka.broker.partitions.partition import Partition
+from raftkafka.broker.shares.accounted import AccountedDeliveries
 from raftkafka.broker.shares.outcomes import Outcomes
 from raftkafka.broker.shares.state_exchange import StateLink
-from raftkafka.broker.shares.stored import StoredDeliveries
 from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.metadata.group_configs import reset_age_ms
 from raftkafka.model.errors import ErrorCode
@@ -30,6 +30,7 @@ from raftkafka.model.ids import GroupId, MemberId, Offset, TimestampMs
 from raftkafka.model.settings.values import ShareGroupSettings
 from raftkafka.ports.clock import Clock
 from raftkafka.share.deliveries import Deliveries
+from raftkafka.share.losses import Loss
 from raftkafka.share.portions import Pace
 from raftkafka.share.spans import Span
 from raftkafka.storage.log import LogChangedError
@@ -44,6 +45,14 @@ class Sleeper(Protocol):
     def wake(self) -> bool:
         """Returns whether a fetch will look at the partition now, and call `offer` afterwards."""
         ...
+
+
+class Oldest(NamedTuple):
+    """`offset` was the first waiting one at `measured_ms`. `since_ms` is None if no record was found from there on."""
+
+    offset: int
+    since_ms: int | None
+    measured_ms: int
 
 
 @mutable
@@ -78,15 +87,22 @@ def name_of(group_id: GroupId, partition: Partition) -> str:
 
 
 class SharePartition:
-    """`sessions` counts the sessions that use it. `obstacle` says why its dead letters cannot be written."""
+    """`sessions` counts the sessions that use it. `obstacle` says why its dead letters cannot be written. Unless
+    `is_queue`, the state only marks a place in the log, and its records neither wait nor expire.
+    """
 
-    def __init__(self, group_id: GroupId, partition: Partition, surroundings: Surroundings) -> None:
+    def __init__(
+        self, group_id: GroupId, partition: Partition, surroundings: Surroundings, *, is_queue: bool = True
+    ) -> None:
         self.group_id = group_id
         self.partition = partition
         self.name = name_of(group_id, partition)
-        self.stored = StoredDeliveries(
-            group_id, partition, surroundings.link, surroundings.counts.of(group_id), self._loaded_or_closed
+        self.stored = AccountedDeliveries(
+            *(group_id, partition, surroundings.link, self._loaded_or_closed),
+            counts=surroundings.counts,
+            clock=surroundings.clock,
         )
+        self.oldest: Oldest | None = None
         self.sessions = 0
         self.pace = surroundings.paces.setdefault(group_id, Pace())
         self.used_at_s = surroundings.now_s()
@@ -94,6 +110,7 @@ class SharePartition:
         self.record_bytes, self.batch_bytes = 1_000.0, 0
         """The recent sizes of a record and a batch, by which a read is sized."""
         self._surroundings = surroundings
+        self._expiry = Loss.DELETED if is_queue else None
         self._asleep: dict[Sleeper, None] = {}
         self._letters: asyncio.Task[None] | None = None
 
@@ -108,6 +125,20 @@ class SharePartition:
         is_quiet = deliveries is None or (deliveries.due_s == inf and not deliveries.letters_due)
         return is_quiet and not self.sessions and self.stored.is_at_rest
 
+    @property
+    def has_backlog(self) -> bool:
+        """Whether the log has records that the group has not finished."""
+        deliveries = self.stored.deliveries
+        is_queue = self._expiry is not None
+        return is_queue and deliveries is not None and deliveries.start_offset < self.partition.high_watermark
+
+    def first_waiting(self) -> int | None:
+        """The first offset that waits for a member, or for the end of its back-off."""
+        deliveries = self.stored.deliveries
+        if deliveries is None or not self.stored.is_open() or not self.has_backlog:
+            return None
+        return deliveries.first_waiting(self.end_offset(self.settings))
+
     def end_offset(self, settings: ShareGroupSettings) -> Offset:
         """Records below it may be delivered (S5)."""
         partition = self.partition
@@ -120,9 +151,7 @@ class SharePartition:
         deliveries, leader = self.stored.deliveries, self.partition.leader
         if not self.stored.is_open() or deliveries is None or leader is None or not leader.hw_serves_consumers():
             return None
-        if (log_start := self.partition.log.log_start_offset) > deliveries.start_offset:
-            deliveries.skip(range(log_start))
-            self.stored.store_changes()
+        self.stored.drop_deleted(deliveries, self._expiry)
         return deliveries
 
     def find_start(self) -> bool:
@@ -148,7 +177,7 @@ class SharePartition:
         if stored.is_open() and stored.deliveries is None:
             stored.begin_at(start)
             stored.store_changes()
-            self.offer()
+            self.changed()
         return stored.deliveries is not None
 
     # Waiting members
@@ -184,6 +213,7 @@ class SharePartition:
         """Follows each change of the state. The caller sees to it that the change is stored."""
         if (deliveries := self.stored.deliveries) is None:
             return
+        self.stored.count_outcomes(deliveries, has_members=self.sessions > 0)
         if self._surroundings.watch is not None and deliveries.watch is None:
             deliveries.watch = partial(self._surroundings.watch, self)
         if deliveries.due_s < inf:

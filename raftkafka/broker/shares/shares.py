@@ -2,16 +2,23 @@
 
 from __future__ import annotations
 
+import logging
 from typing import Final
 
 from raftkafka.broker.groups.coordinator import GroupCoordinator
 from raftkafka.broker.shares.descriptions import ShareDescriptions
+from raftkafka.broker.shares.reminders import Reminders
 from raftkafka.broker.shares.sessions import Sessions
 from raftkafka.broker.shares.table import ShareTable
+from raftkafka.broker.shares.waits import measure
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.frozen import frozen
 
+_log = logging.getLogger("raftkafka.shares")
+
 TIDY_INTERVAL_S: Final = 10.0
+STEP_MAX_S: Final = 3.0
+"""For the reminders of one round, and again for its reads. The next round continues with the rest."""
 
 
 @frozen
@@ -20,14 +27,16 @@ class Shares:
     sessions: Sessions
     descriptions: ShareDescriptions
     groups: GroupCoordinator
+    reminders: Reminders
 
     async def tidy(self) -> None:
-        """Drop what is idle or deleted. Then remind leaders of dead letters that are due: after a failover, no member
-        may be left to make them load the state.
-        """
+        """Drop what is idle or deleted, and look after the records of groups whose members do not fetch."""
         await in_slices(self.sessions.tidy)
         await in_slices(self.table.tidy)
         for shard in self.groups:
             if shard.is_loaded and shard.parts.share_groups:
-                for group_id, keys in (await in_slices(shard.share_states.tidy)).items():
-                    await self.descriptions.ask_leaders(group_id, keys, include_records=True)
+                await in_slices(shard.share_states.tidy)
+        if left := await self.reminders.send(within_s=STEP_MAX_S):
+            _log.warning("%d share groups must wait for the next check of their unfinished records", left)
+        if left := await measure(self.table, self.table.surroundings.clock, within_s=STEP_MAX_S):
+            _log.warning("the age of the oldest waiting record is outdated in %d share-partitions", left)

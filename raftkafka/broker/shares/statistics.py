@@ -12,12 +12,14 @@ from raftkafka.broker.groups.share_states import StoredTopic
 from raftkafka.broker.partitions.replicas import ReplicaTable
 from raftkafka.broker.shares.outcomes import OTHERS
 from raftkafka.broker.shares.shares import Shares
+from raftkafka.broker.shares.waits import age_ms
 from raftkafka.model.errors import CorruptionError
 from raftkafka.model.ids import GroupId, PartitionIndex, TopicIdPartition
 from raftkafka.model.slices import sliced, sliced_rows
 from raftkafka.ports.probe import (
     GROUP_ID_MAX_CHARS,
     GROUP_OFFSETS_MAX,
+    SHARE_GROUPS_MAX,
     ShareGroupStatistics,
     ShareOffsetStatistics,
     ShareStatistics,
@@ -29,12 +31,15 @@ def share_statistics(shares: Shares, replicas: ReplicaTable) -> ShareStatistics:
     """May pause."""
     counts = shares.table.surroundings.counts.by_group
     blocked: Counter[GroupId] = Counter()
-    loaded = 0
+    ages_ms: Counter[GroupId] = Counter()
+    loaded, now_ms = 0, shares.table.surroundings.clock.now_ms()
     for share in sliced(shares.table):
         if (deliveries := share.stored.deliveries) is not None:
             loaded += 1
             if share.obstacle is not None:
                 blocked[share.group_id if share.group_id in counts else OTHERS] += deliveries.letters_due
+            name = share.group_id if len(share.group_id) <= GROUP_ID_MAX_CHARS else OTHERS
+            ages_ms[name] = max(ages_ms[name], age_ms(share, now_ms))
     offsets: list[ShareOffsetStatistics] = []
     omitted = 0
     for group_id, topic in _stored(shares):
@@ -53,6 +58,7 @@ def share_statistics(shares: Shares, replicas: ReplicaTable) -> ShareStatistics:
         groups=tuple(groups),
         offsets=tuple(offsets),
         omitted_offsets=omitted,
+        oldest_waiting_s=tuple([(name, each / 1000) for name, each in ages_ms.most_common(SHARE_GROUPS_MAX)]),
     )
 
 

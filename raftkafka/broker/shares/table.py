@@ -1,6 +1,7 @@
 """The share-partitions that this broker has in memory.
 
-Layer 3. One is loaded when a member or an operator first asks for it, and is dropped when it has been idle for a while.
+Layer 3. One is loaded when a member, an operator or the coordinator first asks for it. It is dropped when it has been idle
+for a while, and has no unfinished records that could expire.
 """
 
 from __future__ import annotations
@@ -14,7 +15,7 @@ from raftkafka.broker.groups.coordinator import GroupCoordinator
 from raftkafka.broker.membership.metadata_store import MetadataStore
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.partitions.replicas import ReplicaTable
-from raftkafka.broker.shares.letters import DeadLetters
+from raftkafka.broker.shares.letters import DeadLetters, keeps_redrive_progress
 from raftkafka.broker.shares.outcomes import Outcomes
 from raftkafka.broker.shares.share_partition import SharePartition, Surroundings, name_of
 from raftkafka.broker.shares.state_exchange import StateLink
@@ -27,6 +28,8 @@ from raftkafka.model.slices import sliced
 from raftkafka.ports.clock import Clock
 
 IDLE_S: Final = 60.0
+CHECKS_MAX: Final = 400
+"""Claims of unused share-partitions that are checked at once. A check is repeated while its coordinator is away."""
 
 
 class ShareTable:
@@ -78,7 +81,8 @@ class ShareTable:
         partition = self.led(key)
         share = self.find(group_id, partition)
         if share is None:
-            share = SharePartition(group_id, partition, self.surroundings)
+            is_queue = not keeps_redrive_progress(self._store.image, group_id, key.topic_id)
+            share = SharePartition(group_id, partition, self.surroundings, is_queue=is_queue)
             self._by_name[share.name] = share
         share.used_at_s = self.surroundings.now_s()
         return share
@@ -92,16 +96,32 @@ class ShareTable:
     def tidy(self) -> None:
         """May pause."""
         for share in sliced(self):
-            share.offer()  # retention gives no notice when it makes room in a full share-partition
-            if share.is_idle and share.used_at_s + IDLE_S < self.surroundings.now_s():
+            # Retention gives no notice when it deletes waiting records, or makes room in a full share-partition.
+            share.ready()
+            share.offer()
+            if share.has_backlog or share.sessions:
+                share.used_at_s = self.surroundings.now_s()
+            elif share.is_idle and share.used_at_s + IDLE_S < self.surroundings.now_s():
                 share.stored.close(ErrorCode.NOT_LEADER_OR_FOLLOWER)
             if not share.stored.is_open() and self._by_name.get(share.name) is share:
                 del self._by_name[share.name]
         self.surroundings.counts.tidy({share.group_id for share in self._by_name.values()}, self.surroundings.now_s())
+        self.surroundings.counts.log.flush()
+        self._check_claims()
+
+    def _check_claims(self) -> None:
+        """No member tells an unused share-partition that its group is deleted. They take turns, and nothing is written."""
+        unused = [each for each in sliced(self) if not each.sessions and each.has_backlog]
+        resting = [each for each in sliced(unused) if each.stored.is_at_rest]
+        for share in sliced(resting[: max(0, CHECKS_MAX - (len(unused) - len(resting)))]):
+            if self._by_name.get(share.name) is share:
+                self._by_name[share.name] = self._by_name.pop(share.name)
+                share.stored.sync()
 
     def stop(self) -> None:
         self.surroundings.timers.stop()
         self.surroundings.link.stop()
+        self.surroundings.counts.log.flush()
         for share in self:
             share.stored.close(ErrorCode.NOT_LEADER_OR_FOLLOWER)
 

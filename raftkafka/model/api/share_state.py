@@ -12,7 +12,7 @@ from typing import Annotated, ClassVar, Final
 
 from raftkafka.model.api import Request, Response
 from raftkafka.model.errors import ErrorCode
-from raftkafka.model.fields import AnyPartition, Int8, Size
+from raftkafka.model.fields import LAST_UNLESS_DEFAULT, AnyPartition, Int8, Size
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import (
     NO_MEMBER,
@@ -91,13 +91,17 @@ class SharePlace:
 
 @frozen
 class DescribeSharePartitions(Request):
-    """Sent to the partitions' leader. Without `include_records`, it gives only the two ends of each log."""
+    """Sent to the partitions' leader. Without `include_records`, it gives only the two ends of each log.
+
+    `include_account` adds the last four fields of each partition to its records. Only a cluster at feature level 10 takes it.
+    """
 
     api_key: ClassVar[int] = 10_010
 
     group_id: GroupId
     partitions: tuple[SharePlace, ...]
     include_records: bool = True
+    include_account: Annotated[bool, LAST_UNLESS_DEFAULT] = False
 
 
 @frozen
@@ -121,6 +125,10 @@ class DescribedSharePartition:
 
     `is_full`: no new record is delivered, because `share.partition.max.record.locks` records are unfinished.
     `obstacle` says why dead letters cannot be written. MESSAGE_TOO_LARGE: the preceding partitions filled the response.
+
+    Since the last reset, `given_up` records have failed without a dead letter, and `expired` ones were deleted unfinished.
+    `last_loss_ms` is the time of the latest, since the epoch. `waiting_ms` is the age of the oldest record that is neither
+    finished, held nor due for a dead letter.
     """
 
     topic_id: TopicId
@@ -132,6 +140,10 @@ class DescribedSharePartition:
     unfinished: tuple[UnfinishedRecords, ...] = ()
     is_full: bool = False
     obstacle: str | None = None
+    given_up: Annotated[Size, LAST_UNLESS_DEFAULT] = 0
+    expired: Annotated[Size, LAST_UNLESS_DEFAULT] = 0
+    last_loss_ms: Annotated[Size, LAST_UNLESS_DEFAULT] = 0
+    waiting_ms: Annotated[Size, LAST_UNLESS_DEFAULT] = 0
 
 
 @frozen

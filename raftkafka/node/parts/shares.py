@@ -8,6 +8,7 @@ from raftkafka.broker.groups.coordinator import GroupCoordinator
 from raftkafka.broker.partitions.replicas import ReplicaTable
 from raftkafka.broker.shares.descriptions import ShareDescriptions
 from raftkafka.broker.shares.letters import DeadLetters
+from raftkafka.broker.shares.reminders import Reminders
 from raftkafka.broker.shares.sessions import Sessions
 from raftkafka.broker.shares.shares import Shares
 from raftkafka.broker.shares.state_exchange import StateLink
@@ -31,9 +32,11 @@ def build_shares(
     )
     link = StateLink(node_id=node_id, store=store, groups=groups, peers=raft.peers)
     table = ShareTable(store=store, replicas=replicas, groups=groups, link=link, letters=letters, clock=given.clock)
+    descriptions = ShareDescriptions(node_id=node_id, store=store, peers=raft.peers, table=table)
     return Shares(
         table=table,
         sessions=Sessions(table.surroundings.loop_time),
-        descriptions=ShareDescriptions(node_id=node_id, store=store, peers=raft.peers, table=table),
+        descriptions=descriptions,
         groups=groups,
+        reminders=Reminders(store=store, groups=groups, leaders=descriptions),
     )

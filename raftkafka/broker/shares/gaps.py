@@ -1,0 +1,19 @@
+"""Passes over offsets that have nothing to deliver, and counts those that compaction has emptied. Layer 3."""
+
+from __future__ import annotations
+
+from raftkafka.broker.shares.batches import Batches
+from raftkafka.record.header import iter_headers
+from raftkafka.share.deliveries import Deliveries
+from raftkafka.share.losses import Loss
+
+
+def pass_over(deliveries: Deliveries, offsets: range, batches: Batches) -> None:
+    """`offsets` is a stretch of `batches` without records: a gap, a batch with nothing to deliver, or one after the other.
+
+    Markers and aborted records were never jobs, so they are not counted.
+    """
+    _, header = next(iter_headers(batches.containing([(offsets[-1], offsets[-1])])[0]))
+    end = max(offsets.start, header.base_offset) if header.records_count or header.is_control else offsets.stop
+    deliveries.skip(range(offsets.start, min(end, offsets.stop)), Loss.COMPACTED)
+    deliveries.skip(offsets)
