@@ -20,6 +20,7 @@ from raftkafka.broker import background
 from raftkafka.broker.coordinators.timers import Timers
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.shares.accounted import AccountedDeliveries
+from raftkafka.broker.shares.open_batches import OpenBatches
 from raftkafka.broker.shares.outcomes import Outcomes
 from raftkafka.broker.shares.state_exchange import StateLink
 from raftkafka.broker.task_kinds import TaskKind
@@ -71,6 +72,7 @@ class Surroundings:
     skew_s: float = 0.0
     watch: Callable[[SharePartition, str, Span], None] | None = None
     paces: WeakValueDictionary[GroupId, Pace] = field(default_factory=WeakValueDictionary)
+    open_batches: OpenBatches = field(default_factory=OpenBatches)
 
     @property
     def outcomes(self) -> Counter[str]:
@@ -250,6 +252,7 @@ class SharePartition:
             self.changed()
             return
         self.partition.waiting_fetches.leave(self)
+        self._surroundings.open_batches.drop(self)
         if self._letters is not None:
             self._letters.cancel()
         asleep, self._asleep = self._asleep, {}
