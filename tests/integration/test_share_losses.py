@@ -36,7 +36,9 @@ HOUR_MS = 3_600_000
 
 async def account(worker: Worker, partition: int = 0):
     places = (SharePlace(topic_id=worker.topic_id, partition=partition),)
-    return (await worker.ask(DescribeSharePartitions(group_id="g", partitions=places, include_account=True))).partitions[0]
+    return (
+        await worker.ask(DescribeSharePartitions(group_id="g", partitions=places, include_account=True))
+    ).partitions[0]
 
 
 async def leave(worker: Worker) -> None:
@@ -216,7 +218,7 @@ async def test_markers_and_aborted_records_neither_wait_nor_expire(queue):
     await leave(a)
     async with Producer(queue.cluster.bootstrap, transactional_id="t") as producer:
         await producer.init_transactions()
-        producer.begin_transaction()
+        await producer.begin_transaction()
         await producer.send("jobs", b"never", timestamp_ms=1)
         await producer.abort_transaction()
 
@@ -242,7 +244,7 @@ async def test_a_gap_is_counted_without_a_warning(queue, caplog):
 async def test_the_age_is_that_of_the_first_record_that_is_not_held(queue):
     now_ms = int(time.time() * 1000)
     async with Producer(queue.cluster.bootstrap, linger_ms=10_000) as producer:
-        sent = [producer.send("jobs", b"job", timestamp_ms=now_ms - hours * HOUR_MS) for hours in (9, 6, 3, -5)]
+        sent = [producer.send("jobs", b"job", timestamp_ms=now_ms - int(hours * HOUR_MS)) for hours in (9, 6, 3, -0.5)]
         await producer.flush()
         assert [(await each).offset for each in sent] == [0, 1, 2, 3]
     a = await queue.worker("a", EARLIEST | {"share.retry.backoff.ms": "300000"})
@@ -255,7 +257,11 @@ async def test_the_age_is_that_of_the_first_record_that_is_not_held(queue):
     await a.ack((1, 1, RELEASE))
     assert await hours() == 6, "a record in its back-off waits"
     await delete(queue, 3)
-    assert await hours() == 0, "a timestamp in the future counts from now"
+
+    async def has_aged() -> bool:
+        return 0 < (await account(a)).waiting_ms < HOUR_MS
+
+    await eventually(has_aged, "a timestamp in the future counts from now")
 
 
 async def test_the_progress_of_a_redrive_is_no_queue(queue):

@@ -2,10 +2,17 @@
 
 from __future__ import annotations
 
+from typing import cast
+
 from raftkafka.broker.shares.batches import Batches
 from raftkafka.record.header import iter_headers
 from raftkafka.share.deliveries import Deliveries
 from raftkafka.share.losses import Loss
+
+
+def batch_at(batches: Batches, offset: int) -> memoryview:
+    """The whole batch that contains the offset, or the next one."""
+    return batches.containing([(offset, offset)], lambda batch, _: cast(bytes, batch))[0]
 
 
 def pass_over(deliveries: Deliveries, offsets: range, batches: Batches) -> None:
@@ -13,7 +20,7 @@ def pass_over(deliveries: Deliveries, offsets: range, batches: Batches) -> None:
 
     Markers and aborted records were never jobs, so they are not counted.
     """
-    _, header = next(iter_headers(batches.containing([(offsets[-1], offsets[-1])])[0]))
+    _, header = next(iter_headers(batch_at(batches, offsets[-1])))
     end = max(offsets.start, header.base_offset) if header.records_count or header.is_control else offsets.stop
     deliveries.skip(range(offsets.start, min(end, offsets.stop)), Loss.COMPACTED)
     deliveries.skip(offsets)

@@ -13,7 +13,7 @@ from contextlib import suppress
 from typing import Final
 
 from raftkafka.broker.shares.batches import Batches
-from raftkafka.broker.shares.gaps import pass_over
+from raftkafka.broker.shares.gaps import batch_at, pass_over
 from raftkafka.broker.shares.share_partition import Oldest, SharePartition
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.errors import ApiError, CorruptionError, StorageError
@@ -98,7 +98,7 @@ def _timestamp(share: SharePartition, offsets: range, read: ReadResult, may_skip
     batches = Batches(read.records, offsets.start, aborted)
     for stretch, has_records in batches.stretches:
         if has_records:
-            return _timestamp_in(batches.containing([(stretch.start, stretch.start)])[0], stretch.start)
+            return _timestamp_in(batch_at(batches, stretch.start), stretch.start)
     if may_skip and (deliveries := share.ready()) is not None:
         for stretch, _ in batches.stretches:
             pass_over(deliveries, stretch, batches)

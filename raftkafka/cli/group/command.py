@@ -16,6 +16,7 @@ from raftkafka.cli.terminal import clear_screen
 
 if TYPE_CHECKING:
     from raftkafka.client.admin.group_lag import GroupReport
+    from raftkafka.client.admin.share_accounts import Accounts
     from raftkafka.client.admin.unfinished import Unfinished
     from raftkafka.model.api.groups import ListedGroup
 
@@ -94,6 +95,7 @@ def describe(
     from raftkafka.cli.session import run
     from raftkafka.client.admin import group_lag as group_reports
     from raftkafka.client.admin.group_descriptions import SHARE
+    from raftkafka.client.admin.share_accounts import accounts_of
     from raftkafka.client.admin.unfinished import unfinished_of
     from raftkafka.model.errors import ApiError, ErrorCode
 
@@ -114,7 +116,12 @@ def describe(
                 unfinished = {
                     each.group.group_id: (await unfinished_of(admin, each))[0] for each in reports if what == "records"
                 }
-                _show(reports, unfinished, what, json=json, again=watch is not None)
+                accounts = {
+                    each.group.group_id: await accounts_of(admin, each, unfinished[each.group.group_id])
+                    for each in reports
+                    if what == "records"
+                }
+                _show(reports, unfinished, accounts, what, json=json, again=watch is not None)
                 if watch is None:
                     return
                 await asyncio.sleep(watch)
@@ -128,14 +135,24 @@ def describe(
 
 
 def _show(
-    reports: Sequence[GroupReport], unfinished: Mapping[str, Unfinished], what: str, *, json: bool, again: bool
+    reports: Sequence[GroupReport],
+    unfinished: Mapping[str, Unfinished],
+    accounts: Mapping[str, Accounts],
+    what: str,
+    *,
+    json: bool,
+    again: bool,
 ) -> None:
     import sys
 
     from raftkafka.cli.group import report
+    from raftkafka.cli.group.share_losses import lost, oldest
 
     if json:
-        as_json({"groups": [report.as_document(each, unfinished.get(each.group.group_id)) for each in reports]})
+        named = [(each.group.group_id, each) for each in reports]
+        as_json(
+            {"groups": [report.as_document(each, unfinished.get(name), accounts.get(name)) for name, each in named]}
+        )
     else:
         if again:
             clear_screen()
@@ -151,6 +168,9 @@ def _show(
         for each in groups:
             if not each.members and what != "state" and not again:
                 say(f"group {each.group_id!r} has no active members")
+        for name, found in accounts.items():
+            for text in filter(None, (lost(found, "given_up"), lost(found, "expired"), oldest(found))):
+                say(f"group {name!r}: {text}")
     sys.stdout.flush()
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from typing import Any, Final
 
-from raftkafka.cli.group.report import places, progress_of, record_documents
+from raftkafka.cli.group.report import account_documents, places, progress_of, record_documents
 from raftkafka.cli.group.share_causes import Findings
 from raftkafka.cli.output import printable
 from raftkafka.client.admin.group_descriptions import CLASSIC, GroupDescription, MemberDescription
@@ -98,7 +98,11 @@ def _share_document(shared: Findings) -> dict[str, Any]:
         {"cause": name, "topic": place and place.topic, "partition": place and place.partition, "text": text}
         for name, place, text in shared.causes
     ]
-    return {"causes": causes, "records": record_documents(shared.unfinished)}
+    return {
+        "causes": causes,
+        "records": record_documents(shared.unfinished),
+        "accounts": account_documents(shared.accounts),
+    }
 
 
 def _began(group: GroupDescription) -> GroupEvent | None:

@@ -11,6 +11,7 @@ from typing import Any
 
 from raftkafka.client.admin.group_descriptions import CLASSIC, CONSUMER, SHARE, GroupDescription, MemberDescription
 from raftkafka.client.admin.group_lag import GroupReport
+from raftkafka.client.admin.share_accounts import Accounts
 from raftkafka.client.admin.unfinished import Unfinished, state_of
 from raftkafka.client.types import TopicPartition
 from raftkafka.model.api.groups import ListedGroup
@@ -84,6 +85,10 @@ def record_documents(unfinished: Unfinished) -> list[dict[str, Any]]:
     ]
 
 
+def account_documents(accounts: Accounts) -> list[dict[str, Any]]:
+    return [{**_named(place), **each._asdict()} for place, each in accounts.items()]
+
+
 def offset_rows(reports: Iterable[GroupReport]) -> Rows:
     return [
         (
@@ -139,7 +144,9 @@ def state_table(groups: Sequence[GroupDescription]) -> tuple[Head, Rows]:
     ]
 
 
-def as_document(report: GroupReport, unfinished: Unfinished | None = None) -> dict[str, Any]:
+def as_document(
+    report: GroupReport, unfinished: Unfinished | None = None, accounts: Accounts | None = None
+) -> dict[str, Any]:
     """The form documented in docs/reference/cli-json.md."""
     group = report.group
     return {
@@ -175,6 +182,7 @@ def as_document(report: GroupReport, unfinished: Unfinished | None = None) -> di
             for each in report.partitions
         ],
         **({} if unfinished is None else {"records": record_documents(unfinished)}),
+        **({} if accounts is None else {"accounts": account_documents(accounts)}),
     }
 
 

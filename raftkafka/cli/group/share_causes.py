@@ -1,4 +1,4 @@
-"""Why the records of a share group wait: the part of `rk why group` that only such a group has. Layer 5."""
+"""Why the records of a share group wait or are lost: the part of `rk why group` that only such a group has. Layer 5."""
 
 from __future__ import annotations
 
@@ -6,20 +6,23 @@ import asyncio
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Final, NamedTuple
 
+from raftkafka.cli.group.share_losses import lost, oldest
 from raftkafka.cli.output import say, sentence
 from raftkafka.client.admin.admin import Admin
 from raftkafka.client.admin.configs import ConfigResource
 from raftkafka.client.admin.group_descriptions import GroupDescription
 from raftkafka.client.admin.group_lag import GroupReport, report
 from raftkafka.client.admin.open_transactions import OpenTransaction, open_transactions, why_held
+from raftkafka.client.admin.share_accounts import Accounts, accounts_of
 from raftkafka.client.admin.unfinished import Unfinished, state_of, unfinished_of
-from raftkafka.client.admin.waiting_letters import progress_group
+from raftkafka.client.admin.waiting_letters import TOPIC_CONFIG, progress_group
 from raftkafka.client.types import TopicPartition
 from raftkafka.model.api.configs import ResourceType
 from raftkafka.model.api.offsets import EARLIEST
 from raftkafka.model.api.share_state import DescribedSharePartition, UnfinishedRecords
 from raftkafka.model.errors import ApiError
 from raftkafka.model.escaping import shell_command
+from raftkafka.model.features import SHARE_CHANGES
 
 _RANGES_SHOWN: Final = 5
 
@@ -35,17 +38,19 @@ class Cause(NamedTuple):
 class Findings(NamedTuple):
     causes: list[Cause]
     unfinished: Unfinished
+    accounts: Accounts
 
 
 async def findings_of(admin: Admin, group: GroupDescription, *, patience_s: float) -> Findings:
     """What needs a further right, or a broker that does not respond, is left out with a notice. Raises ApiError."""
     if not group.members and group.group_id.endswith(progress_group("")):
         text = "It only keeps the progress of rk group redrive. Leave it alone, or letters are sent twice or skipped."
-        return Findings([Cause("redrive", None, text)], {})
+        return Findings([Cause("redrive", None, text)], {}, {})
     (found,) = await report(admin, [group])
     causes = list(_of_group(found))
     configs: dict[str, str | None] = {}
     unfinished: Unfinished = {}
+    accounts: Accounts = {}
     try:
         (described,) = (await admin.describe_configs([ConfigResource(ResourceType.GROUP, group.group_id)])).values()
         configs = {each.name: each.value for each in described}
@@ -57,6 +62,11 @@ async def findings_of(admin: Admin, group: GroupDescription, *, patience_s: floa
             names = {each.member_id: f"{each.member_id} (client {each.client_id})" for each in group.members}
             for place, each in unfinished.items():
                 causes += _of_partition(place, each, names, configs)
+            if (await admin.describe_cluster()).feature_level >= SHARE_CHANGES:
+                accounts = await accounts_of(admin, found, unfinished)
+                causes += [*_of_waiting(found, unfinished, accounts), *_of_losses(group.group_id, accounts, configs)]
+            else:
+                say("given-up and expired records are shown only after rk cluster upgrade: see the brokers' logs")
             if configs.get("share.auto.offset.reset") == "latest":
                 causes += await _skipped(admin, found)
             if configs.get("share.isolation.level") == "read_committed":
@@ -65,7 +75,7 @@ async def findings_of(admin: Admin, group: GroupDescription, *, patience_s: floa
         say("further causes are not shown: the brokers that know them do not answer")
     except ApiError as error:
         say(f"further causes are not shown: {sentence(error)}")
-    return Findings(causes, unfinished)
+    return Findings(causes, unfinished, accounts)
 
 
 def _of_group(found: GroupReport) -> Iterator[Cause]:
@@ -113,6 +123,36 @@ def _of_partition(
         count = sum([each.last_offset - each.first_offset + 1 for each in found.unfinished])
         text = f"No new record is delivered, because {count} are unfinished (share.partition.max.record.locks)."
         yield Cause("lock_limit", place, text)
+
+
+def _of_waiting(found: GroupReport, unfinished: Unfinished, accounts: Accounts) -> Iterator[Cause]:
+    """Records that the next fetch would get."""
+    ready = {place: each for place, each in accounts.items() if place in unfinished and _offers(unfinished[place])}
+    if (text := oldest(ready)) is not None:
+        if {name for each in found.group.members for name in each.topics} >= {each.topic for each in ready}:
+            text += (
+                " Any member that fetches can get it. If it keeps waiting, the members are busy or stuck: add workers."
+            )
+        yield Cause("waiting", None, text)
+
+
+def _offers(found: DescribedSharePartition) -> bool:
+    has_new = not found.is_full and found.next_offset < found.end_offset
+    return has_new or any(state_of(each) == "available" for each in found.unfinished)
+
+
+def _of_losses(group_id: str, accounts: Accounts, configs: Mapping[str, str | None]) -> Iterator[Cause]:
+    if (text := lost(accounts, "given_up")) is not None:
+        text += " They were rejected, or reached the delivery limit. The leaders' logs name their offsets."
+        if not configs.get(TOPIC_CONFIG):
+            text += f" To keep such records, set the group's {TOPIC_CONFIG}."
+        yield Cause("given_up", None, text)
+    if (text := lost(accounts, "expired")) is not None:
+        text += (
+            f" Their producers must send them again. Keep the workers of {group_id} running, or raise the topic's "
+            "retention.ms and retention.bytes."
+        )
+        yield Cause("expired", None, text)
 
 
 async def _skipped(admin: Admin, found: GroupReport) -> list[Cause]:
