@@ -9,7 +9,7 @@ from typing import Final
 
 import confluent_kafka
 
-from raftkafka.client import Admin, AlterableConfig, ConfigResource, Producer, ResourceType
+from raftkafka.client import Admin, AlterableConfig, ConfigResource, Producer, ResourceType, TopicPartition
 from tests.clusters import PATIENCE_S, Cluster
 
 QUEUE: Final = "mailer"
@@ -45,6 +45,17 @@ async def work(cluster: Cluster, values: Sequence[bytes] = (b"fail",)) -> None:
     """Send these jobs, and run a worker until it has acknowledged them."""
     await send(cluster, values)
     await asyncio.to_thread(_work, cluster.bootstrap, list(values))
+
+
+async def lose(cluster: Cluster) -> None:
+    """The group gives up one record, and another expires."""
+    await create_queue(cluster)
+    async with Admin(cluster.bootstrap) as admin:
+        unset = AlterableConfig(name="errors.deadletterqueue.topic.name", value="")
+        await admin.alter_configs({ConfigResource(ResourceType.GROUP, QUEUE): [unset]})
+        await work(cluster)
+        await send(cluster, [b"expires"])
+        await admin.delete_records({TopicPartition(JOBS, 0): -1})
 
 
 def _work(bootstrap: str, left: list[bytes]) -> None:

@@ -32,7 +32,7 @@ from raftkafka.offline.restoring import follow
 from tests.alerts.cluster import WITH_SMALL_DISK, BreakableCluster
 from tests.alerts.links import LinkFaults
 from tests.clusters import Cluster
-from tests.failing_jobs import create_letters, create_queue, work
+from tests.failing_jobs import create_letters, create_queue, lose, work
 from tests.open_transactions import leave_hanging
 from tests.prometheus_server import RULES, Prometheus, why_no_prometheus
 from tests.skips import is_refused
@@ -158,6 +158,14 @@ class Trial:
                     alerts=("RaftKafkaDeadLetters",),
                     text="a worker rejects a record",
                     strike=lambda: self._fail_job(has_topic=True),
+                    mend=lambda: asyncio.sleep(0),
+                )
+            ],
+            [
+                Cause(
+                    alerts=("RaftKafkaRecordsLost",),
+                    text="a worker rejects a record without a dead-letter topic, and another record is deleted",
+                    strike=lambda: lose(self.cluster),
                     mend=lambda: asyncio.sleep(0),
                 )
             ],

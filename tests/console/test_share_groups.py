@@ -26,6 +26,7 @@ async def test_records_and_letters_are_shown_and_a_confirmation_sends_the_letter
             await visitor.screenshot("share-group")
 
             await admin.delete_records({JOBS: 5})
+            await visitor.page.get_by_text("Records deleted before the group had finished them: 1.").wait_for()
             await visitor.button("Redrive").click()
             await visitor.page.get_by_text("Records to send: 1 (jobs-0)").wait_for()
             await visitor.screenshot("redrive")

@@ -169,13 +169,22 @@ async def test_a_group_without_members_is_watched_and_costs_no_writes(queue, cap
 
 async def test_the_state_of_a_deleted_group_leaves_memory_although_records_wait(queue):
     a = await queue.worker("a", EARLIEST)
-    await a.fetch()
-    await leave(a)
-    await queue.put(numbered(1))
+    await a.beat(member_epoch=-1)
+    async with Admin(queue.cluster.bootstrap) as admin:
+        await admin.create_partitions([NewPartitions(name="jobs", count=4)])
+    for partition in (1, 2, 3):
+        await queue.put(numbered(1), partition=partition)
+    await tidy(queue)
+    assert len(list(queue.parts.shares.table)) == 3
     await a.ask(DeleteGroups(groups_names=("g",)))
-    await tidy(queue)
-    await tidy(queue)
-    assert (list(queue.parts.shares.table), ages_s(queue)) == ([], {})
+    await queue.parts.shares.tidy()
+
+    async def has_no_age() -> bool:
+        return not ages_s(queue)
+
+    await eventually(has_no_age, "one round has found all three states void")
+    await queue.parts.shares.tidy()
+    assert not list(queue.parts.shares.table)
 
 
 async def test_what_was_deleted_before_the_start_or_a_reset_has_not_expired(queue, caplog):

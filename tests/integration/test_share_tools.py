@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import json
 import re
+import time
 
 import pytest
 
 from raftkafka.client import Admin, Producer
 from raftkafka.testing import Cluster
 from tests.clusters import eventually
+from tests.integration.share_members import REJECT
 from tests.integration.test_scripts_cluster import run
 from tests.share_queue import CONFIGS, JOBS, LETTERS, TAKES_LETTERS, busy_queue, configure, worker
 
@@ -81,6 +83,26 @@ async def test_rk_why_names_each_cause(cluster):
     assert "lock_limit" in [each["cause"] for each in full["causes"]]
     assert [each["cause"] for each in late["causes"]] == ["no_members", "latest", "transaction"]
     assert "skipped or finished: 206." in late["causes"][1]["text"]
+
+
+async def test_rk_counts_lost_records_and_names_the_oldest_waiting_one(cluster):
+    async with busy_queue(cluster.bootstrap) as ann, Admin(cluster.bootstrap) as admin:
+        await configure(admin, {"errors.deadletterqueue.topic.name": ""})
+        assert not await ann.ack((1, 2, REJECT))
+        await admin.delete_records({JOBS: 6})
+        why = await run("rk why group g S", cluster)  # the partition has no lag
+        assert re.search(r"given up without a dead letter: 2 \(2 in jobs-0\). The last loss there was at \d", why), why
+        assert "set the group's errors.deadletterqueue.topic.name" in why
+        assert re.search(r"expired, .*: 1 \(1 in jobs-0\).* raise the topic's retention.ms", why), why
+
+        async with Producer(cluster.bootstrap) as producer:
+            await producer.send("jobs", b"old", timestamp_ms=int((time.time() - 3.5 * 3600) * 1000))
+        found = json.loads(await run("rk why group g S --json", cluster))
+        assert [each["cause"] for each in found["causes"]] == ["waiting", "given_up", "expired"]
+        assert "is 3 hours old. Any member that fetches can get it." in found["causes"][0]["text"]
+        (described,) = json.loads(await run("rk group describe g S --records --json", cluster))["groups"]
+        for (account,) in (found["accounts"], described["accounts"]):
+            assert (account["given_up"], account["expired"], account["waiting_ms"] // 3_600_000) == (2, 1, 3)
 
 
 async def test_the_script_refuses_what_it_must_not_do(cluster):

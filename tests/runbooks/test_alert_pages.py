@@ -13,7 +13,7 @@ from raftkafka.cli.certs import issue_into
 from raftkafka.client import Admin, Consumer, TopicPartition
 from tests.cluster_fixtures import cluster, new_cluster, pytest_runtest_makereport
 from tests.clusters import Cluster
-from tests.failing_jobs import LETTERS, QUEUE, create_letters, create_queue, work
+from tests.failing_jobs import LETTERS, QUEUE, create_letters, create_queue, lose, work
 from tests.linked import LINK, caught_up, link_to, stop_topic, throttle, write
 from tests.open_transactions import HOUR_MS, leave_hanging
 from tests.prometheus_server import RULES
@@ -83,7 +83,12 @@ async def test_every_command_works(cluster: Cluster, tmp_path: Path, pages: list
             await admin.delete_topics([LETTERS])
         await work(cluster, [b"fail", b"good"])
 
-    faults = {"hanging": hanging, "dead-letter": dead_letter, "blocked-letter": blocked_letter}
+    faults = {
+        "hanging": hanging,
+        "dead-letter": dead_letter,
+        "blocked-letter": blocked_letter,
+        "lost-records": lambda: lose(cluster),
+    }
     queue = {"QUEUE": QUEUE, "LETTERS": LETTERS}
     for name in pages:
         runner = Runner(cluster, tmp_path / name, lambda node_id: {**names(cluster, node_id), **queue}, steps=faults)

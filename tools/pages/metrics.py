@@ -18,7 +18,9 @@ the names of topics, groups and links, no label contains client input, such as a
 
 Only the controller exports the series of [links](../operations/links.md). A promoted link keeps only its state and its counts of topics.
 
-A node counts the records and dead letters of at most 250 share groups separately, and those of the others under `group=""`.
+A node counts the records and dead letters of at most 250 share groups separately, and those of the others under `group=""`. It exports the age of
+the 250 groups whose records have waited longest, and reads their timestamps every ten seconds. A group without members is included. A loss is counted once it is
+stored, so a leader that fails at that moment may miss it. `rk why group` has the stored counts.
 These counters stay for an hour after the group last used the node.
 
 <!-- Generated: python -m tools.pages.metrics > docs/reference/metrics.md -->

@@ -38,7 +38,7 @@ _BACKLOG: Final = Row(
         stat(
             "Share-partitions in memory",
             'sum(raftkafka_share_partitions_loaded{cluster="$cluster"})',
-            "One for each group and partition in use. A broker drops one that has been idle for a minute.",
+            "One for each group and partition that is in use or has unfinished records.",
             "consumer-lag-growing",
             width=6,
         ),
@@ -56,6 +56,15 @@ _BACKLOG: Final = Row(
             queries={"{{group}} {{topic}}": f"raftkafka:share_group_topic_lag:records{{{_CHOSEN}}}"},
             description="If it keeps growing, add workers. A share group can use more workers than partitions.",
             runbook="consumer-lag-growing",
+            no_data=_NO_GROUPS,
+        ),
+        Panel(
+            title="Age of the oldest waiting record",
+            unit="s",
+            queries={"{{group}}": f"max by (group) (raftkafka_share_group_oldest_waiting_seconds{{{_GROUP}}})"},
+            description="By the record's timestamp. A record in its back-off waits, and one that a worker holds does "
+            "not. If the age reaches the topic's retention, records expire.",
+            runbook="records-lost",
             no_data=_NO_GROUPS,
         ),
         Panel(
@@ -93,8 +102,20 @@ _OUTCOMES: Final = Row(
                 "{{outcome}}": f"sum by (outcome) (rate(raftkafka_share_group_records_total{{{_GROUP}}}[$__rate_interval]))"
             },
             description="timed_out means that a worker held a record for longer than its lock, and abandoned that it "
-            "left. Without a dead-letter topic, rejected and exhausted records leave no trace.",
+            "left. Without a dead-letter topic, rejected and exhausted records are given up.",
             runbook="dead-letters",
+            no_data=_NO_GROUPS,
+        ),
+        Panel(
+            title="Lost records, as each node has counted them",
+            unit="short",
+            queries={
+                "{{group}} {{outcome}}": "sum by (group, outcome) "
+                f'(raftkafka_share_group_lost_records_total{{{_GROUP}, outcome!="compacted"}})'
+            },
+            description="Each step up is a loss: given_up records have failed without a dead-letter topic, and expired "
+            "ones were deleted unfinished. A restart of a node is a step down.",
+            runbook="records-lost",
             no_data=_NO_GROUPS,
         ),
         Panel(
@@ -124,7 +145,7 @@ _OUTCOMES: Final = Row(
 DASHBOARD: Final = Dashboard(
     uid="raftkafka-share-groups",
     title="raftkafka / Share groups",
-    description="The backlog, retries and dead letters of share groups.",
+    description="The backlog, retries, dead letters and losses of share groups.",
     variables=(
         CLUSTER,
         Variable(name="group", label="group", metric="raftkafka_share_group_start_offset", several=True),

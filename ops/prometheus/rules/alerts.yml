@@ -158,6 +158,26 @@ groups:
           description: "{{ $value }} failed records of share group {{ $labels.group }} wait for their dead letters. A partition stops delivering when too many wait."
           runbook_url: ops/runbooks/dead-letters-blocked.md
 
+      # The first part is that of RaftKafkaDeadLetters. The second covers a node that returns from a long outage, during
+      # which records have outlived their retention: all its series are equally young.
+      - alert: RaftKafkaRecordsLost
+        expr: |
+          sum by (cluster, group, outcome) (
+            raftkafka_share_group_lost_records_total{outcome!="compacted"} > 0
+              and count_over_time(raftkafka_share_group_lost_records_total[10m])
+                < on (cluster, instance) group_left () count_over_time(raftkafka_share_sessions[10m])
+            or raftkafka_share_group_lost_records_total{outcome!="compacted"} > 0
+              and on (cluster, instance) max_over_time(up[5m] offset 5m) == 0
+            or increase(raftkafka_share_group_lost_records_total{outcome!="compacted"}[10m])
+          ) > 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "share group {{ $labels.group }} has lost records: {{ $labels.outcome }}"
+          description: "About {{ $value | printf \"%.0f\" }} records have left share group {{ $labels.group }} as {{ $labels.outcome }} within ten minutes. No worker has accepted them, and they have no dead letters."
+          runbook_url: ops/runbooks/records-lost.md
+
       # A busy topic always lags a little, so its lag is compared with what the link copies in a minute. A backlog that
       # will be gone within a day does not count.
       - alert: RaftKafkaLinkLagging

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Iterator
+from functools import partial
 from typing import Final
 
 from raftkafka.broker.coordinators.timers import Timers
@@ -23,7 +24,7 @@ from raftkafka.broker.turns import in_slices
 from raftkafka.metadata.changes import Changes
 from raftkafka.metadata.image import Image
 from raftkafka.model.errors import ApiError, ErrorCode
-from raftkafka.model.ids import NO_EPOCH, GroupId, TopicIdPartition
+from raftkafka.model.ids import NO_EPOCH, GroupId, TopicId, TopicIdPartition
 from raftkafka.model.slices import sliced
 from raftkafka.ports.clock import Clock
 
@@ -46,6 +47,7 @@ class ShareTable:
         self._store = store
         self._replicas = replicas
         self._by_name: dict[str, SharePartition] = {}
+        self._rounds = 0
         self._configs = store.image.group_configs
         self.surroundings = Surroundings(
             link=link,
@@ -110,13 +112,20 @@ class ShareTable:
         self._check_claims()
 
     def _check_claims(self) -> None:
-        """No member tells an unused share-partition that its group is deleted. They take turns, and nothing is written."""
-        unused = [each for each in sliced(self) if not each.sessions and each.has_backlog]
-        resting = [each for each in sliced(unused) if each.stored.is_at_rest]
-        for share in sliced(resting[: max(0, CHECKS_MAX - (len(unused) - len(resting)))]):
-            if self._by_name.get(share.name) is share:
-                self._by_name[share.name] = self._by_name.pop(share.name)
-                share.stored.sync()
+        """No member tells an unused share-partition that its group, or the group's offsets of its topic, are deleted. So
+        one partition of each such topic checks its claim, which writes nothing. Topics and partitions take turns.
+        """
+        by_topic: dict[tuple[GroupId, TopicId], list[SharePartition]] = {}
+        room, self._rounds = CHECKS_MAX, self._rounds + 1
+        for share in sliced(self):
+            if not share.sessions and share.has_backlog:
+                by_topic.setdefault((share.group_id, share.partition.topic_partition.topic_id), []).append(share)
+                room -= not share.stored.is_at_rest
+        topics = list(by_topic.values())
+        for at in sliced(range(min(room, len(topics)))):
+            shares = topics[(self._rounds * CHECKS_MAX + at) % len(topics)]
+            if (stored := shares[self._rounds % len(shares)].stored).is_at_rest:
+                stored.sync(partial(_after_check, shares))
 
     def stop(self) -> None:
         self.surroundings.timers.stop()
@@ -138,3 +147,14 @@ class ShareTable:
     def _offer_all(self) -> None:
         for share in sliced(self):
             share.offer()
+
+
+def _after_check(shares: list[SharePartition], code: ErrorCode) -> None:
+    """If one claim is void, the others are likely to be."""
+
+    def check_all() -> None:
+        for share in sliced(shares):
+            share.stored.sync()
+
+    if code is not ErrorCode.NONE and any(each.stored.error is ErrorCode.NONE for each in shares):
+        in_slices(check_all)

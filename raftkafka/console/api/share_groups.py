@@ -8,6 +8,7 @@ from typing import Annotated, Final
 from raftkafka.broker.turns import in_slices
 from raftkafka.client.admin.dead_letters import DeadLetter
 from raftkafka.client.admin.group_descriptions import SHARE
+from raftkafka.client.admin.share_accounts import Accounts, accounts_of
 from raftkafka.client.admin.unfinished import Unfinished, state_of, unfinished_of
 from raftkafka.client.admin.waiting_letters import TOPIC_CONFIG
 from raftkafka.console.api.contents import Binary, Text, content
@@ -49,10 +50,21 @@ class BlockedPartition:
 
 
 @frozen
+class PartitionAccount:
+    topic: str
+    partition: int
+    given_up: Annotated[int, Says("records that have failed without a dead letter")]
+    expired: Annotated[int, Says("records that were deleted before the group had finished them")]
+    last_loss_ms: int | None
+    waiting_ms: Annotated[int | None, Says("the age of the oldest record that waits for a member or a retry")]
+
+
+@frozen
 class UnfinishedRanges:
     records: tuple[RecordRange, ...]
     blocked: tuple[BlockedPartition, ...]
     truncated: bool
+    accounts: Annotated[tuple[PartitionAccount, ...], Says("of the partitions with lost or waiting records")]
 
 
 @frozen
@@ -118,8 +130,8 @@ async def get_records(call: Call[NoQuery, None]) -> UnfinishedRanges:
     admin = await context.admin()
     for report in await reports_of(context.broker, admin, [name]):
         found, is_all = await unfinished_of(admin, report, rows_max=RANGES_MAX)
-        return await in_slices(_ranges, found, is_all)
-    return UnfinishedRanges(records=(), blocked=(), truncated=False)
+        return await in_slices(_ranges, found, is_all, await accounts_of(admin, report, found))
+    return UnfinishedRanges(records=(), blocked=(), truncated=False, accounts=())
 
 
 async def get_dead_letters(call: Call[NoQuery, None]) -> Letters:
@@ -175,7 +187,7 @@ async def _letters_topic(context: Context, name: str) -> str | None:
     return topic
 
 
-def _ranges(found: Unfinished, is_all: bool) -> UnfinishedRanges:
+def _ranges(found: Unfinished, is_all: bool, accounts: Accounts) -> UnfinishedRanges:
     rows = [(place, each) for place, partition in found.items() for each in partition.unfinished]
     records = [
         RecordRange(
@@ -196,7 +208,15 @@ def _ranges(found: Unfinished, is_all: bool) -> UnfinishedRanges:
         if each.is_full or each.obstacle is not None
     ]
     return UnfinishedRanges(
-        records=tuple(records), blocked=tuple(blocked), truncated=not is_all or len(rows) > RANGES_MAX
+        records=tuple(records),
+        blocked=tuple(blocked),
+        truncated=not is_all or len(rows) > RANGES_MAX,
+        accounts=tuple(
+            [
+                PartitionAccount(topic=place.topic, partition=place.partition, **each._asdict())
+                for place, each in sliced_rows(list(accounts.items()))
+            ]
+        ),
     )
 
 

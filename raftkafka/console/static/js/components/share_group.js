@@ -29,14 +29,25 @@ export async function unfinishedRecords(base, signal) {
   const line = await fresh(signal, async () => {
     const found = await get(`${base}/records`, {}, signal);
     table.setRows(found.records);
-    put(note, found.truncated ? t("share.first", { count: found.records.length }) : null);
-    const lines = found.blocked.flatMap(({ topic, partition, is_full, obstacle }) => [
+    const waited = Math.floor(found.accounts.reduce((most, each) => Math.max(most, each.waiting_ms ?? 0), 0) / 1000);
+    put(note, [
+      found.truncated ? t("share.first", { count: found.records.length }) : null,
+      waited ? t("share.oldest", { seconds: number(waited) }) : null,
+    ].filter(Boolean).join(", "));
+    const lines = [lost(found.accounts, "given_up"), lost(found.accounts, "expired"), ...found.blocked.flatMap(({ topic, partition, is_full, obstacle }) => [
       is_full ? t("share.full", { partition: place(topic, partition) }) : null,
       obstacle === null ? null : t("share.obstacle", { partition: place(topic, partition), why: obstacle }),
-    ]).filter(Boolean);
+    ])].filter(Boolean);
     put(blocked, lines.length ? h("div.stack", PADDED, lines.slice(0, 5).map(problem)) : null);
   });
   return card(t("share.records"), h("div", {}, line, blocked, table.element), { inside: false, note });
+}
+
+function lost(accounts, outcome) {
+  const hit = accounts.filter((each) => each[outcome]);
+  if (!hit.length) return null;
+  const last = hit.reduce((latest, each) => Math.max(latest, each.last_loss_ms), 0);
+  return t(`share.lost.${outcome}`, { records: number(hit.reduce((sum, each) => sum + each[outcome], 0)), time: time(last) });
 }
 
 export async function deadLetters(id, base, signal) {
