@@ -99,10 +99,11 @@ async def test_records_that_fail_without_a_dead_letter_topic_are_given_up(queue,
     a = await queue.worker("a", EARLIEST | {"share.delivery.count.limit": "2"})
     await a.fetch()
     assert await a.fetch((0, 3, REJECT, ACCEPT, RELEASE, RELEASE)) == [(2, 3, 2)]
-    assert warnings(caplog) == [
+    (line,) = warnings(caplog)
+    assert line == (
         "share group g has given up 1 record (offset 0 of jobs-0): a member rejected them, and the group has no "
         "dead-letter topic"
-    ]
+    )
     assert not await a.ack((2, 3, RELEASE))
     assert "2 records (offsets 2 to 3 of jobs-0): they reached share.delivery.count.limit" in warnings(caplog)[1]
     found = await account(a)
@@ -157,10 +158,11 @@ async def test_a_group_without_members_is_watched_and_costs_no_writes(queue, cap
     await delete(queue, 3)
     await tidy(queue)
     assert (lost(queue), ages_s(queue)) == ({"expired": 3}, {"g": 0})
-    assert warnings(caplog) == [
+    (line,) = warnings(caplog)
+    assert line == (
         "share group g has lost 3 expired records (offsets 0 to 2 of jobs-0): retention or DeleteRecords deleted them "
         "before the group had finished them"
-    ]
+    )
 
     tool = await restart(queue, tool)
     await tidy(queue)

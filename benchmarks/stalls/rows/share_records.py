@@ -11,7 +11,7 @@ from typing import Any, Final, NamedTuple
 from benchmarks.stalls.contents import adopt_topics, batch, create_topics, delete_topics, once_loaded, produce
 from benchmarks.stalls.links import demand
 from benchmarks.stalls.row import in_protocols, job
-from benchmarks.stalls.rows.records import values
+from benchmarks.stalls.rows.records import delete_records, values
 from benchmarks.stalls.scene import LOGIN, PATIENCE_MS, Scene, until
 from benchmarks.stalls.workers import BEYOND_LOCKS_S, UPKEEP, Held, Worker, acknowledgements, acquired, share_group
 from raftkafka.model.api.share_fetch import RECORD_LIMIT, ShareAcknowledge, ShareFetch, SharePartitionRow
@@ -191,15 +191,21 @@ async def _letters(scene: Scene, queue_of: Any = _all_partitions, types: bytes =
 
 
 async def _upkeep(scene: Scene) -> None:
-    """It looks through the stored states of all partitions, and drops them from the leader's memory."""
+    """It reads the age of a waiting record in every partition, counts the records as expired, and drops the states."""
     async with _all_partitions(scene) as queue:
         async with _holding(scene, queue):
             pass
         await scene.rest()
-        await scene.node.order("shift_shares", BEYOND_LOCKS_S)
-        async with scene.measured():
+
+        async def is_dropped() -> bool:
+            await scene.node.order("shift_shares", BEYOND_LOCKS_S)
             await scene.node.order("duty", UPKEEP)
-        demand(not await scene.node.order("share_partitions"), "idle share-partitions stay in memory")
+            return not await scene.node.order("share_partitions")
+
+        async with scene.measured():
+            demand(not await is_dropped(), "share-partitions with waiting records have left memory")
+            await scene.operator.ask(delete_records(scene))
+            await until(is_dropped)
 
 
 async def _restart(scene: Scene) -> None:
@@ -237,6 +243,6 @@ ROWS = [
     job("locks end in many ranges", partial(_locks_end, queue_of=_deep), _STATES),
     job("dead letters", _letters),
     job("dead letters of many ranges", partial(_letters, queue_of=_deep, types=REJECT + ACCEPT), "dead letters"),
-    job(UPKEEP, _upkeep),
+    job(UPKEEP, _upkeep, spends=("records",)),
     job("start with large share groups", _restart),
 ]
