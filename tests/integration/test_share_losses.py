@@ -10,10 +10,12 @@ import pytest
 from raftkafka.broker.shares import table
 from raftkafka.broker.shares.statistics import share_statistics
 from raftkafka.client import Admin, NewPartitions, Producer, TopicPartition
+from raftkafka.client.admin import share_groups
 from raftkafka.model.api.groups import DeleteGroups
 from raftkafka.model.api.share_fetch import CLOSE_EPOCH, RECORD_LIMIT
 from raftkafka.model.api.share_state import DescribeSharePartitions, SharePlace
 from raftkafka.model.errors import ErrorCode
+from raftkafka.testing import Cluster
 from tests.clusters import eventually
 from tests.integration.share_members import ACCEPT, GAP, REJECT, RELEASE, Worker
 from tests.integration.test_share_groups import (  # noqa: F401 - `queue` is a fixture
@@ -285,3 +287,40 @@ async def test_the_progress_of_a_redrive_is_no_queue(queue):
     await delete(queue, 1, topic="dlq.jobs")
     await tidy(queue)
     assert (lost(queue), ages_s(queue)) == ({}, {"g.redrive": 0})
+
+
+async def test_a_new_leader_notices_the_losses_of_a_group_that_another_node_coordinates():
+    async with Cluster(nodes=3, topics={"jobs": 3}) as cluster, Admin(cluster.bootstrap) as admin:
+        places = [TopicPartition("jobs", each) for each in range(3)]
+        async with Producer(cluster.bootstrap) as producer:
+            for place in places * 2:
+                await producer.send_and_wait("jobs", b"job", partition=place.partition)
+        await admin.alter_share_group_offsets("g", dict.fromkeys(places, 0))
+        await admin.delete_records(dict.fromkeys(places, 1))
+
+        async def have_expired(count: int) -> bool:
+            nodes = [each.node.parts.shares for each in cluster._of_nodes._running.values()]
+            for each in nodes:
+                await each.tidy()
+            return sum(each.table.surroundings.outcomes["expired"] for each in nodes) == count
+
+        await eventually(lambda: have_expired(3), "each leader has counted one record")
+        (coordinator,) = [each.coordinator for each in await admin.describe_share_groups(["g"])]
+        victim = coordinator % 3 + 1
+        forgotten = cluster._of_nodes._running[victim].node.parts.shares.table.surroundings.outcomes["expired"]
+        await cluster.kill(victim)
+        await cluster.restart(victim)
+        await admin.delete_records(dict.fromkeys(places, 2))
+        await eventually(lambda: have_expired(6 - forgotten), "the leaders have counted the second records")
+        assert [each.expired for each in (await admin.describe_share_partitions("g")).values()] == [2, 2, 2]
+
+
+async def test_a_client_asks_for_no_account_while_a_node_may_not_know_the_field(queue, monkeypatch):
+    await queue.put(numbered(1))
+    a = await queue.worker("a", EARLIEST)
+    await a.fetch()
+    await a.ack((0, 0, REJECT))
+    async with Admin(queue.cluster.bootstrap) as admin:
+        assert [each.given_up for each in (await admin.describe_share_partitions("g")).values()] == [1]
+        monkeypatch.setattr(share_groups, "SHARE_CHANGES", (await admin.describe_cluster()).feature_level + 1)
+        assert [each.given_up for each in (await admin.describe_share_partitions("g")).values()] == [0]

@@ -99,7 +99,7 @@ async def test_rk_counts_lost_records_and_names_the_oldest_waiting_one(cluster):
             await producer.send("jobs", b"old", timestamp_ms=int((time.time() - 3.5 * 3600) * 1000))
         found = json.loads(await run("rk why group g S --json", cluster))
         assert [each["cause"] for each in found["causes"]] == ["waiting", "given_up", "expired"]
-        assert "is 3 hours old. Any member that fetches can get it." in found["causes"][0]["text"]
+        assert "is 3 hours old. Records are ready for any free member." in found["causes"][0]["text"]
         (described,) = json.loads(await run("rk group describe g S --records --json", cluster))["groups"]
         for (account,) in (found["accounts"], described["accounts"]):
             assert (account["given_up"], account["expired"], account["waiting_ms"] // 3_600_000) == (2, 1, 3)

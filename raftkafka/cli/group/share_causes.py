@@ -130,9 +130,7 @@ def _of_waiting(found: GroupReport, unfinished: Unfinished, accounts: Accounts) 
     ready = {place: each for place, each in accounts.items() if place in unfinished and _offers(unfinished[place])}
     if (text := oldest(ready)) is not None:
         if {name for each in found.group.members for name in each.topics} >= {each.topic for each in ready}:
-            text += (
-                " Any member that fetches can get it. If it keeps waiting, the members are busy or stuck: add workers."
-            )
+            text += " Records are ready for any free member. If they keep waiting, the members are busy or stuck."
         yield Cause("waiting", None, text)
 
 
