@@ -1,12 +1,14 @@
 """The share-partitions that this broker has in memory.
 
-Layer 3. One is loaded when a member or an operator first asks for it, and is dropped when it has been idle for a while.
+Layer 3. One is loaded when a member, an operator or the coordinator first asks for it. It is dropped when it has been idle
+for a while, and has no unfinished records that could expire.
 """
 
 from __future__ import annotations
 
 import asyncio
 from collections.abc import Iterator
+from functools import partial
 from typing import Final
 
 from raftkafka.broker.coordinators.timers import Timers
@@ -14,7 +16,7 @@ from raftkafka.broker.groups.coordinator import GroupCoordinator
 from raftkafka.broker.membership.metadata_store import MetadataStore
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.partitions.replicas import ReplicaTable
-from raftkafka.broker.shares.letters import DeadLetters
+from raftkafka.broker.shares.letters import DeadLetters, keeps_redrive_progress
 from raftkafka.broker.shares.outcomes import Outcomes
 from raftkafka.broker.shares.share_partition import SharePartition, Surroundings, name_of
 from raftkafka.broker.shares.state_exchange import StateLink
@@ -22,11 +24,13 @@ from raftkafka.broker.turns import in_slices
 from raftkafka.metadata.changes import Changes
 from raftkafka.metadata.image import Image
 from raftkafka.model.errors import ApiError, ErrorCode
-from raftkafka.model.ids import NO_EPOCH, GroupId, TopicIdPartition
+from raftkafka.model.ids import NO_EPOCH, GroupId, TopicId, TopicIdPartition
 from raftkafka.model.slices import sliced
 from raftkafka.ports.clock import Clock
 
 IDLE_S: Final = 60.0
+CHECKS_MAX: Final = 400
+"""Claims of unused share-partitions that are checked at once. A check is repeated while its coordinator is away."""
 
 
 class ShareTable:
@@ -43,6 +47,7 @@ class ShareTable:
         self._store = store
         self._replicas = replicas
         self._by_name: dict[str, SharePartition] = {}
+        self._rounds = 0
         self._configs = store.image.group_configs
         self.surroundings = Surroundings(
             link=link,
@@ -78,7 +83,8 @@ class ShareTable:
         partition = self.led(key)
         share = self.find(group_id, partition)
         if share is None:
-            share = SharePartition(group_id, partition, self.surroundings)
+            is_queue = not keeps_redrive_progress(self._store.image, group_id, key.topic_id)
+            share = SharePartition(group_id, partition, self.surroundings, is_queue=is_queue)
             self._by_name[share.name] = share
         share.used_at_s = self.surroundings.now_s()
         return share
@@ -92,16 +98,39 @@ class ShareTable:
     def tidy(self) -> None:
         """May pause."""
         for share in sliced(self):
-            share.offer()  # retention gives no notice when it makes room in a full share-partition
-            if share.is_idle and share.used_at_s + IDLE_S < self.surroundings.now_s():
+            # Retention gives no notice when it deletes waiting records, or makes room in a full share-partition.
+            share.ready()
+            share.offer()
+            if share.has_backlog or share.sessions:
+                share.used_at_s = self.surroundings.now_s()
+            elif share.is_idle and share.used_at_s + IDLE_S < self.surroundings.now_s():
                 share.stored.close(ErrorCode.NOT_LEADER_OR_FOLLOWER)
             if not share.stored.is_open() and self._by_name.get(share.name) is share:
                 del self._by_name[share.name]
         self.surroundings.counts.tidy({share.group_id for share in self._by_name.values()}, self.surroundings.now_s())
+        self.surroundings.counts.log.flush()
+        self._check_claims()
+
+    def _check_claims(self) -> None:
+        """No member tells an unused share-partition that its group, or the group's offsets of its topic, are deleted. So
+        one partition of each such topic checks its claim, which writes nothing. Topics and partitions take turns.
+        """
+        by_topic: dict[tuple[GroupId, TopicId], list[SharePartition]] = {}
+        room, self._rounds = CHECKS_MAX, self._rounds + 1
+        for share in sliced(self):
+            if not share.sessions and share.has_backlog:
+                by_topic.setdefault((share.group_id, share.partition.topic_partition.topic_id), []).append(share)
+                room -= not share.stored.is_at_rest
+        topics = list(by_topic.values())
+        for at in sliced(range(min(room, len(topics)))):
+            shares = topics[(self._rounds * CHECKS_MAX + at) % len(topics)]
+            if (stored := shares[self._rounds % len(shares)].stored).is_at_rest:
+                stored.sync(partial(_after_check, shares))
 
     def stop(self) -> None:
         self.surroundings.timers.stop()
         self.surroundings.link.stop()
+        self.surroundings.counts.log.flush()
         for share in self:
             share.stored.close(ErrorCode.NOT_LEADER_OR_FOLLOWER)
 
@@ -118,3 +147,14 @@ class ShareTable:
     def _offer_all(self) -> None:
         for share in sliced(self):
             share.offer()
+
+
+def _after_check(shares: list[SharePartition], code: ErrorCode) -> None:
+    """If one claim is void, the others are likely to be."""
+
+    def check_all() -> None:
+        for share in sliced(shares):
+            share.stored.sync()
+
+    if code is not ErrorCode.NONE and any(each.stored.error is ErrorCode.NONE for each in shares):
+        in_slices(check_all)
