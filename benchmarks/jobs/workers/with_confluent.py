@@ -1,4 +1,4 @@
-"""A worker with confluent-kafka. The client cannot limit a fetch to a part of a batch."""
+"""A worker with confluent-kafka."""
 
 from __future__ import annotations
 
