@@ -1,7 +1,8 @@
 """Sends a share group's dead letters back to the partitions of their records. Layer 3.
 
 Invariant: the stored progress passes a letter only after its record is acknowledged, or the letter is reported as
-skipped. A run that is killed therefore repeats at most one page of letters, and loses none.
+skipped. A run that is killed therefore repeats at most one page of letters, and loses none. A page is sent only in
+the run's turn (`redrive_turns.py`), and without the letters that another run has passed.
 """
 
 from __future__ import annotations
@@ -9,22 +10,22 @@ from __future__ import annotations
 import asyncio
 import logging
 from collections import Counter
-from collections.abc import Callable, Mapping
+from collections.abc import Awaitable, Callable, Mapping
 from contextlib import suppress
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from raftkafka.client.admin.dead_letters import DeadLetter, LogReader, plain_headers
-from raftkafka.client.admin.waiting_letters import Page, WaitingLetters, progress_group
-from raftkafka.client.producer.producer import Producer
-from raftkafka.client.types import Headers, RecordMetadata, TopicPartition
-from raftkafka.model.api.cluster import TopicMetadata
-from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode, RaftKafkaError
+from raftkafka.client.types import RecordMetadata, TopicPartition
+from raftkafka.model.errors import ApiError, ErrorCode, RaftKafkaError
 from raftkafka.model.frozen import frozen
 from raftkafka.record.build import estimated_size
-from raftkafka.record.iterate import Record
 
 if TYPE_CHECKING:
-    from raftkafka.client.admin.redrive_calls import RedriveCalls
+    from raftkafka.client.admin.dead_letters import DeadLetter
+    from raftkafka.client.admin.redrive_compaction import Compaction
+    from raftkafka.client.admin.redrive_records import FailedRecords, Outgoing
+    from raftkafka.client.admin.redrive_turns import Turns
+    from raftkafka.client.admin.waiting_letters import Page, WaitingLetters
+    from raftkafka.client.producer.producer import Producer
 
 _log = logging.getLogger("raftkafka.client")
 
@@ -63,6 +64,9 @@ class Redriven:
 
     `repeated` letters named a record that the run had already sent. `ends` are the offsets in `topic`, by partition,
     at which the run stops. `is_complete` is false if its limit stopped it earlier.
+
+    `outdated` of the skipped letters would have set a key of a compacted topic back. The topics in `unchecked` got
+    records with keys, although the caller may not see whether they are compacted.
     """
 
     topic: str
@@ -72,54 +76,53 @@ class Redriven:
     repeated: int
     ends: Mapping[int, int]
     is_complete: bool
+    outdated: int = 0
+    unchecked: tuple[str, ...] = ()
 
 
-class _Outgoing(NamedTuple):
-    letter: DeadLetter
-    target: TopicPartition
-    key: bytes | None
-    value: bytes | None
-    headers: Headers
+class Sending(NamedTuple):
+    """What only a run that is not a dry run has."""
+
+    producer: Producer
+    turns: Turns
 
 
 class Redrive:
-    """One run. Without a `producer`, it is a dry run."""
+    """One run. Without `sending`, it is a dry run. Without `compaction`, it overwrites newer values."""
 
     def __init__(
         self,
         *,
-        admin: RedriveCalls,
         waiting: WaitingLetters,
-        reader: LogReader,
-        producer: Producer | None,
+        records: FailedRecords,
+        compaction: Compaction | None,
+        sending: Sending | None,
         on_skipped: Callable[[SkippedLetter], None] | None,
     ) -> None:
-        self._admin = admin
         self._waiting = waiting
-        self._reader = reader
-        self._producer = producer
+        self._records = records
+        self._compaction = compaction
+        self._sending = sending
         self._on_skipped = on_skipped or (lambda skipped: _log.warning("%s", skipped))
-        self._topics: dict[str, TopicMetadata | None] = {}
-        self._unreadable: set[str] = set()
         self._seen: set[tuple[TopicPartition | None, int | None, str | None]] = set()
         self._sent: Counter[TopicPartition] = Counter()
         self._skipped: list[SkippedLetter] = []
         self._skipped_count = 0
+        self._outdated = 0
         self._repeated = 0
+        self._passed: dict[TopicPartition, int] = {}
+        """The progress of the current page, which is not stored yet."""
 
     async def run(self, limit: int | None) -> Redriven:
         waiting = self._waiting
-        if not waiting.is_complete:
-            await self._store(waiting.starts)  # a caller that cannot store the progress must not send anything
+        if self._sending is not None and not waiting.is_complete:
+            # The group gets its start offsets before its first member, so that share.auto.offset.reset never applies.
+            await self._sending.turns.store(waiting.starts)
         async for page in waiting.pages(limit):
-            step = asyncio.ensure_future(self._step(page))
-            try:
-                await asyncio.shield(step)
-            except asyncio.CancelledError:
-                # Finish the page, so that the next run repeats nothing. A second cancellation ends this wait.
-                with suppress(RaftKafkaError):
-                    await step
-                raise
+            if self._sending is None:
+                await self._step(page)
+            else:
+                await self._step_in_turn(page, self._sending.turns)
         return Redriven(
             topic=waiting.topic,
             sent=dict(sorted(self._sent.items())),
@@ -128,42 +131,64 @@ class Redrive:
             repeated=self._repeated,
             ends={place.partition: end for place, end in waiting.ends.items()},
             is_complete=waiting.is_complete,
+            outdated=self._outdated,
+            unchecked=() if self._compaction is None else tuple(self._compaction.unchecked),
         )
+
+    async def _step_in_turn(self, page: Page, turns: Turns) -> None:
+        async def end_turn() -> None:
+            await turns.release()
+            if self._passed:
+                await turns.store(self._passed)
+
+        self._passed = {}
+        try:
+            await turns.take()
+            await self._step(self._waiting.without_passed(page, await turns.progress(page.partition)))
+        except BaseException:
+            with suppress(RaftKafkaError):
+                await _to_the_end(end_turn())
+            raise
+        await _to_the_end(end_turn())
 
     async def _step(self, page: Page) -> None:
         """A flight has one topic, so that no record is written after one that the caller has no right to write."""
-        flight: list[_Outgoing] = []
-        size, done = 0, None
-        try:
-            for letter in page.letters:
-                topic = None if letter.source is None else letter.source.topic
-                if flight and (size >= FLIGHT_BYTES or topic != flight[0].target.topic):
-                    await self._send(flight)
-                    flight, size = [], 0
-                if not flight:
-                    done = letter.offset
-                if (outgoing := await self._prepared(letter)) is not None:
-                    flight.append(outgoing)
-                    size += estimated_size(outgoing.key, outgoing.value, outgoing.headers)
-            await self._send(flight)
-        except RaftKafkaError:
-            if done is not None:
-                with suppress(RaftKafkaError):
-                    await self._store({page.partition: done})
-            raise
-        await self._store({page.partition: page.next_offset})
+        flight: list[Outgoing] = []
+        size = 0
+        for letter in page.letters:
+            topic = None if letter.source is None else letter.source.topic
+            if flight and (size >= FLIGHT_BYTES or topic != flight[0].target.topic):
+                await self._fly(flight, {page.partition: letter.offset})
+                flight, size = [], 0
+            if not flight:
+                self._passed = {page.partition: letter.offset}
+            if (outgoing := await self._prepared(letter)) is not None:
+                flight.append(outgoing)
+                size += estimated_size(outgoing.key, outgoing.value, outgoing.headers)
+        await self._fly(flight, {page.partition: page.next_offset})
 
-    async def _store(self, offsets: Mapping[TopicPartition, int]) -> None:
-        if self._producer is not None:
-            await self._admin.alter_share_group_offsets(progress_group(self._waiting.group_id), offsets)
+    async def _fly(self, flight: list[Outgoing], passed: dict[TopicPartition, int]) -> None:
+        objections = [None] * len(flight) if self._compaction is None else await self._compaction.objections(flight)
+        if flight and self._sending is not None:
+            await self._sending.turns.confirm()
 
-    async def _prepared(self, letter: DeadLetter) -> _Outgoing | None:
+        async def send() -> None:
+            await self._send([each for each, objection in zip(flight, objections, strict=True) if objection is None])
+            for each, objection in zip(flight, objections, strict=True):
+                if objection is not None:
+                    self._outdated += 1
+                    self._skip(each.letter, objection)
+            self._passed = passed
+
+        await _to_the_end(send())
+
+    async def _prepared(self, letter: DeadLetter) -> Outgoing | None:
         """None if the letter is skipped, or repeats another: a failover may write a letter twice."""
         name = (letter.source, letter.source_offset, letter.source_topic_id)
         if name in self._seen:
             self._repeated += 1
             return None
-        found = await self._record_of(letter)
+        found = await self._records.record_of(letter)
         if isinstance(found, str):
             self._skip(letter, found)
             return None
@@ -172,55 +197,7 @@ class Redrive:
         self._seen.add(name)
         return found
 
-    async def _record_of(self, letter: DeadLetter) -> _Outgoing | str:
-        """The record, or why there is none."""
-        source, offset = letter.source, letter.source_offset
-        if source is None or offset is None:
-            return "its headers do not name a topic, a partition and an offset"
-        topic = await self._topic(source.topic)
-        if topic is None or source.partition >= len(topic.partitions):
-            return f"the partition {source} does not exist"
-        if letter.has_copy:
-            headers = letter.headers
-            if letter.source_topic_id is None and not headers:
-                headers = await self._original_headers(letter, source, offset)
-            return _Outgoing(letter, source, letter.key, letter.value, headers)
-        if letter.source_topic_id not in (None, topic.topic_id.hex()):
-            return f"it has no copy, and the topic {source.topic} was deleted and created again"
-        try:
-            record = await self._reader.record_at(source, offset)
-        except CorruptionError as error:
-            return f"it has no copy, and offset {offset} of {source} cannot be read: {error}"
-        if record is None:
-            return f"it has no copy, and {source} no longer has offset {offset}"
-        return _Outgoing(letter, source, record.key, record.value, plain_headers(record.headers))
-
-    async def _original_headers(self, letter: DeadLetter, source: TopicPartition, offset: int) -> Headers:
-        """Kafka's copy lacks them, so they come from the record if it can still be read."""
-        record: Record | None = None
-        try:
-            if source.topic not in self._unreadable:
-                record = await self._reader.record_at(source, offset)
-        except CorruptionError:
-            pass
-        except ApiError as error:
-            if error.code is not ErrorCode.TOPIC_AUTHORIZATION_FAILED:
-                raise
-            self._unreadable.add(source.topic)
-        is_same = record is not None and (record.key, record.value) == (letter.key, letter.value)
-        return plain_headers(record.headers) if record is not None and is_same else ()
-
-    async def _topic(self, name: str) -> TopicMetadata | None:
-        if name not in self._topics:
-            try:
-                (self._topics[name],) = await self._admin.describe_topics([name])
-            except ApiError as error:
-                if error.code is not ErrorCode.UNKNOWN_TOPIC_OR_PARTITION:
-                    raise
-                self._topics[name] = None
-        return self._topics[name]
-
-    async def _send(self, flight: list[_Outgoing]) -> None:
+    async def _send(self, flight: list[Outgoing]) -> None:
         """A batch is refused as a whole, so each of its records is then tried alone."""
         outcomes = await asyncio.gather(*[self._produce(each) for each in flight], return_exceptions=True)
         for each, outcome in zip(flight, outcomes, strict=True):
@@ -233,11 +210,13 @@ class Redrive:
             else:
                 self._skip(each.letter, f"{each.target} refuses the record: {outcome}")
 
-    async def _produce(self, each: _Outgoing) -> RecordMetadata | None:
-        if self._producer is None:
+    async def _produce(self, each: Outgoing) -> RecordMetadata | None:
+        if self._sending is None:
             return None
         topic, partition = each.target
-        return await self._producer.send(topic, each.value, key=each.key, partition=partition, headers=each.headers)
+        return await self._sending.producer.send(
+            topic, each.value, key=each.key, partition=partition, headers=each.headers
+        )
 
     def _skip(self, letter: DeadLetter, reason: str) -> None:
         skipped = SkippedLetter(partition=letter.partition, offset=letter.offset, reason=reason)
@@ -245,3 +224,14 @@ class Redrive:
         if len(self._skipped) < SKIPPED_MAX:
             self._skipped.append(skipped)
         self._on_skipped(skipped)
+
+
+async def _to_the_end(work: Awaitable[None]) -> None:
+    """Finish the work despite a cancellation, so that the next run repeats nothing. A second one ends the wait."""
+    task = asyncio.ensure_future(work)
+    try:
+        await asyncio.shield(task)
+    except asyncio.CancelledError:
+        with suppress(RaftKafkaError):
+            await task
+        raise

@@ -6,6 +6,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import Protocol
 
 from raftkafka.client.admin.configs import ConfigResource
+from raftkafka.client.admin.group_descriptions import GroupDescription
 from raftkafka.client.admin.share_groups import ShareOffset
 from raftkafka.client.types import TopicPartition
 from raftkafka.model.api.cluster import TopicMetadata
@@ -28,4 +29,4 @@ class RedriveCalls(Protocol):
         self, group_id: str, partitions: Iterable[TopicPartition], /
     ) -> Mapping[TopicPartition, ShareOffset]: ...
 
-    async def alter_share_group_offsets(self, group_id: str, offsets: Mapping[TopicPartition, int], /) -> None: ...
+    async def describe_share_groups(self, group_ids: Iterable[str], /) -> Sequence[GroupDescription]: ...

@@ -124,24 +124,34 @@ class ShareAdministration:
         on_skipped: Callable[[SkippedLetter], None] | None = None,
         scan_limit: int | None = None,
         until: Mapping[int, int] | None = None,
+        overwrite_newer: bool = False,
     ) -> Redriven:
         """Produce the records of the group's dead letters to their partitions again. Every group there gets them.
 
         A run continues where the last one ended, and stops at the letters that were the last when it began. Its progress
-        is stored in the share group `GROUP.redrive`. Two runs at the same time may both send a record. `topic` and
-        `scan_limit` are as in `list_dead_letters`. To continue a limited run, pass its `ends` as `until`.
+        is stored in the share group `GROUP.redrive`. While another run is sending, this one waits for up to
+        `default_api_timeout_ms`. `topic` and `scan_limit` are as in `list_dead_letters`, but a `topic` that is not the
+        group's is first searched for a letter of the group. To continue a limited run, pass its `ends` as `until`.
+
+        In a compacted topic, a record is sent only if it is still the last of its key, unless `overwrite_newer` is set.
 
         A letter that cannot be sent back, for example because its record is gone, is passed to `on_skipped` (by default
         it is logged), and later runs do not try it again. `default_api_timeout_ms` limits each step, not the run.
 
         Raises:
-            ApiError: as `list_dead_letters`, or a right is missing, or a broker does not respond. The next run continues.
+            ApiError: as `list_dead_letters`, or a right is missing, or a broker does not respond. NON_EMPTY_GROUP if
+                another run keeps sending. The next run continues. INVALID_CONFIG or GROUP_ID_NOT_FOUND if `topic` and
+                the group do not belong together.
         """
-        from raftkafka.client.admin.dead_letters import LogReader
-        from raftkafka.client.admin.redrive import RECORD_BYTES_MAX, Redrive
+        from raftkafka.client.admin.redrive import RECORD_BYTES_MAX, Redrive, Sending
+        from raftkafka.client.admin.redrive_compaction import BatchReader, Compaction
+        from raftkafka.client.admin.redrive_records import FailedRecords
+        from raftkafka.client.admin.redrive_turns import Turns
         from raftkafka.client.producer.producer import Producer
 
         waiting = await self._waiting_letters(group_id, topic, until)
+        if topic:
+            await waiting.check_names()
         timeout_ms = round(self._timeout_s * 1000)
         producer = Producer(
             [f"[{each.host}]:{each.port}" for each in self._bootstrap],
@@ -154,11 +164,13 @@ class ShareAdministration:
             busy_poll_us=0,
             connect=self._connect,
         )
+        admin, reader = cast("RedriveCalls", self), BatchReader(self._router, self._timeout_s)
+        turns = Turns(group_id, waiting.topic, router=self._router, random=self._random, timeout_s=self._timeout_s)
         redrive = Redrive(
-            admin=cast("RedriveCalls", self),
             waiting=waiting,
-            reader=LogReader(self._router, self._timeout_s),
-            producer=None if dry_run else producer,
+            records=FailedRecords(admin, reader),
+            compaction=None if overwrite_newer else Compaction(admin, waiting, reader, scan_limit),
+            sending=None if dry_run else Sending(producer, turns),
             on_skipped=on_skipped,
         )
         try:

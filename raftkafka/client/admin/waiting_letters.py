@@ -1,12 +1,13 @@
 """The dead letters of a share group that were not sent back yet. Layer 3.
 
 The progress of redrives is the start offsets of a second share group, `GROUP.redrive`, in the dead-letter topic. That
-group has no members. Committed offsets would not do: they expire, and the letters may be kept for longer.
+group reads nothing. Committed offsets would not do: they expire, and the letters may be kept for longer.
 """
 
 from __future__ import annotations
 
 from collections.abc import AsyncGenerator, Mapping
+from contextlib import aclosing
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from raftkafka.client.admin.configs import ConfigResource
@@ -44,6 +45,8 @@ class WaitingLetters:
         self.ends: dict[TopicPartition, int] = {}
         self._admin = admin
         self._reader = reader
+        self._log_ends: dict[TopicPartition, int] = {}
+        self._has_progress = False
 
     @property
     def is_complete(self) -> bool:
@@ -53,23 +56,75 @@ class WaitingLetters:
         """Raises ApiError."""
         admin = self._admin
         self.topic = topic or await self._configured_topic()
+        if not self.topic:
+            hint = f"{TOPIC_CONFIG} is not set" if await self._is_share_group() else "there is no such share group"
+            raise ApiError(ErrorCode.INVALID_CONFIG, f"group {self.group_id!r} has no dead-letter topic: {hint}")
         (described,) = await admin.describe_topics([self.topic])
         places = [TopicPartition(self.topic, index) for index in range(len(described.partitions))]
         done = await admin.list_share_group_offsets(progress_group(self.group_id), places)
         firsts = await admin.list_offsets(dict.fromkeys(places, EARLIEST))
         ends = await admin.list_offsets(dict.fromkeys(places, LATEST))
+        self._has_progress = any(each.start_offset is not None for each in done.values())
         for each in places:
-            end = int(ends[each].offset)
+            end = self._log_ends[each] = int(ends[each].offset)
             self.starts[each] = max(firsts[each].offset, done[each].start_offset or 0)
             self.ends[each] = end if until is None else min(end, until.get(each.partition, 0))
 
+    async def check_names(self) -> None:
+        """Make sure that the group and a topic that the caller has named belong together, before any progress is stored.
+
+        They do if the group's config, an earlier redrive or a letter says so. Raises ApiError.
+        """
+        try:
+            configured = await self._configured_topic()
+        except ApiError as error:
+            if error.code is not ErrorCode.GROUP_AUTHORIZATION_FAILED:
+                raise
+            configured = None
+        if configured == self.topic or self._has_progress:
+            return
+        async with aclosing(self._between(self.starts, self._log_ends).pages(None)) as pages:
+            async for page in pages:
+                if page.letters:
+                    return
+        missing = f"{self.topic} has no dead letter of group {self.group_id!r}"
+        if configured:
+            raise ApiError(ErrorCode.INVALID_CONFIG, f"{missing}, whose dead-letter topic is {configured}")
+        if not await self._is_share_group():
+            raise ApiError(ErrorCode.GROUP_ID_NOT_FOUND, f"{missing}, and there is no such share group")
+        if configured is not None:
+            raise ApiError(ErrorCode.INVALID_CONFIG, f"{missing}, which has no dead-letter topic")
+        self.starts |= self.ends  # the names may be right, but there is nothing to send or to store
+
+    def after(self, letter: DeadLetter) -> WaitingLetters:
+        """The letters that follow this one in its partition. Reading them does not move `starts`."""
+        place = letter.partition
+        return self._between({place: letter.offset + 1}, {place: self.ends[place]})
+
+    def without_passed(self, page: Page, progress: int) -> Page:
+        """Leave out what another run has passed, of this page and of the next ones."""
+        self.starts[page.partition] = max(self.starts[page.partition], progress)
+        return page._replace(letters=[each for each in page.letters if each.offset >= progress])
+
+    def _between(self, starts: Mapping[TopicPartition, int], ends: Mapping[TopicPartition, int]) -> WaitingLetters:
+        other = WaitingLetters(self._admin, self._reader, self.group_id)
+        other.topic, other.starts, other.ends = self.topic, dict(starts), dict(ends)
+        return other
+
+    async def _is_share_group(self) -> bool:
+        """True also if the caller may not know."""
+        try:
+            (group,) = await self._admin.describe_share_groups([self.group_id])
+        except ApiError as error:
+            if error.code not in (ErrorCode.GROUP_AUTHORIZATION_FAILED, ErrorCode.TOPIC_AUTHORIZATION_FAILED):
+                raise
+            return True
+        return group.state != "Dead"
+
     async def _configured_topic(self) -> str:
+        """Empty if the group has none."""
         (configs,) = (await self._admin.describe_configs([ConfigResource(ResourceType.GROUP, self.group_id)])).values()
-        if topic := next((each.value for each in configs if each.name == TOPIC_CONFIG), None):
-            return topic
-        raise ApiError(
-            ErrorCode.INVALID_CONFIG, f"group {self.group_id!r} has no dead-letter topic: {TOPIC_CONFIG} is not set"
-        )
+        return next((each.value for each in configs if each.name == TOPIC_CONFIG), None) or ""
 
     async def pages(self, limit: int | None) -> AsyncGenerator[Page, None]:
         """Reads at most `limit` records, of whichever group. Raises ApiError."""
@@ -86,9 +141,11 @@ class WaitingLetters:
                 if len(records) > left:
                     after = records[left].offset
                 records = [each for each in records if each.offset < min(after, end)]
-                left -= len(records)
                 for at in range(0, max(1, len(records)), RECORDS_MAX):
                     following = at + RECORDS_MAX
-                    self.starts[place] = records[following].offset if following < len(records) else min(after, end)
-                    letters = [letter_of(self.group_id, place, each) for each in records[at:following]]
-                    yield Page(place, [each for each in letters if each is not None], self.starts[place])
+                    next_offset = records[following].offset if following < len(records) else min(after, end)
+                    if next_offset > self.starts[place]:
+                        self.starts[place] = next_offset
+                        letters = [letter_of(self.group_id, place, each) for each in records[at:following]]
+                        left -= len(letters)
+                        yield Page(place, [each for each in letters if each is not None], next_offset)

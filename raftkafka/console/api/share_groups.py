@@ -87,6 +87,7 @@ class RedriveEnd:
 class Redrive:
     dry_run: Annotated[bool, Says("preview the result without applying it")] = False
     until: Annotated[tuple[RedriveEnd, ...] | None, Size(0, 10_000), Says("`ends` of the previous response")] = None
+    overwrite_newer: Annotated[bool, Says("in a compacted topic, also send records whose keys have changed")] = False
 
 
 @frozen
@@ -110,6 +111,7 @@ class Redriven:
     skipped: Annotated[tuple[SkippedLetter, ...], Says("these cannot be sent back, and stay in the dead-letter topic")]
     ends: tuple[RedriveEnd, ...]
     end_reached: Annotated[bool, Says("one request reads at most 1,000 letters")]
+    unchecked: Annotated[tuple[str, ...], Says("topics that may be compacted: the caller may not see their configs")]
 
 
 async def get_records(call: Call[NoQuery, None]) -> UnfinishedRanges:
@@ -146,6 +148,7 @@ async def redrive(call: Call[NoQuery, Redrive]) -> Redriven:
         on_skipped=(lambda _: None) if wanted.dry_run else None,  # the node's log keeps them if the response is lost
         scan_limit=SCANNED_MAX,
         until=until,
+        overwrite_newer=wanted.overwrite_newer,
     )
     return Redriven(
         topic=done.topic,
@@ -156,6 +159,7 @@ async def redrive(call: Call[NoQuery, Redrive]) -> Redriven:
         ),
         ends=tuple([RedriveEnd(partition=partition, offset=offset) for partition, offset in done.ends.items()]),
         end_reached=done.is_complete,
+        unchecked=done.unchecked,
     )
 
 
