@@ -44,7 +44,8 @@ MEMBER_PREFIX: Final = "redrive-"
 PULSE_S: Final = 1.0
 LOOK_S: Final = 0.1
 QUIET_LOOKS: Final = 5
-DEAD_LOOKS: Final = 60
+CONTESTED_LOOKS: Final = 20
+DEAD_LOOKS: Final = 50
 """Waits count looks instead of seconds, because a run learns nothing while it is paused or has no coordinator."""
 FRESH_S: Final = 0.5
 """The progress is written only this soon after it was read. The time doubles while the cluster is slower."""
@@ -70,6 +71,7 @@ class Turns(ShareGroups):
         self._beating = asyncio.Lock()
         self._seen: object = None
         self._same_looks = 0
+        self._quiet_looks = QUIET_LOOKS
         self._has_told = False
 
     async def take(self) -> None:
@@ -77,7 +79,7 @@ class Turns(ShareGroups):
         deadline = self._begin_wait()
         while True:
             group = await self._look(deadline)
-            if group.members or (group.group_epoch != self._left_at and self._same_looks < QUIET_LOOKS):
+            if group.members or (group.group_epoch != self._left_at and self._same_looks < self._quiet_looks):
                 await sleep(LOOK_S)
                 continue
             self._epoch, self._left_at = JOIN_EPOCH, None
@@ -150,6 +152,9 @@ class Turns(ShareGroups):
             check(group.error_code, group.error_message or f"group {self._group_id!r}")
         before, self._seen = self._seen, (group.group_epoch, [each.rack_id for each in group.members])
         self._same_looks = self._same_looks + 1 if self._seen == before else 0
+        has_changed = before not in (None, self._seen)
+        if has_changed:
+            self._quiet_looks = CONTESTED_LOOKS  # there is another run, and it may only be slow to store
         for each in group.members:
             client = f"client {each.client_id} at {each.client_host.lstrip('/')}"
             if not each.member_id.startswith(MEMBER_PREFIX):
@@ -158,7 +163,7 @@ class Turns(ShareGroups):
             running = f"another redrive of group {self._owner!r} is running ({client})"
             if self._same_looks >= DEAD_LOOKS:
                 await self._remove(each.member_id)
-            elif before not in (None, self._seen) and asyncio.get_running_loop().time() > deadline:
+            elif has_changed and asyncio.get_running_loop().time() > deadline:
                 raise ApiError(ErrorCode.NON_EMPTY_GROUP, f"{running}. Try again when it has ended")
             elif not self._has_told:
                 self._has_told = True
