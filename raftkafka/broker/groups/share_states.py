@@ -65,7 +65,8 @@ class ShareStateKeeper:
     ) -> list[ShareStateResult] | asyncio.Future[list[ShareStateResult]]:
         """May pause."""
         parts, results, position = self._parts, [], 0
-        for row in sliced_rows(rows):
+        # One change can take milliseconds to apply, so even a few rows need marks.
+        for row in sliced(rows):
             try:
                 group, membership = self._groups.changeable(row.group_id)
             except ApiError as error:
@@ -173,6 +174,7 @@ class ShareStateKeeper:
         except ApiError as error:
             return DeletedShareOffsetsTopic(topic_name=name, error_code=error.code, error_message=error.message)
         membership.states.forget(shape.topic_id)
+        membership.former_names -= {name}
         self._parts.changed(group)
         return DeletedShareOffsetsTopic(topic_name=name, topic_id=shape.topic_id)
 

@@ -6,17 +6,19 @@ Layer 3. Reads go through the planned reads of the log, which verify every batch
 
 from __future__ import annotations
 
+from functools import partial
 from typing import Final
 
 from raftkafka.broker.fetch.memory import Reservation
 from raftkafka.broker.fetch.records import ON_LOOP_BYTES
 from raftkafka.broker.shares.batches import Batches
 from raftkafka.broker.shares.share_partition import SharePartition, Surroundings
-from raftkafka.model.api.share_fetch import RECORD_LIMIT, ShareFetch
+from raftkafka.model.api.share_fetch import BATCH_OPTIMIZED, RESERVE, ShareFetch
 from raftkafka.model.frozen import mutable
 from raftkafka.model.ids import Offset
 from raftkafka.record.header import iter_headers
-from raftkafka.share.deliveries import Delivery
+from raftkafka.share.delivery import Delivery
+from raftkafka.share.portions import spare_for
 from raftkafka.storage.read.planned_read import ReadResult
 
 READS_MAX: Final = 64
@@ -90,7 +92,7 @@ class ShareReader:
         Raises:
             ApiError, CorruptionError, StorageError: as `Log.read`.
         """
-        request, first, taken = self._request, 0, None
+        request, first, taken, spare = self._request, 0, None, 0
         for _ in range(READS_MAX):
             settings, deliveries = share.settings, share.ready()
             end = share.end_offset(settings)
@@ -98,6 +100,12 @@ class ShareReader:
                 return deliveries is not None and first > 0 and deliveries.wanted(0, end, settings) is not None
             if self.is_full or (taken is not None and taken.delivery.left <= 0):
                 break
+            if taken is None and request.acquire_mode == BATCH_OPTIMIZED:
+                portion = share.pace.portion(deliveries.waiting(end), share.sessions)
+                if portion is not None and portion < request.max_records:
+                    self._left_records = min(self._left_records, portion)
+                else:
+                    spare = spare_for(request.max_records)
             if (read := self._read(share, wanted, end)) is None:
                 break
             if not len(read.records):
@@ -113,8 +121,10 @@ class ShareReader:
                 delivery = Delivery(
                     member_id=request.member_id,
                     left=self._left_records,
-                    finishes_batches=request.acquire_mode != RECORD_LIMIT,
                     acquired=[],
+                    spare=spare,
+                    reserves=request.acquire_mode == RESERVE,
+                    has_company=bool(self.taken),
                 )
                 taken = Taken(share=share, delivery=delivery, pieces=[])
             self._acquire(taken, batches)
@@ -133,14 +143,14 @@ class ShareReader:
                 deliveries.skip(offsets)
             elif delivery.left > 0:
                 deliveries.acquire(delivery, offsets, batches.end_of, settings, now_s)
-        added = [(max(first, begin), last) for first, last, _ in delivery.acquired if last >= begin]
+        added = [(max(first, begin), last) for first, last, *_ in delivery.acquired if last >= begin]
+        self._left_records -= left - delivery.left
         if added:
             if not taken.pieces:
                 self.taken.append(taken)
-            pieces = batches.containing(added)
+            pieces = batches.containing(added, partial(self._surroundings.open_batches.excerpt, share))
             taken.pieces += pieces
             self.size_bytes += sum(map(len, pieces))
-        self._left_records -= left - delivery.left
 
     def _read(self, share: SharePartition, wanted: range, end: Offset) -> ReadResult | None:
         """None if the records must wait. As in a fetch, only the first batch of a response may exceed its limits."""
@@ -153,6 +163,10 @@ class ShareReader:
                 return result
         reservation.take(self._max_bytes)
         room = min(reservation.size_bytes, self._max_bytes) - self.size_bytes
+        known = self._surroundings.open_batches.at(share, offset)
+        if known is not None and len(known.batch) <= room and known.header.next_offset <= end:
+            first, following = Offset(known.header.base_offset), Offset(known.header.next_offset)
+            return ReadResult(records=memoryview(known.batch), first_offset=first, next_offset=following)
         expected = int(min(len(wanted), self._left_records) * share.record_bytes * 1.1)
         # A read returns whole batches. Without room for the last one, the fetch would have to read twice more.
         size = max(0, min(room, expected + max(READ_MIN_BYTES, share.batch_bytes)))

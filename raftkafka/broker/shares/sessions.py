@@ -7,6 +7,7 @@ sessions is bounded. Each row is either due, so that the next fetch looks at it,
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import partial
 from typing import Final, Protocol
 
 from raftkafka.broker.shares.share_partition import SharePartition
@@ -46,6 +47,12 @@ class Row:
         self.share: SharePartition | None = None
         self.error = ErrorCode.NONE
 
+    @property
+    def is_open(self) -> bool:
+        """Whether it has a share-partition with a start offset."""
+        share = self.share
+        return share is not None and share.stored.is_open() and share.stored.deliveries is not None
+
     def attach(self, share: SharePartition | None) -> None:
         old, self.share = self.share, share
         if old is not None:
@@ -55,13 +62,15 @@ class Row:
             share.sessions += 1
 
     def wake(self) -> bool:
-        self.session.due[self] = None
+        self.session.make_due(self)
         fetch = self.session.fetch
         return fetch is not None and self.share is not None and fetch.wake(self.share)
 
 
 class Session:
-    """`holds` has the share-partitions in which the member may hold records, including those that it has forgotten."""
+    """`holds` has the share-partitions in which the member may hold records, including those that it has forgotten.
+    `reserves`: its last fetch has reserved records. `suspect` is the place of the last suspect that it has acquired.
+    """
 
     def __init__(self, group_id: GroupId, member_id: MemberId) -> None:
         self.group_id = group_id
@@ -69,9 +78,14 @@ class Session:
         self.epoch = OPEN_EPOCH
         self.rows: dict[TopicIdPartition, Row] = {}
         self.due: dict[Row, None] = {}
+        self.unopened: dict[Row, None] = {}
+        """The due rows that are known not to be open."""
         self.holds: dict[TopicIdPartition, SharePartition] = {}
         self.fetch: Fetching | None = None
-        self.is_closed = False
+        self.is_closed = self.reserves = False
+        self.suspect: tuple[SharePartition, int] | None = None
+        self.working_since_s = 0.0
+        """The time of its last delivery or acknowledgement."""
         self.used_at_s = 0.0
         self.on_close: dict[object, Callable[[], None]] = {}
         """That of the connection which has opened it."""
@@ -84,11 +98,17 @@ class Session:
         if row is not None:
             if row.share is not None:
                 row.share.forget(row)
-            self.due[row] = None
+            self.make_due(row)
+
+    def make_due(self, row: Row) -> None:
+        self.due[row] = None
+        if not row.is_open:
+            self.unopened[row] = None
 
     def remove(self, key: TopicIdPartition) -> None:
         if (row := self.rows.pop(key, None)) is not None:
             self.due.pop(row, None)
+            self.unopened.pop(row, None)
             row.attach(None)
 
     def clear(self) -> None:
@@ -96,11 +116,19 @@ class Session:
         for key in sliced_rows(list(self.rows)):
             self.remove(key)
 
-    def release(self) -> None:
+    def holds_suspect(self) -> bool:
+        if self.suspect is not None:
+            share, offset = self.suspect
+            deliveries = share.stored.deliveries
+            if deliveries is None or not deliveries.is_held_by(self.member_id, offset):
+                self.suspect = None
+        return self.suspect is not None
+
+    def release(self, *, is_crash: bool) -> None:
         """May pause."""
         self.clear()
         for share in sliced(list(self.holds.values())):
-            share.release_all(self.member_id)
+            share.release_all(self.member_id, is_crash=is_crash, scatters=not self.reserves)
         self.holds.clear()
 
 
@@ -123,6 +151,7 @@ class Sessions:
         self._used(session)
         if old is not None:
             session.holds, old.holds = old.holds, {}
+            session.suspect, session.working_since_s = old.suspect, old.working_since_s
             self.close(old)
             old.clear()
         return session
@@ -157,7 +186,7 @@ class Sessions:
 
     def _lose(self, session: Session) -> None:
         self.close(session)
-        in_slices(session.release)
+        in_slices(partial(session.release, is_crash=True))
 
     def hurry(self) -> None:
         """For a test cluster: end the waiting fetches, so that the next ones meet an injected fault."""
