@@ -8,6 +8,7 @@ from typing import Annotated, Final
 from raftkafka.broker.turns import in_slices
 from raftkafka.client.admin.dead_letters import DeadLetter
 from raftkafka.client.admin.group_descriptions import SHARE
+from raftkafka.client.admin.share_accounts import Accounts, accounts_of
 from raftkafka.client.admin.unfinished import Unfinished, state_of, unfinished_of
 from raftkafka.client.admin.waiting_letters import TOPIC_CONFIG
 from raftkafka.console.api.contents import Binary, Text, content
@@ -49,10 +50,21 @@ class BlockedPartition:
 
 
 @frozen
+class PartitionAccount:
+    topic: str
+    partition: int
+    given_up: Annotated[int, Says("records that have failed without a dead letter")]
+    expired: Annotated[int, Says("records that were deleted before the group had finished them")]
+    last_loss_ms: int | None
+    waiting_ms: Annotated[int | None, Says("the age of the oldest record that waits for a member or a retry")]
+
+
+@frozen
 class UnfinishedRanges:
     records: tuple[RecordRange, ...]
     blocked: tuple[BlockedPartition, ...]
     truncated: bool
+    accounts: Annotated[tuple[PartitionAccount, ...], Says("of the partitions with lost or waiting records")]
 
 
 @frozen
@@ -87,6 +99,7 @@ class RedriveEnd:
 class Redrive:
     dry_run: Annotated[bool, Says("preview the result without applying it")] = False
     until: Annotated[tuple[RedriveEnd, ...] | None, Size(0, 10_000), Says("`ends` of the previous response")] = None
+    overwrite_newer: Annotated[bool, Says("in a compacted topic, also send records whose keys have changed")] = False
 
 
 @frozen
@@ -110,6 +123,7 @@ class Redriven:
     skipped: Annotated[tuple[SkippedLetter, ...], Says("these cannot be sent back, and stay in the dead-letter topic")]
     ends: tuple[RedriveEnd, ...]
     end_reached: Annotated[bool, Says("one request reads at most 1,000 letters")]
+    unchecked: Annotated[tuple[str, ...], Says("topics that may be compacted: the caller may not see their configs")]
 
 
 async def get_records(call: Call[NoQuery, None]) -> UnfinishedRanges:
@@ -118,8 +132,8 @@ async def get_records(call: Call[NoQuery, None]) -> UnfinishedRanges:
     admin = await context.admin()
     for report in await reports_of(context.broker, admin, [name]):
         found, is_all = await unfinished_of(admin, report, rows_max=RANGES_MAX)
-        return await in_slices(_ranges, found, is_all)
-    return UnfinishedRanges(records=(), blocked=(), truncated=False)
+        return await in_slices(_ranges, found, is_all, await accounts_of(admin, report, found))
+    return UnfinishedRanges(records=(), blocked=(), truncated=False, accounts=())
 
 
 async def get_dead_letters(call: Call[NoQuery, None]) -> Letters:
@@ -146,6 +160,7 @@ async def redrive(call: Call[NoQuery, Redrive]) -> Redriven:
         on_skipped=(lambda _: None) if wanted.dry_run else None,  # the node's log keeps them if the response is lost
         scan_limit=SCANNED_MAX,
         until=until,
+        overwrite_newer=wanted.overwrite_newer,
     )
     return Redriven(
         topic=done.topic,
@@ -156,6 +171,7 @@ async def redrive(call: Call[NoQuery, Redrive]) -> Redriven:
         ),
         ends=tuple([RedriveEnd(partition=partition, offset=offset) for partition, offset in done.ends.items()]),
         end_reached=done.is_complete,
+        unchecked=done.unchecked,
     )
 
 
@@ -175,7 +191,7 @@ async def _letters_topic(context: Context, name: str) -> str | None:
     return topic
 
 
-def _ranges(found: Unfinished, is_all: bool) -> UnfinishedRanges:
+def _ranges(found: Unfinished, is_all: bool, accounts: Accounts) -> UnfinishedRanges:
     rows = [(place, each) for place, partition in found.items() for each in partition.unfinished]
     records = [
         RecordRange(
@@ -196,7 +212,15 @@ def _ranges(found: Unfinished, is_all: bool) -> UnfinishedRanges:
         if each.is_full or each.obstacle is not None
     ]
     return UnfinishedRanges(
-        records=tuple(records), blocked=tuple(blocked), truncated=not is_all or len(rows) > RANGES_MAX
+        records=tuple(records),
+        blocked=tuple(blocked),
+        truncated=not is_all or len(rows) > RANGES_MAX,
+        accounts=tuple(
+            [
+                PartitionAccount(topic=place.topic, partition=place.partition, **each._asdict())
+                for place, each in sliced_rows(list(accounts.items()))
+            ]
+        ),
     )
 
 

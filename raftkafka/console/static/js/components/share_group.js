@@ -29,14 +29,25 @@ export async function unfinishedRecords(base, signal) {
   const line = await fresh(signal, async () => {
     const found = await get(`${base}/records`, {}, signal);
     table.setRows(found.records);
-    put(note, found.truncated ? t("share.first", { count: found.records.length }) : null);
-    const lines = found.blocked.flatMap(({ topic, partition, is_full, obstacle }) => [
+    const waited = Math.floor(found.accounts.reduce((most, each) => Math.max(most, each.waiting_ms ?? 0), 0) / 1000);
+    put(note, [
+      found.truncated ? t("share.first", { count: found.records.length }) : null,
+      waited ? t("share.oldest", { seconds: number(waited) }) : null,
+    ].filter(Boolean).join(", "));
+    const lines = [lost(found.accounts, "given_up"), lost(found.accounts, "expired"), ...found.blocked.flatMap(({ topic, partition, is_full, obstacle }) => [
       is_full ? t("share.full", { partition: place(topic, partition) }) : null,
       obstacle === null ? null : t("share.obstacle", { partition: place(topic, partition), why: obstacle }),
-    ]).filter(Boolean);
+    ])].filter(Boolean);
     put(blocked, lines.length ? h("div.stack", PADDED, lines.slice(0, 5).map(problem)) : null);
   });
   return card(t("share.records"), h("div", {}, line, blocked, table.element), { inside: false, note });
+}
+
+function lost(accounts, outcome) {
+  const hit = accounts.filter((each) => each[outcome]);
+  if (!hit.length) return null;
+  const last = hit.reduce((latest, each) => Math.max(latest, each.last_loss_ms), 0);
+  return t(`share.lost.${outcome}`, { records: number(hit.reduce((sum, each) => sum + each[outcome], 0)), time: time(last) });
 }
 
 export async function deadLetters(id, base, signal) {
@@ -83,13 +94,14 @@ function redrive(id, base, onDone) {
     skipped.setRows(rows.slice(0, SKIPPED_SHOWN));
     skippedBox.hidden = !rows.length;
   };
+  const warnings = h("div.stack");
   const passed = [];
   let sent = 0;
   let until = null;
   const { dialog } = openDialog({
     title: t("redrive.title", { group: id }),
     wide: true,
-    body: [h("p.muted", {}, t("redrive.text")), status, skippedBox],
+    body: [h("p.muted", {}, t("redrive.text")), status, warnings, skippedBox],
     onClose: onDone,
     actions: [{ label: t("redrive.run"), kind: "primary", run: async () => {
       for (let found = null; dialog.open && !found?.end_reached;) {
@@ -110,6 +122,7 @@ function redrive(id, base, onDone) {
     until = found.ends;
     put(status, t(found.end_reached ? "redrive.preview" : "redrive.preview.more", { count: total(found) }),
       found.sent.length ? ` (${found.sent.slice(0, 10).map((each) => place(each.topic, each.partition)).join(", ")}${found.sent.length > 10 ? ", …" : ""})` : null);
+    put(warnings, found.unchecked.map((topic) => problem(t("redrive.unchecked", { topic }))));
     showSkipped(found.skipped);
     run.disabled = false;
   }, (error) => put(status, problem(error)));
