@@ -13,6 +13,7 @@ from raftkafka.client.admin.configs import ConfigResource
 from raftkafka.client.admin.group_descriptions import GroupDescription
 from raftkafka.client.admin.group_lag import GroupReport, report
 from raftkafka.client.admin.open_transactions import OpenTransaction, open_transactions, why_held
+from raftkafka.client.admin.redrive_turns import MEMBER_PREFIX
 from raftkafka.client.admin.share_accounts import Accounts, accounts_of
 from raftkafka.client.admin.unfinished import Unfinished, state_of, unfinished_of
 from raftkafka.client.admin.waiting_letters import TOPIC_CONFIG, progress_group
@@ -43,7 +44,8 @@ class Findings(NamedTuple):
 
 async def findings_of(admin: Admin, group: GroupDescription, *, patience_s: float) -> Findings:
     """What needs a further right, or a broker that does not respond, is left out with a notice. Raises ApiError."""
-    if not group.members and group.group_id.endswith(progress_group("")):
+    has_workers = any(not each.member_id.startswith(MEMBER_PREFIX) for each in group.members)
+    if not has_workers and group.group_id.endswith(progress_group("")):
         text = "It only keeps the progress of rk group redrive. Leave it alone, or letters are sent twice or skipped."
         return Findings([Cause("redrive", None, text)], {}, {})
     (found,) = await report(admin, [group])
