@@ -28,10 +28,11 @@ from raftkafka.client.consumer.group.coordinator import Coordinator
 from raftkafka.client.consumer.group.subscription import checked_topics
 from raftkafka.client.share.errors import AcknowledgementFailedError, AcknowledgementFailure
 from raftkafka.client.share.fetcher import ShareFetcher
+from raftkafka.client.share.holdings import VERDICTS
 from raftkafka.client.share.member import ShareMember
 from raftkafka.client.share.polls import Polls
 from raftkafka.client.share.settings import ShareSettings
-from raftkafka.client.share.workers import Handler, Workers
+from raftkafka.client.share.workers import Handler, Running, Workers
 from raftkafka.client.types import NothingToReadError, NotRunningError, ShareRecord
 from raftkafka.model.api.share_fetch import AcknowledgeType
 from raftkafka.model.errors import ApiError, ConfigurationError, ErrorCode
@@ -41,7 +42,6 @@ _log = logging.getLogger("raftkafka.client")
 
 FAILURES_MAX: Final = 1_000
 """How many failures the next `commit` reports. The callback gets all of them."""
-_VERDICTS: Final = (AcknowledgeType.ACCEPT, AcknowledgeType.RELEASE, AcknowledgeType.REJECT)
 
 
 class ShareConsumer:
@@ -108,6 +108,7 @@ class ShareConsumer:
         )
         self._failures: list[AcknowledgementFailure] = []
         self._workers: Workers | None = None
+        self._handlers = Running()
         self._stopping: asyncio.Task[None] | None = None
         self._running = self._has_run = self._is_drained_early = False
 
@@ -139,7 +140,7 @@ class ShareConsumer:
         self._member = ShareMember(
             router=router, coordinator=coordinator, fetcher=fetcher, settings=settings, member_id=member_id
         )
-        self._polls = fetcher.demand = Polls(fetcher)
+        self._polls = Polls(fetcher)
         self._running, self._stopping = True, None
         await router.start()
 
@@ -191,7 +192,7 @@ class ShareConsumer:
         self._member.subscribe(wanted)
 
     async def unsubscribe(self) -> None:
-        """Leave the group and release the buffered records. Those that the application has can still be acknowledged."""
+        """Leave the group and give back the buffered records. Those that the application has can still be acknowledged."""
         self._check_running()
         await self._member.leave()
         await self._retreat()
@@ -205,8 +206,9 @@ class ShareConsumer:
         """Call `handler` with each record, up to `concurrency` times at once, until `drain`, `stop` or a cancellation.
 
         A record is accepted if the handler returns, rejected if it raises `RejectRecord`, and released for another
-        delivery if it raises anything else. A handler that is not a coroutine function runs in a thread. Before `run`
-        ends, it confirms the finished work and releases the other records.
+        delivery if it raises anything else. A handler that is not a coroutine function runs in a thread. One that runs
+        longer than both `max_hold_ms` and the lock duration is cancelled, and its record is released. Before `run` ends,
+        it confirms the finished work, and gives back the records that have not started, which costs them no attempt.
 
         Raises:
             ApiError: the group or a topic refuses this consumer. The running handlers have finished first.
@@ -223,10 +225,8 @@ class ShareConsumer:
                 raise TypeError(f"the handler must take one argument, the record: {error}") from None
         if index(concurrency) < 1:
             raise ValueError(f"concurrency is {concurrency}, but it must be at least 1")
-        fetcher, polls = self._fetcher, self._polls
-        # Two fetches: one is on its way while the handlers work on the other.
-        workers = Workers(fetcher, handler, concurrency=concurrency, prefetch_max=2 * self._settings.max_poll_records)
-        self._workers = fetcher.demand = workers
+        fetcher = self._fetcher
+        self._workers = workers = Workers(fetcher, handler, concurrency=concurrency, running=self._handlers)
         if self._is_drained_early:
             workers.drain()
         self._has_run, self._is_drained_early = True, False
@@ -236,13 +236,14 @@ class ShareConsumer:
             try:
                 await self._retreat()
             finally:
-                self._workers, fetcher.demand = None, polls
+                self._workers, fetcher.on_step = None, lambda: None
+                fetcher.machine.read_by(fetcher.machine.polling)
         if workers.error is not None:
             fetcher.error = None
             raise workers.error
 
     def drain(self) -> None:
-        """Make `run` take no more records, and return when its handlers have finished. Call it on the event loop.
+        """Make `run` take no more records, and return when its handlers have finished or are overdue. Call it on the loop.
 
         A call before the first `run` counts for that run, because a signal may arrive while the program starts.
         """
@@ -275,7 +276,7 @@ class ShareConsumer:
     def acknowledge(self, record: ShareRecord, kind: AcknowledgeType = AcknowledgeType.ACCEPT) -> None:
         """Accept, release or reject a record of `poll`. The consumer sends this soon, and `commit` waits for the outcome."""
         self._check_running()
-        if kind not in _VERDICTS:
+        if kind not in VERDICTS:
             raise ValueError(f"a record is acknowledged with ACCEPT, RELEASE or REJECT, not {kind!r}")
         self._polls.acknowledge(record, kind)
 

@@ -1,13 +1,14 @@
 """The lots that a member holds at one broker: what to send about them, and what the responses mean. Layer 3, pure.
 
 The broker applies all acknowledgements of a partition or none. So a request never mixes renewals, which a group may
-forbid, with other acknowledgements, and lots that fail together are tried again one by one. Invariant: each
-acknowledgement is either confirmed or reported as failed, once.
+forbid, with other acknowledgements, and those that fail together are tried again in ever smaller parts. Invariants: each
+verdict is either confirmed or reported as failed, once. A lost record does not fail its neighbors.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
+from itertools import islice
 from math import inf
 from typing import Final
 
@@ -18,20 +19,22 @@ from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.frozen import mutable
 from raftkafka.model.ids import TopicIdPartition
 
+VERDICTS: Final = (AcknowledgeType.ACCEPT, AcknowledgeType.RELEASE, AcknowledgeType.REJECT)
 _NOT_HELD: Final = ErrorCode.INVALID_RECORD_STATE
+_START: Final = int(AcknowledgeType.START)
 
 
 @mutable
 class Parcel:
     """What one request says about the lots of one partition."""
 
-    verdicts: dict[Lot, dict[int, int]]
+    kinds: dict[Lot, dict[int, int]]
     renews: bool
 
     def row(self, key: TopicIdPartition) -> SharePartitionRow:
         merged: dict[int, int] = {}
-        for verdicts in self.verdicts.values():
-            merged |= verdicts
+        for kinds in self.kinds.values():
+            merged |= kinds
         return SharePartitionRow(topic_id=key.topic_id, partition=key.partition, acknowledgements=in_batches(merged))
 
 
@@ -39,104 +42,128 @@ Parcels = dict[TopicIdPartition, Parcel]
 
 
 class Holdings:
-    """`has_unsent` and `renew_at` are those of the last `tend`."""
+    """`has_unsent`, `is_pressing` and `renew_at` are those of the last `tend`."""
 
-    def __init__(self, *, max_hold_s: float, failed: Callable[[AcknowledgementFailure], None]) -> None:
+    def __init__(self, failed: Callable[[AcknowledgementFailure], None]) -> None:
         self.lots: list[Lot] = []
-        self.has_unsent = False
+        self.has_unsent = self.is_pressing = False
         self.renew_at = inf
-        self._max_hold_s = max_hold_s
         self._failed = failed
 
-    def add(self, lot: Lot) -> None:
-        """A record that arrives again proves that its earlier lock has ended."""
+    def add(self, lots: Iterable[Lot]) -> None:
+        """Takes the lots of one response. A record that arrives again proves that its earlier lock has ended."""
+        by_key = {lot.key: lot for lot in lots}
         for old in self.lots:
-            if old.key == lot.key and old.overlaps(lot):
-                old.lose(ApiError(_NOT_HELD, "the lock has ended, and the record was delivered again"))
-        self.lots.append(lot)
+            new = by_key.get(old.key)
+            if new is not None and new.offsets.start < old.offsets.stop and old.offsets.start < new.offsets.stop:
+                again = [offset for offset in (*new.open, *new.unsent) if offset in old.offsets]
+                old.lose_some(again, ApiError(_NOT_HELD, "the lock has ended, and the record was delivered again"))
+        self.lots += by_key.values()
 
     def lose(self, why: ApiError) -> None:
         for lot in self.lots:
             lot.lose(why)
 
     def tend(self, now: float) -> float:
-        """Drop what is finished or lost. Returns when the next lock ends."""
-        self.has_unsent, self.renew_at, ends_at = False, inf, inf
+        """Drop what is finished or lost. Returns when the next lock ends, or `now` if a lot has changed."""
+        self.has_unsent, self.is_pressing, self.renew_at, due = False, False, inf, inf
         for lot in self.lots:
             if lot.lost is None and not lot.renewals:
-                if now < lot.locked_until:
-                    ends_at = min(ends_at, lot.locked_until)
-                else:
+                if lot.locked_until < due:
+                    due = max(now, lot.locked_until)
+                if lot.locked_until <= now:
                     lot.lose(ApiError(_NOT_HELD, "the lock has timed out"))
-            if lot.unsent and lot.lost is not None:
-                unsent, lot.unsent = lot.unsent, {}
-                self._report(lot, unsent, lot.lost)
-            if now - lot.received_at >= self._max_hold_s:
-                lot.renew_at = inf
-            if (lot.open or lot.unsent) and lot.renew_at < self.renew_at:
-                self.renew_at = lot.renew_at
-            self.has_unsent = self.has_unsent or bool(lot.unsent)
+            if (lot.lost is not None or lot.gone) and self._report_losses(lot):
+                due = now
+            if now < lot.renew_until and (lot.open or lot.unsent):
+                self.renew_at = min(self.renew_at, now if lot.unrenewed else lot.renew_at)
+            if lot.unsent:
+                self.has_unsent, self.is_pressing = True, self.is_pressing or lot.is_pressing
         self.lots = [lot for lot in self.lots if lot.open or lot.unsent or lot.in_flight]
-        return ends_at
+        return due
+
+    def _report_losses(self, lot: Lot) -> bool:
+        was_settled = lot.is_settled
+        for offset in list(lot.unsent) if lot.lost is not None else lot.gone.keys() & lot.unsent.keys():
+            if lot.unsent.pop(offset) in VERDICTS:
+                lot.refused[offset] = lot.lost or lot.gone[offset]
+        if lot.refused and not (lot.unsent or lot.in_flight):
+            refused, lot.refused = lot.refused, {}
+            self._failed(AcknowledgementFailure(lot.topic_partition, tuple(sorted(refused)), refused[min(refused)]))
+        return lot.is_settled != was_settled
 
     def take_acknowledgements(self) -> Parcels:
         parcels = _parcels([lot for lot in self.lots if lot.unsent], renews=False)
         for parcel in parcels.values():
-            for lot in parcel.verdicts:
-                parcel.verdicts[lot], lot.unsent = lot.unsent, {}
+            for lot in parcel.kinds:
+                parcel.kinds[lot], lot.unsent = _split(lot.unsent, lot.width)
                 lot.in_flight += 1
+                lot.is_pressing = bool(lot.unsent)
         self.has_unsent = any(lot.unsent for lot in self.lots)
         return parcels
 
     def take_renewals(self, now: float) -> Parcels:
         """Lots that are due soon go along, so that many small ones need few requests."""
-        due = [lot for lot in self.lots if lot.open and lot.renew_at <= now + lot.lock_s * RENEWED_AT / 2]
-        parcels = _parcels(sorted(due, key=lambda lot: lot.renew_at), renews=True)
+        lots = [lot for lot in self.lots if now < lot.renew_until]
+        for lot in lots:
+            offsets = lot.open & lot.unrenewed.keys()
+            if lot.renew_at <= now + lot.lock_s * RENEWED_AT / 2:
+                offsets, lot.renew_at = lot.open, now + lot.lock_s * RENEWED_AT
+            lot.unrenewed = dict.fromkeys(offsets - lot.unrenewable, AcknowledgeType.RENEW)
+        parcels = _parcels([lot for lot in lots if lot.unrenewed], renews=True)
         for parcel in parcels.values():
-            for lot in parcel.verdicts:
-                parcel.verdicts[lot] = dict.fromkeys(lot.open, AcknowledgeType.RENEW)
+            for lot in parcel.kinds:
+                parcel.kinds[lot], lot.unrenewed = _split(lot.unrenewed, lot.width)
                 lot.renewals += 1
-                lot.renew_at = now + lot.lock_s * RENEWED_AT
-        self.renew_at = min([lot.renew_at for lot in self.lots if lot.open], default=inf)
+        self.renew_at = min([lot.renew_at for lot in lots if lot.open], default=inf)
         return parcels
 
     def put_back(self, parcel: Parcel) -> None:
         """The broker has applied none of it."""
-        for lot, verdicts in parcel.verdicts.items():
+        for lot, kinds in parcel.kinds.items():
             if parcel.renews:
                 lot.renewals -= 1
-                lot.renew_at = 0.0 if lot.lost is None else inf
+                lot.unrenewed |= kinds
             else:
                 lot.in_flight -= 1
-                lot.unsent |= verdicts
+                lot.unsent |= {offset: kind for offset, kind in kinds.items() if kind != _START or offset in lot.open}
+                lot.is_pressing = True
 
     def settle(self, parcel: Parcel, error: ApiError | None, lock_s: float, now: float) -> None:
-        is_not_held = error is not None and error.code is _NOT_HELD
-        if is_not_held and len(parcel.verdicts) > 1:
-            for lot in parcel.verdicts:
-                lot.goes_alone = True
+        not_held = error if error is not None and error.code is _NOT_HELD else None
+        if not_held is not None and sum(map(len, parcel.kinds.values())) > 1:
+            for lot, kinds in parcel.kinds.items():
+                lot.width = len(kinds) if len(parcel.kinds) > 1 else len(kinds) // 2
             self.put_back(parcel)
             return
-        for lot, verdicts in parcel.verdicts.items():
-            lot.goes_alone = False
-            if not parcel.renews:
-                lot.in_flight -= 1
-                if error is not None:
-                    self._report(lot, verdicts, error)
-                    if is_not_held:
-                        lot.lose(error)
+        for lot, kinds in parcel.kinds.items():
+            lot.width = lot.width * (1 if not_held else 2) if lot.unsent or lot.unrenewed else 0
+            if parcel.renews:
+                lot.renewals -= 1
+                if not_held is not None:
+                    lot.unrenewable.update(kinds)  # it is lost, or the group forbids renewals: its verdict will tell
+                elif lock_s:
+                    # After another error, the broker may have renewed the lock too.
+                    lot.lock_s, lot.locked_until = lock_s, now + lock_s
+                    lot.renew_at = min(lot.renew_at, now + lock_s * RENEWED_AT)
                 continue
-            lot.renewals -= 1
-            if is_not_held:
-                lot.renew_at = inf  # the lock has ended, or the group forbids renewals: its acknowledgement will tell
-            elif lock_s:
-                # After another error, the broker may have renewed the lock too.
-                lot.lock_s, lot.locked_until = lock_s, now + lock_s
-                lot.renew_at = min(lot.renew_at, now + lock_s * RENEWED_AT) if lot.lost is None else inf
+            lot.in_flight -= 1
+            if _START in kinds.values():
+                lot.started |= {offset: error is None for offset, kind in kinds.items() if kind == _START}
+            if error is None:
+                continue
+            failed = sorted([offset for offset, kind in kinds.items() if kind in VERDICTS])
+            if not_held is not None:
+                lot.lose_some(kinds, not_held)
+                lot.refused |= dict.fromkeys(failed, not_held)
+            elif failed:
+                self._failed(AcknowledgementFailure(lot.topic_partition, tuple(failed), error))
 
-    def _report(self, lot: Lot, verdicts: dict[int, int], error: ApiError) -> None:
-        if offsets := sorted([offset for offset, kind in verdicts.items() if kind != AcknowledgeType.GAP]):
-            self._failed(AcknowledgementFailure(lot.topic_partition, tuple(offsets), error))
+
+def _split(kinds: dict[int, int], width: int) -> tuple[dict[int, int], dict[int, int]]:
+    if not width:
+        return kinds, {}
+    return {offset: kinds.pop(offset) for offset in list(islice(kinds, width))}, kinds
 
 
 def _parcels(lots: Iterable[Lot], *, renews: bool) -> Parcels:
@@ -144,7 +171,7 @@ def _parcels(lots: Iterable[Lot], *, renews: bool) -> Parcels:
     for lot in lots:
         parcel = parcels.get(lot.key)
         if parcel is None:
-            parcels[lot.key] = Parcel(verdicts={lot: {}}, renews=renews)
-        elif not lot.goes_alone and not next(iter(parcel.verdicts)).goes_alone:
-            parcel.verdicts[lot] = {}
+            parcels[lot.key] = Parcel(kinds={lot: {}}, renews=renews)
+        elif not lot.width and not next(iter(parcel.kinds)).width:
+            parcel.kinds[lot] = {}
     return parcels

@@ -1,20 +1,20 @@
 """The records that a member has acquired, and their acknowledgements. Layer 3, pure: time is an argument.
 
-A *lot* is what one fetch has acquired from one partition. Its locks begin together and are renewed together, so the
-member holds either all its open records or none.
+A *lot* is what one fetch has acquired from one partition. Its locks begin together and are renewed together, so the work
+for each record stays small. The member can lose a whole lot, or single records of it.
 """
 
 from __future__ import annotations
 
 from bisect import bisect_left
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Collection, Mapping
 from functools import partial
 from math import inf
 from operator import itemgetter
 from typing import Final, cast
 
 from raftkafka.client.types import ShareRecord, TopicPartition
-from raftkafka.model.api.share_fetch import AcknowledgementBatch, AcknowledgeType, ShareFetchPartitionResponse
+from raftkafka.model.api.share_fetch import AcknowledgementBatch, AcknowledgeType, Caution, ShareFetchPartitionResponse
 from raftkafka.model.errors import ApiError, CorruptionError
 from raftkafka.model.ids import TopicIdPartition
 from raftkafka.record.header import iter_headers
@@ -29,22 +29,43 @@ _new_record = cast(Callable[[tuple[object, ...]], ShareRecord], partial(tuple.__
 
 
 class Lot:
-    """The application has got the first `taken` of the `records`. An offset is `open` until it is acknowledged, and is
-    then `unsent` until a request carries it. Times are loop times.
+    """The first `taken` of the `records` have left the buffer, and the others wait. An offset is `open` until it has a
+    verdict or is given back, and is then `unsent` until a request carries it. Times are loop times.
     """
 
     __slots__ = (
-        "damage", "goes_alone", "in_flight", "key", "lock_s", "locked_until", "lost", "open", "received_at", "records",
-        "renew_at", "renewals", "taken", "topic_partition", "unsent",
+        "can_return", "caution", "damage", "gone", "in_flight", "is_pressing", "is_reserved", "key", "lock_s",
+        "locked_until", "lost", "offsets", "open", "received_at", "records", "refused", "renew_at", "renew_until",
+        "renewals", "started", "taken", "topic_partition", "unrenewable", "unrenewed", "unsent", "width",
     )  # fmt: skip
 
-    def __init__(self, key: TopicIdPartition, topic_partition: TopicPartition, lock_s: float, now: float) -> None:
+    def __init__(
+        self,
+        key: TopicIdPartition,
+        topic_partition: TopicPartition,
+        lock_s: float,
+        now: float,
+        *,
+        is_reserved: bool = False,
+        can_return: bool = False,
+    ) -> None:
         self.key = key
         self.topic_partition = topic_partition
+        self.is_reserved = is_reserved
+        """A delivery counts only once its start is announced."""
+        self.can_return = can_return
+        """False at an older node, where giving a record back costs an attempt."""
+        self.caution = Caution.NONE
+        """The highest of any record."""
+        self.offsets = range(0)
         self.records: list[ShareRecord] = []
         self.taken = 0
         self.open: set[int] = set()
         self.unsent: dict[int, int] = {}
+        self.is_pressing = False
+        """Something in `unsent` must not wait for a fetch."""
+        self.started: dict[int, bool] = {}
+        """For each announced start that has a response: whether the broker has confirmed it."""
         self.in_flight = 0
         """The number of requests that carry acknowledgements of this lot. `renewals` counts those that renew it."""
         self.renewals = 0
@@ -53,10 +74,17 @@ class Lot:
         self.locked_until = now + lock_s
         """An upper bound: the broker has started the lock before it responded."""
         self.renew_at = now + lock_s * RENEWED_AT
-        self.goes_alone = False
-        """A request with several lots has failed, and only separate ones can tell which of them is lost."""
+        self.renew_until = inf
+        self.unrenewed: dict[int, int] = {}
+        """The renewals that are due, until a request carries them."""
+        self.unrenewable: set[int] = set()
+        self.width = 0
+        """While the member looks for lost records: how many offsets a request takes, without those of other lots."""
+        self.refused: dict[int, ApiError] = {}
+        """The verdicts that this search has found to fail. They are reported together at its end."""
         self.lost: ApiError | None = None
-        """Why the member no longer holds the records."""
+        """Why the member holds none of the records. `gone` says so of single ones."""
+        self.gone: dict[int, ApiError] = {}
         self.damage: str | None = None
         """Why some records cannot be decoded."""
 
@@ -66,8 +94,12 @@ class Lot:
 
     @property
     def is_settled(self) -> bool:
-        """Whether the outcome of each acknowledgement so far is known."""
-        return not self.unsent and not self.in_flight
+        """Whether the outcome of each acknowledgement so far is known and reported."""
+        return not (self.unsent or self.in_flight or self.refused)
+
+    def holds(self, offset: int, now: float) -> bool:
+        """False if the member knows that it has lost the record."""
+        return self.lost is None and offset not in self.gone and (self.renewals > 0 or now < self.locked_until)
 
     def fill(self, row: ShareFetchPartitionResponse, *, check_crcs: bool) -> None:
         """Decode the acquired records. An offset without a record is acknowledged as a gap. One whose batch is damaged
@@ -75,7 +107,9 @@ class Lot:
         """
         decoded, damaged = self._decode(row, check_crcs)
         place = tuple(self.topic_partition)
+        self.offsets = range(row.acquired[0].first_offset, row.acquired[-1].last_offset + 1)
         for each in row.acquired:
+            self.caution = max(self.caution, each.caution)
             first, end, count = each.first_offset, each.last_offset + 1, (each.delivery_count,)
             found = decoded[bisect_left(decoded, first, key=_OFFSET) : bisect_left(decoded, end, key=_OFFSET)]
             self.records += [_new_record(place + record + count) for record in found]
@@ -104,25 +138,48 @@ class Lot:
         # Only a batch proves a gap.
         return decoded, [*damaged, range(seen, row.acquired[-1].last_offset + 1)]
 
+    def take(self, count: int) -> list[ShareRecord]:
+        records = self.records[self.taken : self.taken + count]
+        self.taken += len(records)
+        return records
+
+    def withdraw(self, offsets: Collection[int]) -> None:
+        """These records no longer wait. They stay open."""
+        self.records[self.taken :] = [each for each in self.records[self.taken :] if each.offset not in offsets]
+
+    def announce(self, offset: int) -> None:
+        self.unsent[offset], self.is_pressing = AcknowledgeType.START, True
+
     def acknowledge(self, offset: int, kind: int) -> None:
+        """A verdict replaces a start that is not sent yet."""
         self.open.remove(offset)
         self.unsent[offset] = kind
 
-    def give_back(self) -> None:
-        """Release the records that the application has not got."""
-        for record in self.records[self.taken :]:
-            self.acknowledge(record.offset, AcknowledgeType.RELEASE)
-        del self.records[self.taken :]
+    def give_back(self, records: Collection[ShareRecord]) -> None:
+        """No work on these records has begun."""
+        offsets = [each.offset for each in records]
+        self.open.difference_update(offsets)
+        self.unsent |= dict.fromkeys(offsets, AcknowledgeType.RETURN if self.can_return else AcknowledgeType.RELEASE)
+        self.is_pressing = True
+
+    def trim(self, keep: int = 0) -> None:
+        """Give back the waiting records after the first `keep`."""
+        if surplus := self.records[self.taken + keep :]:
+            self.give_back(surplus)
+            del self.records[self.taken + keep :]
 
     def lose(self, why: ApiError) -> None:
-        """The application gets no more of the records, and the acknowledgements of those that it has will fail."""
+        """No record waits any longer, and the verdicts of the others will fail."""
         if self.lost is None:
-            self.lost, self.renew_at = why, inf
-            self.open.difference_update([record.offset for record in self.records[self.taken :]])
+            self.lost, self.renew_until = why, 0.0
+            self.open.difference_update([each.offset for each in self.records[self.taken :]])
             del self.records[self.taken :]
 
-    def overlaps(self, other: Lot) -> bool:
-        return not (other.open.isdisjoint(self.open) and other.open.isdisjoint(self.unsent))
+    def lose_some(self, offsets: Collection[int], why: ApiError) -> None:
+        self.gone |= dict.fromkeys(offsets, why)
+        self.unrenewable.update(offsets)
+        self.open.difference_update([each.offset for each in self.records[self.taken :] if each.offset in self.gone])
+        self.withdraw(self.gone)
 
 
 def in_batches(verdicts: Mapping[int, int]) -> tuple[AcknowledgementBatch, ...]:

@@ -1,77 +1,57 @@
-"""Hands records to an application that polls and acknowledges them itself. Layer 3.
-
-Nothing is fetched ahead: the application may take long over its records, and other members could work on the next.
-"""
+"""Hands records to an application that polls and acknowledges them itself. Layer 3."""
 
 from __future__ import annotations
 
 import asyncio
 from contextlib import suppress
-from typing import Final
 
 from raftkafka.client.share.fetcher import ShareFetcher
 from raftkafka.client.share.lots import Lot
 from raftkafka.client.types import ShareRecord
 
-AFTER_EMPTY_S: Final = 1.0
-"""How long the demand of an empty poll lasts, so that polls without a timeout get records too."""
-
 
 class Polls:
-    """Implements `fetcher.Demand`."""
+    """Drives the machine's `Polling`."""
 
     def __init__(self, fetcher: ShareFetcher) -> None:
         self.is_polling = False
         self._fetcher = fetcher
         self._loop = asyncio.get_running_loop()
-        self._news = asyncio.Event()
-        self._limit = 0
-        self._until = 0.0
+        self._stepped = asyncio.Event()
         self._is_stopped = False
         self._handed_out: dict[int, tuple[Lot, ShareRecord]] = {}
         """By the identity of the record: two deliveries of one record can be equal."""
 
-    def wanted(self, buffered: int) -> int:
-        return self._limit if not buffered and self._loop.time() <= self._until else 0
-
-    def keeps(self, lot: Lot) -> bool:
-        return False
-
-    def arrived(self) -> None:
-        self._news.set()
-
     def stop(self) -> None:
         self._is_stopped = True
         self._handed_out.clear()
-        self._news.set()
+        self._stepped.set()
 
     async def poll(self, timeout_s: float, limit: int) -> list[ShareRecord]:
         """Raises the fetcher's error if there are no records."""
-        fetcher, deadline = self._fetcher, self._loop.time() + timeout_s
-        self._limit, self._until, self.is_polling = limit, deadline + AFTER_EMPTY_S, True
+        fetcher, machine, time = self._fetcher, self._fetcher.machine, self._loop.time
+        deadline = time() + timeout_s
+        machine.polling.begin(limit, deadline)
+        self.is_polling, fetcher.on_step = True, self._stepped.set
+        fetcher.wake()
         try:
             with suppress(TimeoutError):
                 async with asyncio.timeout_at(deadline):
-                    while fetcher.next_lot() is None and fetcher.error is None and not self._is_stopped:
-                        self._news.clear()
-                        fetcher.wake()
-                        await self._news.wait()
+                    while machine.buffer.next_lot(time()) is None and fetcher.error is None and not self._is_stopped:
+                        self._stepped.clear()
+                        await self._stepped.wait()
         finally:
-            self._until, self.is_polling = self._loop.time() + AFTER_EMPTY_S, False
-        if records := self._take(limit):
-            self._limit = 0
+            self.is_polling = False
+            machine.polling.end(time())
+        records: list[ShareRecord] = []
+        for lot, taken in () if self._is_stopped else machine.polling.take(time()):
+            self._handed_out.update({id(record): (lot, record) for record in taken})
+            records += taken
+        if records:
+            fetcher.wake()  # the records that are left must not wait long
         elif (error := fetcher.error) is not None:
             fetcher.error = None
             raise error
-        return records
-
-    def _take(self, limit: int) -> list[ShareRecord]:
-        records: list[ShareRecord] = []
-        while len(records) < limit and not self._is_stopped and (lot := self._fetcher.next_lot()) is not None:
-            taken = lot.records[lot.taken : lot.taken + limit - len(records)]
-            lot.taken += len(taken)
-            self._handed_out.update({id(record): (lot, record) for record in taken})
-            records += taken
         return records
 
     def acknowledge(self, record: ShareRecord, kind: int) -> None:

@@ -1,24 +1,21 @@
-"""The share session of a member on one broker: its connection, its epochs and its requests. Layer 3.
+"""The share session of a member on one broker: its epochs, its requests and their responses. Layer 3, pure.
 
-Acknowledgements travel in the next fetch if there is one soon. Otherwise they get a request of their own, which also ends
-a waiting fetch. Invariant: the session lives on one connection, and the end of that connection loses all its records.
+Verdicts travel in the next fetch if there is one soon. Otherwise they get a request of their own, which also ends a
+waiting fetch. Invariant: the session lives on one connection, and the end of that connection loses all its records.
 """
 
 from __future__ import annotations
 
-import asyncio
 import logging
 from collections.abc import Callable, Collection
-from functools import partial
 from math import inf
 from random import Random
 from typing import Final
 
-from raftkafka.client.connection.awaited_answers import AwaitedAnswers
-from raftkafka.client.connection.pool import Channel
-from raftkafka.client.connection.router import Router
+from raftkafka.client.share.demand import Wish
 from raftkafka.client.share.errors import AcknowledgementFailure
 from raftkafka.client.share.holdings import Holdings, Parcels
+from raftkafka.client.share.leaders import Ask
 from raftkafka.client.share.lots import Lot
 from raftkafka.client.share.settings import ShareSettings
 from raftkafka.client.types import TopicPartition
@@ -27,6 +24,7 @@ from raftkafka.model.api.share_fetch import (
     CLOSE_EPOCH,
     OPEN_EPOCH,
     RECORD_LIMIT,
+    RESERVE,
     ShareAcknowledge,
     ShareAcknowledgeResponse,
     ShareFetch,
@@ -36,207 +34,178 @@ from raftkafka.model.api.share_fetch import (
 )
 from raftkafka.model.errors import ApiError, ErrorCode, RaftKafkaError
 from raftkafka.model.fields import INT32_MAX
-from raftkafka.model.frozen import frozen
+from raftkafka.model.frozen import frozen, mutable
 from raftkafka.model.ids import MemberId, NodeId, PartitionIndex, TopicIdPartition
 
 _log = logging.getLogger("raftkafka.client")
 
-PURPOSE: Final = "share"
 LINGER_S: Final = 0.01
-"""How long acknowledgements wait for a fetch that can carry them."""
+"""How long verdicts wait for a fetch that can carry them."""
 IN_FLIGHT_MAX: Final = 16
-"""Renewals go on while earlier responses wait for a new coordinator."""
+"""Renewals go on while earlier responses wait for a new coordinator. Other requests take at most half of this."""
 _WARNED_AT: Final = 5
 
+Partitions = dict[TopicIdPartition, TopicPartition]
 
+
+@mutable
 class Sent:
-    """A request in flight. `fetched` names the partitions of a fetch, and is None for other requests."""
+    """A request in flight. `fetched` names the partitions of a fetch."""
 
-    __slots__ = ("channel", "fetched", "node", "parcels")
-
-    def __init__(
-        self, node: NodeId, channel: Channel, parcels: Parcels, fetched: dict[TopicIdPartition, TopicPartition] | None
-    ) -> None:
-        self.node = node
-        self.channel = channel
-        self.parcels = parcels
-        self.fetched = fetched
+    node: NodeId
+    request: ShareFetch | ShareAcknowledge
+    parcels: Parcels
+    fetched: Partitions
 
 
 @frozen
 class Surroundings:
-    """What the sessions of one member share. `wake` asks for the next `step`, and `moved` follows a new leader."""
+    """What the sessions of one member share. `refused` gets the errors that retrying does not mend."""
 
-    router: Router
     settings: ShareSettings
     member_id: MemberId
     random: Random
-    awaited: AwaitedAnswers[Sent]
-    wake: Callable[[], None]
-    moved: Callable[[], None]
-    received: Callable[[Lot], None]
     failed: Callable[[AcknowledgementFailure], None]
     refused: Callable[[ApiError], None]
 
 
 class ShareSession:
-    """The owner replaces `partitions` with those that the member should read here. `is_dry`: the last fetch got nothing."""
+    """The owner replaces `partitions` with those that the member should read here, and sends and clears the `outbox`.
+    `asked` is the number of records that the `fetch` in flight may bring.
+    """
 
     def __init__(self, node: NodeId, surroundings: Surroundings) -> None:
-        self.partitions: dict[TopicIdPartition, TopicPartition] = {}
-        self.holdings = Holdings(max_hold_s=surroundings.settings.max_hold_ms / 1000, failed=surroundings.failed)
+        self.partitions: Partitions = {}
+        self.holdings = Holdings(surroundings.failed)
+        self.outbox: list[Sent] = []
         self.fetch: Sent | None = None
-        self.is_dry = True
+        self.asked = 0
+        self.is_connected = False
+        self.not_before = 0.0
         self._node = node
         self._surroundings = surroundings
-        self._loop = asyncio.get_running_loop()
-        self._channel: Channel | None = None
-        self._is_dialling = False
+        self._can_reserve: bool | None = None
+        """Whether the node knows RESERVE, START and RETURN. The first fetch of a connection finds out."""
         self._epoch = OPEN_EPOCH
         self._known: Collection[TopicIdPartition] = ()
         """The partitions that the broker has in the session."""
         self._in_flight: list[Sent] = []
         self._failures = 0
-        self._not_before = 0.0
         self._acknowledge_at = inf
 
     # Requests
 
-    def step(self, now: float, wanted: int, *, is_urgent: bool, ends_fetch: bool) -> float:
-        """Send what is due, and ask for `wanted` records. Returns the time of the next step, unless something happens.
+    def can_send(self, now: float) -> bool:
+        return self.is_connected and now >= self.not_before and not (self._epoch == OPEN_EPOCH and self._in_flight)
 
-        With `is_urgent`, acknowledgements and their responses wait for nothing.
+    def step(self, now: float, ask: Ask, wish: Wish, *, reserves: bool, is_urgent: bool) -> float:
+        """Send what is due. Returns the time of the next step, unless something happens.
+
+        With `is_urgent`, verdicts and their responses wait for nothing.
         """
         holdings = self.holdings
         due = holdings.tend(now)
-        wanted = wanted if self.partitions and self.fetch is None else 0
         has_news = holdings.has_unsent or holdings.renew_at <= now
-        self._acknowledge_at = min(self._acknowledge_at, now + LINGER_S) if holdings.has_unsent else inf
-        if not (wanted or has_news or self.fetch is not None):
-            return min(due, holdings.renew_at)
-        if now < self._not_before:
-            return min(due, self._not_before)
-        if not self._is_connected() or (self._epoch == OPEN_EPOCH and self._in_flight):
-            return due
-        if self._epoch == OPEN_EPOCH:
-            self._fetch(0 if has_news else wanted, {})
-            wanted = 0
+        lingers_until = now + LINGER_S if wish.lingers else now
+        self._acknowledge_at = min(self._acknowledge_at, lingers_until) if holdings.has_unsent else inf
+        if not self.can_send(now):
+            return min(due, self.not_before) if now < self.not_before else due
+        if self._epoch == OPEN_EPOCH and (ask.records or has_news):
+            is_probe = self._can_reserve is None and not reserves
+            self._fetch(Ask() if has_news or is_probe else ask, {}, reserves=reserves or is_probe)
+            ask = Ask()
+        if has_news or self.fetch is not None:
+            self._send_news(now, will_fetch=ask.records > 0, is_urgent=is_urgent, ends_fetch=wish.withdraws)
+        if ask.records:
+            may_carry = holdings.has_unsent and not (is_urgent or holdings.is_pressing)
+            self._fetch(ask, holdings.take_acknowledgements() if may_carry else {}, reserves=reserves)
+        if not holdings.has_unsent:
+            self._acknowledge_at = inf
+        # What is overdue waits for a response.
+        return min([due, *[at for at in (holdings.renew_at, self._acknowledge_at) if at > now]])
+
+    def _send_news(self, now: float, *, will_fetch: bool, is_urgent: bool, ends_fetch: bool) -> None:
+        holdings = self.holdings
         if holdings.renew_at <= now and len(self._in_flight) < IN_FLIGHT_MAX:
             if holdings.has_unsent:  # they wait behind a slow response, and their locks are not renewed
                 self._acknowledge(holdings.take_acknowledgements())
             if renewals := holdings.take_renewals(now):
                 self._acknowledge(renewals, renews=True)
         is_free = all(each is self.fetch for each in self._in_flight)
-        if holdings.has_unsent and is_free and (is_urgent or (now >= self._acknowledge_at and not wanted)):
+        is_due = is_free and (is_urgent or (now >= self._acknowledge_at and not will_fetch))
+        if holdings.has_unsent and (is_due or (holdings.is_pressing and len(self._in_flight) < IN_FLIGHT_MAX // 2)):
             self._acknowledge(holdings.take_acknowledgements())
-        elif self.fetch is not None and is_free and (ends_fetch or (is_urgent and self.fetch.parcels)):
+        elif self.asked and self.fetch is not None and is_free and (ends_fetch or (is_urgent and self.fetch.parcels)):
             self._acknowledge({})
-        if wanted:
-            self._fetch(wanted, holdings.take_acknowledgements() if holdings.has_unsent and not is_urgent else {})
-        if not holdings.has_unsent:
-            self._acknowledge_at = inf
-        # What is overdue waits for a response.
-        return min([due, *[at for at in (holdings.renew_at, self._acknowledge_at) if at > now]])
 
-    def _is_connected(self) -> bool:
-        if self._channel is None and not self._is_dialling:
-            self._channel = self._surroundings.router.live_channel(self._node, purpose=PURPOSE)
-            if self._channel is not None:
-                self._channel.on_close.append(self._disconnected)
-            else:
-                self._is_dialling = True
-                self._surroundings.router.dial(self._node, purpose=PURPOSE, on_done=self._dialled)
-        return self._channel is not None
-
-    def _dialled(self, error: RaftKafkaError | None) -> None:
-        self._is_dialling = False
-        if error is not None:
-            self._back_off()
-        self._surroundings.wake()
-
-    def _fetch(self, max_records: int, parcels: Parcels) -> None:
+    def _fetch(self, ask: Ask, parcels: Parcels, *, reserves: bool) -> None:
         settings, partitions, known = self._surroundings.settings, self.partitions, self._known
         added = () if known is partitions else [key for key in partitions if key not in known and key not in parcels]
         # An acknowledgement adds its partition to the session.
-        gone = [key for key in {*parcels, *(() if known is partitions else known)} if key not in partitions]
+        gone = [key for key in dict.fromkeys([*parcels, *(() if known is partitions else known)]) if key not in partitions]
         self._known = partitions
         request = ShareFetch(
             group_id=settings.group_id,
             member_id=self._surroundings.member_id,
             session_epoch=self._epoch,
-            max_wait_ms=settings.fetch_max_wait_ms,
+            max_wait_ms=settings.fetch_max_wait_ms if ask.waits else 0,
             min_bytes=settings.fetch_min_bytes,
             max_bytes=settings.fetch_max_bytes,
-            max_records=max_records,
-            acquire_mode=RECORD_LIMIT,
+            max_records=ask.records,
+            acquire_mode=RESERVE if reserves and self._can_reserve is not False else RECORD_LIMIT,
             partitions=(*[parcel.row(key) for key, parcel in parcels.items()], *map(_row, added)),
             forgotten=tuple(map(_row, gone)),
         )
-        self._send(request, parcels, partitions)
+        self.fetch, self.asked = self._send(request, parcels, partitions), ask.records
 
     def _acknowledge(self, parcels: Parcels, *, renews: bool = False) -> None:
-        request = ShareAcknowledge(
-            group_id=self._surroundings.settings.group_id,
-            member_id=self._surroundings.member_id,
-            session_epoch=self._epoch,
-            is_renew_ack=renews,
-            partitions=tuple([parcel.row(key) for key, parcel in parcels.items()]),
-        )
-        self._send(request, parcels, None)
+        rows = tuple([parcel.row(key) for key, parcel in parcels.items()])
+        self._send(self._acknowledgement(self._epoch, rows, renews=renews), parcels, {})
 
-    def _send(
-        self,
-        request: ShareFetch | ShareAcknowledge,
-        parcels: Parcels,
-        fetched: dict[TopicIdPartition, TopicPartition] | None,
-    ) -> None:
-        assert self._channel is not None, "its end resets the session"
-        settings, sent = self._surroundings.settings, Sent(self._node, self._channel, parcels, fetched)
-        wait_s = 0.0 if fetched is None else settings.fetch_max_wait_ms / 1000
-        self.fetch = self.fetch if fetched is None else sent
+    def _acknowledgement(self, epoch: int, rows: tuple[SharePartitionRow, ...], *, renews: bool) -> ShareAcknowledge:
+        group_id, member_id = self._surroundings.settings.group_id, self._surroundings.member_id
+        return ShareAcknowledge(
+            group_id=group_id, member_id=member_id, session_epoch=epoch, is_renew_ack=renews, partitions=rows
+        )
+
+    def _send(self, request: ShareFetch | ShareAcknowledge, parcels: Parcels, fetched: Partitions) -> Sent:
+        sent = Sent(node=self._node, request=request, parcels=parcels, fetched=fetched)
         self._epoch = self._epoch % INT32_MAX + 1
         self._in_flight.append(sent)
-        self._surroundings.awaited.add(sent, due_s=wait_s)
-        timeout_s = settings.request_timeout_s + wait_s
-        self._channel.ask(request, timeout_s=timeout_s, on_answer=partial(self._answered, sent))
+        self.outbox.append(sent)
+        return sent
 
-    async def close(self) -> None:
-        """End the session, which releases the records that are left. The end of the connection would do so later."""
-        if self._channel is not None and self._epoch != OPEN_EPOCH:
-            settings = self._surroundings.settings
-            request = ShareAcknowledge(
-                group_id=settings.group_id, member_id=self._surroundings.member_id, session_epoch=CLOSE_EPOCH
-            )
-            try:
-                await self._channel.request(request, timeout_s=settings.request_timeout_s)
-            except RaftKafkaError as error:
-                _log.debug("group %s: the share session was not closed: %s", settings.group_id, error)
+    def closing_request(self) -> ShareAcknowledge | None:
+        """It releases the records that are left. The end of the connection would count as a crash."""
+        return None if self._epoch == OPEN_EPOCH else self._acknowledgement(CLOSE_EPOCH, (), renews=False)
 
     # Responses
 
-    def _answered(self, sent: Sent, answer: Response | RaftKafkaError) -> None:
+    def answered(self, sent: Sent, answer: Response | RaftKafkaError, now: float) -> list[Lot]:
+        """Returns the acquired lots. After an error that is no ApiError, the owner ends the connection."""
         self._in_flight.remove(sent)
-        self._surroundings.awaited.discard(sent)
         if sent is self.fetch:
-            self.fetch, self.is_dry = None, True
+            self.fetch, self.asked = None, 0
         if isinstance(answer, ApiError):
-            self._refused(sent, answer)
+            self._refused(sent, answer, now)
         elif not isinstance(answer, ShareFetchResponse | ShareAcknowledgeResponse):
-            self._settle_all(
-                sent, ApiError(ErrorCode.NETWORK_EXCEPTION, f"node {self._node} did not respond: {answer}")
-            )
-            sent.channel.abort()
+            error = ApiError(ErrorCode.NETWORK_EXCEPTION, f"node {self._node} did not respond: {answer}")
+            self._settle_all(sent, error, now)
         elif answer.error_code is not ErrorCode.NONE:
-            self._refused(sent, ApiError(answer.error_code, answer.error_message or ""))
+            self._refused(sent, ApiError(answer.error_code, answer.error_message or ""), now)
         else:
-            self._failures = 0
-            self._take(sent, answer)
-        self._surroundings.wake()
+            self._failures, self._can_reserve = 0, self._can_reserve is not False
+            self.holdings.add(lots := self._take(sent, answer, now))
+            return lots
+        return []
 
-    def _refused(self, sent: Sent, error: ApiError) -> None:
+    def _refused(self, sent: Sent, error: ApiError, now: float) -> None:
         """The broker has applied nothing. A member that opens a new session keeps the records that it still holds."""
         self._epoch, self._known = OPEN_EPOCH, ()
-        self._back_off()
+        if self._can_reserve is None and error.code is ErrorCode.INVALID_REQUEST:
+            self._can_reserve = False
+            return
+        self.back_off(now)
         if error.code.retriable:
             if self._failures == _WARNED_AT:
                 text = "group %s: node %d keeps refusing this consumer: %s"
@@ -244,30 +213,30 @@ class ShareSession:
             for parcel in sent.parcels.values():
                 self.holdings.put_back(parcel)
         else:
-            self._settle_all(sent, error)
+            self._settle_all(sent, error, now)
             self._surroundings.refused(error)
 
-    def _settle_all(self, sent: Sent, error: ApiError) -> None:
+    def _settle_all(self, sent: Sent, error: ApiError, now: float) -> None:
         for parcel in sent.parcels.values():
-            self.holdings.settle(parcel, error, 0.0, self._loop.time())
+            self.holdings.settle(parcel, error, 0.0, now)
 
-    def _disconnected(self, channel: Channel) -> None:
-        self._channel, self._epoch, self._known = None, OPEN_EPOCH, ()
+    def disconnected(self, now: float) -> None:
+        self.is_connected, self._can_reserve, self._epoch, self._known = False, None, OPEN_EPOCH, ()
         self.holdings.lose(ApiError(ErrorCode.NETWORK_EXCEPTION, f"the connection to node {self._node} has ended"))
-        self._back_off()
-        self._surroundings.wake()
+        self.back_off(now)
 
-    def _back_off(self) -> None:
+    def back_off(self, now: float) -> None:
         self._failures += 1
-        self._pause(self._surroundings.settings.backoff.delay_s(self._failures, self._surroundings.random))
+        self._pause(now + self._surroundings.settings.backoff.delay_s(self._failures, self._surroundings.random))
 
-    def _pause(self, seconds: float) -> None:
-        self._not_before = max(self._not_before, self._loop.time() + seconds)
+    def _pause(self, until: float) -> None:
+        self.not_before = max(self.not_before, until)
 
-    def _take(self, sent: Sent, answer: ShareFetchResponse | ShareAcknowledgeResponse) -> None:
-        now, lock_s, surroundings = self._loop.time(), answer.lock_timeout_ms / 1000, self._surroundings
+    def _take(self, sent: Sent, answer: ShareFetchResponse | ShareAcknowledgeResponse, now: float) -> list[Lot]:
+        lock_s, settings, lots = answer.lock_timeout_ms / 1000, self._surroundings.settings, []
+        is_reserved = isinstance(sent.request, ShareFetch) and sent.request.acquire_mode == RESERVE
         if answer.throttle_time_ms:
-            self._pause(answer.throttle_time_ms / 1000)  # the broker mutes a throttled connection (KIP-219)
+            self._pause(now + answer.throttle_time_ms / 1000)  # the broker mutes a throttled connection (KIP-219)
         for row in answer.partitions:
             key = TopicIdPartition(row.topic_id, PartitionIndex(row.partition))
             code, message = row.error_code, row.error_message
@@ -275,30 +244,21 @@ class ShareSession:
                 code, message = row.acknowledge_error_code, row.acknowledge_error_message
             if (parcel := sent.parcels.pop(key, None)) is not None:
                 self.holdings.settle(parcel, ApiError(code, message or "") if code else None, lock_s, now)
-            if isinstance(row, ShareFetchPartitionResponse) and (name := (sent.fetched or {}).get(key)) is not None:
-                self._take_records(row, Lot(key, name, lock_s, now))
-            if (code.retriable or row.error_code.retriable) and surroundings.router.hint(
-                *key, row.current_leader, row.current_leader_epoch
-            ):
-                surroundings.moved()
+            if not isinstance(row, ShareFetchPartitionResponse) or (name := sent.fetched.get(key)) is None:
+                continue
+            if row.error_code is not ErrorCode.NONE:
+                self._pause(now + settings.backoff.first_s)  # it does not grow: the other partitions may be fine
+                if not row.error_code.retriable:
+                    self._surroundings.refused(ApiError(row.error_code, f"{name}: {row.error_message or ''}"))
+            elif row.acquired:
+                lot = Lot(key, name, lock_s, now, is_reserved=is_reserved, can_return=bool(self._can_reserve))
+                lot.fill(row, check_crcs=settings.check_crcs)
+                if lot.damage is not None:
+                    _log.error("%s: releasing records that cannot be read: %s", name, lot.damage)
+                lots.append(lot)
         if sent.parcels:
-            self._settle_all(sent, ApiError(ErrorCode.UNKNOWN_SERVER_ERROR, "the response lacks the partition"))
-
-    def _take_records(self, row: ShareFetchPartitionResponse, lot: Lot) -> None:
-        settings = self._surroundings.settings
-        if row.error_code is not ErrorCode.NONE:
-            self._pause(settings.backoff.first_s)  # it does not grow: the session's other partitions may be fine
-            if not row.error_code.retriable:
-                self._surroundings.refused(
-                    ApiError(row.error_code, f"{lot.topic_partition}: {row.error_message or ''}")
-                )
-        elif row.acquired:
-            self.is_dry = False
-            lot.fill(row, check_crcs=settings.check_crcs)
-            if lot.damage is not None:
-                _log.error("%s: releasing records that cannot be read: %s", lot.topic_partition, lot.damage)
-            self.holdings.add(lot)
-            self._surroundings.received(lot)
+            self._settle_all(sent, ApiError(ErrorCode.UNKNOWN_SERVER_ERROR, "the response lacks the partition"), now)
+        return lots
 
 
 def _row(key: TopicIdPartition) -> SharePartitionRow:

@@ -1,7 +1,7 @@
-"""Runs a handler for each record, in a fixed number of tasks. Layer 3.
+"""Runs the handler for each job that `Jobs` starts, in a fixed number of tasks. Layer 3.
 
-Slow handlers get a record only when one of them is free, so that other members can take the rest. Quick handlers get
-what they can finish within `PREFETCH_S`. Invariant: each record that a handler was given is acknowledged, once.
+Invariant: a job is finished once, when its handler has really ended. A thread cannot be interrupted, so its job may
+outlive its task and its run. It keeps its place among the `concurrency` handlers, also in the consumer's next run.
 """
 
 from __future__ import annotations
@@ -11,163 +11,180 @@ import logging
 from asyncio.tasks import sleep
 from collections import deque
 from collections.abc import Awaitable, Callable
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import Future, ThreadPoolExecutor
+from contextlib import suppress
 from contextvars import copy_context
-from inspect import isasyncgen, isawaitable, iscoroutinefunction, isgenerator
-from time import perf_counter
+from inspect import isasyncgen, isawaitable, iscoroutine, iscoroutinefunction, isgenerator
 from typing import Final, cast
 
-from raftkafka.client.share.errors import RejectRecord
+from raftkafka.client.share.errors import AcknowledgementFailure, RejectRecord
 from raftkafka.client.share.fetcher import ShareFetcher
-from raftkafka.client.share.lots import Lot
+from raftkafka.client.share.jobs import Job, Jobs
 from raftkafka.client.types import ShareRecord
 from raftkafka.model.api.share_fetch import AcknowledgeType
-from raftkafka.model.errors import ApiError
+from raftkafka.model.errors import ApiError, ErrorCode
 
 _log = logging.getLogger("raftkafka.client")
 
-PREFETCH_S: Final = 0.1
 SLICE_S: Final = 0.002
 """Handlers that never wait give the loop a turn this often."""
-_WEIGHT: Final = 0.1
-"""Of the last record in the mean duration of a handler."""
-_ACCEPT, _RELEASE, _REJECT = int(AcknowledgeType.ACCEPT), int(AcknowledgeType.RELEASE), int(AcknowledgeType.REJECT)
+GRACE_S: Final = 1.0
+"""How long an overdue coroutine has to end after its cancellation."""
+_ACCEPT, _RELEASE = int(AcknowledgeType.ACCEPT), int(AcknowledgeType.RELEASE)
+_REJECT, _RETURN = int(AcknowledgeType.REJECT), int(AcknowledgeType.RETURN)
 
 Handler = Callable[[ShareRecord], object]
 _AsyncHandler = Callable[[ShareRecord], Awaitable[object]]
+_Task = asyncio.Task[None]
+
+
+class Running:
+    """The handlers of one consumer, over all its runs. `strays` are the threads that no task waits for."""
+
+    def __init__(self) -> None:
+        self.tasks: dict[Job, _Task] = {}
+        self.strays: dict[Job, Future[object]] = {}
 
 
 class Workers:
-    """Implements `fetcher.Demand`. It is used for one `run`, which ends early with an `error` of the fetcher."""
+    """It is used for one `run`, which ends early with an `error` of the fetcher."""
 
-    def __init__(self, fetcher: ShareFetcher, handler: Handler, *, concurrency: int, prefetch_max: int) -> None:
+    def __init__(self, fetcher: ShareFetcher, handler: Handler, *, concurrency: int, running: Running) -> None:
         self.error: ApiError | None = None
         self._fetcher = fetcher
         self._handler = handler
         self._concurrency = concurrency
-        self._prefetch_max = prefetch_max
+        self._jobs = Jobs(fetcher.machine.buffer, fetcher.settings, concurrency, running.tasks)
+        self._strays = running.strays
         self._loop = asyncio.get_running_loop()
         is_async = iscoroutinefunction(handler) or iscoroutinefunction(type(handler).__call__)
         self._threads = None if is_async else ThreadPoolExecutor(concurrency, "raftkafka-handler")
-        self._tasks: set[asyncio.Task[None]] = set()
+        self._tasks: set[_Task] = set()
         self._idle: deque[asyncio.Future[None]] = deque()
-        self._busy = self._handled = 0
-        self._mean_s = self._last_began_s = 0.0
+        self._drained: asyncio.Future[None] = self._loop.create_future()
         self._slice_ends_s = 0.0
-        self._is_resting = self._is_draining = self._is_cancelled = False
-
-    # For the fetcher
-
-    def wanted(self, buffered: int) -> int:
-        # Handlers that hang are not in the mean yet.
-        duration_s = max(self._mean_s, perf_counter() - self._last_began_s if self._busy else 0.0, 1e-9)
-        quick = int(self._concurrency * PREFETCH_S / duration_s)
-        # A few quick records prove little, so the prefetch grows with the number of records that were handled.
-        prefetch = min(quick, self._handled // 2, self._prefetch_max)
-        if self._is_draining or buffered > prefetch // 2 + self._concurrency - self._busy:
-            return 0
-        return self._concurrency + prefetch - self._busy - buffered
-
-    def keeps(self, lot: Lot) -> bool:
-        """Handlers have become slow after a large prefetch. A release costs a delivery, so retried records stay."""
-        return len(lot.records) <= self._concurrency or any(
-            each.delivery_count > 1 for each in lot.records[lot.taken :]
-        )
-
-    def arrived(self) -> None:
-        if self._fetcher.error is not None:
-            self.error = self.error or self._fetcher.error
-            self.drain()
-        else:
-            self._rouse(self._fetcher.buffered)
-
-    def _rouse(self, count: int) -> None:
-        while count > 0 and self._idle:
-            if not (idle := self._idle.popleft()).done():
-                idle.set_result(None)
-                count -= 1
+        self._is_resting = self._is_cancelled = False
 
     # For the consumer
 
     async def run(self) -> None:
-        """Returns when all handlers have ended, after `drain` or `cancel`, or after an error of the fetcher."""
-        self._tasks = {self._loop.create_task(self._work()) for _ in range(self._concurrency)}
-        self.arrived()
+        """Returns when all handlers have ended or are overdue, after `drain`, `cancel` or an error of the fetcher."""
+        jobs = self._jobs
+        if jobs.running:
+            _log.warning("%d handlers of an earlier run have not ended, and count as running", len(jobs.running))
+        for job, task in jobs.running.items():
+            self._strays.get(job, task).add_done_callback(self._stray_ended)
+        self._fetcher.machine.read_by(jobs)
+        self._fetcher.on_step = self._stepped
+        self._fetcher.wake()
         try:
-            while self._tasks:
-                done, self._tasks = await asyncio.wait(self._tasks, return_when=asyncio.FIRST_COMPLETED)
-                for task in done:
+            while not self._drained.done():
+                # A task ends with a handler that was cancelled, by the application or because it was overdue.
+                while len(self._tasks) < self._concurrency and not jobs.is_draining:
+                    self._tasks.add(self._loop.create_task(self._work()))
+                await asyncio.wait([self._drained, *self._tasks], return_when=asyncio.FIRST_COMPLETED)
+                for task in [each for each in self._tasks if each.done()]:
+                    self._tasks.remove(task)
                     if not task.cancelled():
                         task.result()
-                    elif not self._is_draining:  # the application has cancelled one handler, and not the run
-                        self._tasks.add(self._loop.create_task(self._work()))
         finally:
             await self.cancel()
 
     def drain(self) -> None:
-        self._is_draining = True
-        self._rouse(len(self._idle))
+        self._jobs.drain()
+        self._fetcher.wake()
 
     async def cancel(self) -> None:
+        running = self._jobs.running
+        overdue = {task for job, task in running.items() if job.is_overdue and not task.done()} & self._tasks
+        others = [task for task in self._tasks if task not in overdue]
         if not self._is_cancelled:
-            self._is_cancelled = self._is_draining = True
-            for task in self._tasks:
+            self._is_cancelled = True
+            self.drain()
+            for task in others:
                 task.cancel()
             if self._threads is not None:
                 self._threads.shutdown(wait=False, cancel_futures=True)
-        if self._tasks:
-            await asyncio.wait(self._tasks)
+        if others:
+            await asyncio.wait(others)
+        if overdue:  # they were cancelled before, and may be cleaning up
+            for task in (await asyncio.wait(overdue, timeout=GRACE_S))[1]:
+                task.cancel()
+        for job in running:
+            job.release()
+        self._end()
+
+    def _end(self) -> None:
+        if not self._drained.done():
+            self._drained.set_result(None)
+
+    # After a step of the machine
+
+    def _stepped(self) -> None:
+        jobs = self._jobs
+        if self._fetcher.error is not None and not jobs.is_draining:
+            self.drain()
+        self.error = self.error or self._fetcher.error
+        while jobs.overdue:
+            self._interrupt(jobs.overdue.pop())
+        for _ in range(min(jobs.startable, len(self._idle))):
+            if not (idle := self._idle.popleft()).done():
+                idle.set_result(None)
+        if jobs.is_drained:
+            self._end()
+
+    def _interrupt(self, job: Job) -> None:
+        text = "%s: the handler of offset %d has run for more than %g s (max_hold_ms). It is cancelled, and its attempt has failed"
+        _log.warning(text, job.lot.topic_partition, job.record.offset, self._jobs.hold_s(job))
+        self._jobs.running[job].cancel()
+        self._loop.call_later(0 if self._threads else GRACE_S, self._check_ended, job)
+
+    def _check_ended(self, job: Job) -> None:
+        if job in self._jobs.running:
+            text = "%s: the overdue handler of offset %d cannot be stopped. It takes one of the %d places (concurrency) until it ends"
+            _log.error(text, job.lot.topic_partition, job.record.offset, self._concurrency)
 
     # One task
 
     async def _work(self) -> None:
-        fetcher = self._fetcher
-        handle = cast(_AsyncHandler, self._handler) if self._threads is None else self._in_thread
-        while not self._is_draining:
-            if (lot := fetcher.next_lot()) is None:
+        jobs, wake, time, task = self._jobs, self._fetcher.wake, self._loop.time, cast(_Task, asyncio.current_task())
+        handler = cast(_AsyncHandler, self._handler) if self._threads is None else None
+        now = time()
+        while not jobs.is_draining:
+            job = jobs.take(now, task)
+            wake()
+            if job is None:
                 self._idle.append(idle := self._loop.create_future())
-                fetcher.wake()
                 await idle
+                now = time()
                 continue
-            record = lot.records[lot.taken]
-            lot.taken += 1
-            self._busy += 1
-            verdict = _RELEASE
-            began_s = self._last_began_s = perf_counter()
+            kind = _RELEASE
             try:
-                if (result := await handle(record)) is not None:
-                    await _finish(result)
-                verdict = _ACCEPT
-            except RejectRecord as reason:
-                verdict = _REJECT
-                _log.info("%s: the handler rejects offset %d: %s", lot.topic_partition, record.offset, reason)
+                if (result := await (handler(job.record) if handler else self._in_thread(job))) is not None:
+                    await _complete(result)
+                kind = _ACCEPT
             except (Exception, asyncio.CancelledError) as error:
                 # A handler also gets CancelledError from awaiting something else that was cancelled.
-                if (
-                    isinstance(error, asyncio.CancelledError)
-                    and cast(asyncio.Task[None], asyncio.current_task()).cancelling()
-                ):
+                if isinstance(error, asyncio.CancelledError) and task.cancelling():
+                    kind = _RETURN if job.is_overdue else _RELEASE  # an overdue attempt is counted already
                     raise
-                text = "%s: the handler failed on delivery %d of offset %d, which is released"
-                _log.warning(text, lot.topic_partition, record.delivery_count, record.offset, exc_info=True)
+                kind = _verdict_on(job, error)
             finally:
-                self._busy -= 1
-                lot.acknowledge(record.offset, verdict)
-                fetcher.wake()
-            ended_s = perf_counter()
-            self._handled += 1
-            self._mean_s += (ended_s - began_s - self._mean_s) * (_WEIGHT if self._handled > 1 else 1)
-            if ended_s > self._slice_ends_s:
+                now = time()
+                if job not in self._strays:
+                    jobs.finish(job, kind, now)
+                wake()
+            if job.is_overdue:
+                self._report_late(job, kind)
+                return  # the handler has swallowed a cancellation, which would confuse the next one in this task
+            if now > self._slice_ends_s:
                 await self._rest()
+                now = time()
 
-    async def _in_thread(self, record: ShareRecord) -> object:
-        return await self._loop.run_in_executor(self._threads, copy_context().run, self._call, record)
-
-    def _call(self, record: ShareRecord) -> object:
-        try:
-            return self._handler(record)
-        except StopIteration as error:  # a future of Python 3.11 refuses it, and would never end
-            raise RuntimeError("the handler raised StopIteration") from error
+    def _report_late(self, job: Job, kind: int) -> None:
+        if job.is_released and job.is_overdue and kind in (_ACCEPT, _REJECT):
+            error = ApiError(ErrorCode.INVALID_RECORD_STATE, "the handler has ended after max_hold_ms")
+            self._fetcher.failed(AcknowledgementFailure(job.lot.topic_partition, (job.record.offset,), error))
 
     async def _rest(self) -> None:
         """All tasks share one slice, so that the turn is short at any concurrency."""
@@ -177,12 +194,64 @@ class Workers:
         await sleep(0)
 
     def _begin_slice(self) -> None:
-        self._is_resting, self._slice_ends_s = False, perf_counter() + SLICE_S
+        self._is_resting, self._slice_ends_s = False, self._loop.time() + SLICE_S
+
+    # Threads
+
+    async def _in_thread(self, job: Job) -> object:
+        assert self._threads is not None
+        future = self._threads.submit(copy_context().run, _call, self._handler, job.record)
+        try:
+            return await asyncio.wrap_future(future)
+        except asyncio.CancelledError:
+            if cast(_Task, asyncio.current_task()).cancelling():
+                self._strays[job] = future
+                future.add_done_callback(self._stray_ended)
+            raise
+
+    def _stray_ended(self, _: object) -> None:
+        with suppress(RuntimeError):  # the loop is closed
+            self._loop.call_soon_threadsafe(self._finish_strays)
+
+    def _finish_strays(self) -> None:
+        for job, future in [each for each in self._strays.items() if each[1].done()]:
+            del self._strays[job]
+            kind = _outcome_of(job, future)
+            self._jobs.finish(job, kind, self._loop.time())
+            self._report_late(job, kind)
+        self._fetcher.wake()
 
 
-async def _finish(result: object) -> None:
+def _call(handler: Handler, record: ShareRecord) -> object:
+    try:
+        return handler(record)
+    except StopIteration as error:  # a future of Python 3.11 refuses it, and would never end
+        raise RuntimeError("the handler raised StopIteration") from error
+
+
+async def _complete(result: object) -> None:
     """A handler may return work that has not run yet, as a lambda that calls a coroutine function does."""
     while isawaitable(result):
         result = await result
     if isgenerator(result) or isasyncgen(result):
         raise TypeError("the handler returned a generator, which nothing runs")
+
+
+def _outcome_of(job: Job, thread: Future[object]) -> int:
+    if thread.cancelled():
+        return _RETURN
+    if (error := thread.exception()) is not None:
+        return _verdict_on(job, error)
+    if iscoroutine(result := thread.result()):
+        result.close()
+    return _RELEASE if isawaitable(result) or isgenerator(result) or isasyncgen(result) else _ACCEPT
+
+
+def _verdict_on(job: Job, error: BaseException) -> int:
+    place, record = job.lot.topic_partition, job.record
+    if isinstance(error, RejectRecord):
+        _log.info("%s: the handler rejects offset %d: %s", place, record.offset, error)
+        return _REJECT
+    text = "%s: the handler failed on delivery %d of offset %d. The group retries a record only up to its delivery limit"
+    _log.warning(text, place, record.delivery_count, record.offset, exc_info=error)
+    return _RELEASE

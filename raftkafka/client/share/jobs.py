@@ -1,0 +1,252 @@
+"""Ties each lock to a handler: which record starts, waits, is given back or is overdue. Layer 3, pure.
+
+Invariants: at most `concurrency` handlers run, and no two of them have the same record. A record that has not started
+gets no verdict. Only a quick worker starts a record before the broker has confirmed the start, and only one without a
+caution. A suspect starts when nothing runs but overdue handlers, and nothing else starts until its verdict is settled.
+"""
+
+from __future__ import annotations
+
+from collections import deque
+from math import inf
+from typing import Final, Generic, TypeVar
+
+from raftkafka.client.share.demand import Buffer, Supply, Wish
+from raftkafka.client.share.lots import Lot
+from raftkafka.client.share.prefetch import PREFETCH_S, Prefetch
+from raftkafka.client.share.settings import ShareSettings
+from raftkafka.client.types import ShareRecord
+from raftkafka.model.api.share_fetch import AcknowledgeType, Caution
+
+ANNOUNCE_AFTER_S: Final = 0.01
+"""A quick worker announces only the records that run for this long, so that instant ones cost no request."""
+CONFIRMED_WITHIN_S: Final = 0.5
+"""How long a handler stays free for a record whose start the broker has not confirmed."""
+_RETURN: Final = int(AcknowledgeType.RETURN)
+
+_Runner = TypeVar("_Runner")
+
+
+class Job:
+    """One call of the handler. `lot` has the latest delivery of its record, and the hold time runs from `held_since`.
+    Until the job starts, `began_at` is the time of its announcement.
+    """
+
+    is_announced = False
+    is_released = False
+    """The member has given up the record, although the handler still runs."""
+    is_overdue = False
+    """The handler has exceeded a hold time. A new delivery does not change that."""
+
+    def __init__(self, lot: Lot, record: ShareRecord, now: float) -> None:
+        self.lot = lot
+        self.record = record
+        self.began_at = self.held_since = now
+
+    def announce(self, now: float) -> None:
+        if self.lot.is_reserved and not self.is_announced and self.lot.holds(self.record.offset, now):
+            self.lot.announce(self.record.offset)
+        self.is_announced = True
+
+    def release(self) -> None:
+        if not self.is_released:
+            self.is_released, self.lot.is_pressing = True, True
+            self.lot.acknowledge(self.record.offset, AcknowledgeType.RELEASE)
+
+
+class Jobs(Generic[_Runner]):
+    """The `Demand` of one run. After each step, the caller interrupts and clears the `overdue` jobs, and lets
+    `startable` runners call `take`. `running` may begin with handlers that have outlived an earlier run.
+    """
+
+    reserves = True
+
+    def __init__(self, buffer: Buffer, settings: ShareSettings, concurrency: int, running: dict[Job, _Runner]) -> None:
+        self.running = running
+        self.overdue: list[Job] = []
+        self.startable = 0
+        self.is_draining = False
+        self._buffer = buffer
+        self._concurrency = concurrency
+        self._max_hold_s = settings.max_hold_ms / 1000
+        # Two fetches: one is on its way while the handlers work on the other.
+        self._prefetch = Prefetch(buffer, records_max=2 * settings.max_poll_records, max_hold_s=self._max_hold_s)
+        self._announced: list[Job] = []
+        self._confirmed: deque[Job] = deque()
+        self._suspect: Job | None = None
+        self._has_suspect_started = False
+        self._unannounced_max = 0
+        """A record starts without an announcement while fewer handlers run. It is 0 unless the worker is quick."""
+
+    # For the runners
+
+    def take(self, now: float, runner: _Runner) -> Job | None:
+        """The job that the runner must start at once."""
+        running = self.running
+        while self._confirmed and len(running) < self._concurrency:
+            job = self._confirmed.popleft()
+            if job.lot.holds(job.record.offset, now):
+                job.began_at = job.held_since = now
+                running[job] = runner
+                self._has_suspect_started = job is self._suspect
+                return job
+            self._give_back(job)
+        if len(running) < self._unannounced_max and (lot := self._buffer.next_lot(now)) and not lot.caution:
+            running[job := Job(lot, lot.records[lot.taken], now)] = runner
+            lot.taken += 1
+            return job
+        return None
+
+    def finish(self, job: Job, kind: int, now: float) -> None:
+        """`kind` is the handler's verdict, or RETURN if it has not worked on the latest delivery."""
+        del self.running[job]
+        self._prefetch.note(now - job.began_at)
+        if job.is_released:
+            return
+        if kind == _RETURN:
+            job.lot.give_back([job.record])
+        else:
+            job.lot.acknowledge(job.record.offset, kind)
+
+    def drain(self) -> None:
+        self.is_draining = True
+        self._withdraw()
+
+    def hold_s(self, job: Job) -> float:
+        return max(self._max_hold_s, job.lot.lock_s)
+
+    @property
+    def is_drained(self) -> bool:
+        return self.is_draining and all(job.is_released for job in self.running)
+
+    # For the machine
+
+    def receive(self, lot: Lot, now: float) -> None:
+        for job in self.running:
+            if job.record.offset in lot.open and job.lot.key == lot.key:
+                self._adopt(job, lot, now)
+        if lot.caution is not Caution.ALONE:
+            self._buffer.lots.append(lot)
+            return
+        has_room = len(self.running) < self._concurrency or self._prefetch.records
+        if lot.waiting and has_room and self._suspect is None:
+            self._withdraw()
+            self._suspect, self._has_suspect_started = Job(lot, lot.take(1)[0], now), False
+        lot.trim()
+
+    def _adopt(self, job: Job, lot: Lot, now: float) -> None:
+        """The handler's outcome becomes that of the new delivery."""
+        offset = job.record.offset
+        # After an unclean election, the offset may have another record.
+        if not any(each[:-1] == job.record[:-1] for each in lot.records[lot.taken :] if each.offset == offset):
+            return
+        lot.withdraw({offset})
+        job.lot.open.discard(offset)
+        job.lot, job.held_since, job.is_announced, job.is_released = lot, now, False, False
+        job.announce(now)
+        if lot.caution is Caution.ALONE and self._suspect is None and not job.is_overdue:
+            self._withdraw()
+            self._suspect, self._has_suspect_started = job, True
+
+    def step(self, now: float, supply: Supply) -> Wish:
+        due = self._watch(now)
+        if self.is_draining or supply.is_retreating:
+            self._withdraw()
+            return Wish(withdraws=True, due=due)
+        self._confirm(now)
+        if self._suspect is not None and self._isolate(self._suspect, now, supply):
+            self._buffer.give_back()
+            self.startable = len(self._confirmed)
+            return Wish(withdraws=True, due=due)
+        return self._fill(now, supply, due)
+
+    def _watch(self, now: float) -> float:
+        """Announce the running jobs that last, release the overdue ones, and estimate the prefetch."""
+        due, slow_at, slow, unannounced = inf, inf, 0, []
+        for job in self.running:
+            if job.began_at + PREFETCH_S <= now:
+                slow += 1
+            elif slow_at == inf:
+                slow_at = job.began_at + PREFETCH_S
+            if job.is_released:
+                continue
+            if not job.is_announced:
+                unannounced.append(job)
+            if (overdue_at := job.held_since + self.hold_s(job)) <= now:
+                job.is_overdue = True
+                job.release()
+                self.overdue.append(job)
+            elif overdue_at < due:
+                due = overdue_at
+        if unannounced and unannounced[0].began_at + ANNOUNCE_AFTER_S > now:
+            due = min(due, unannounced[0].began_at + ANNOUNCE_AFTER_S)
+        else:
+            for job in unannounced:  # the younger ones share the request
+                if not job.is_released:
+                    job.announce(now)
+        self._prefetch.estimate(self._concurrency - slow)
+        return min(due, slow_at) if self._prefetch.records else due
+
+    def _confirm(self, now: float) -> None:
+        announced, self._announced = self._announced, []
+        for job in announced:
+            lot, offset = job.lot, job.record.offset
+            is_confirmed = lot.started.get(offset)
+            if is_confirmed is None and lot.holds(offset, now):
+                self._announced.append(job)
+            elif is_confirmed and len(self.running) + len(self._confirmed) < self._concurrency:
+                self._confirmed.append(job)
+            else:
+                self._give_back(job)
+
+    def _isolate(self, suspect: Job, now: float, supply: Supply) -> bool:
+        """Take the suspect a step further. Returns False once the worker may go on with other records."""
+        if self._has_suspect_started:
+            if (suspect.is_released or suspect not in self.running) and suspect.lot.is_settled:
+                self._suspect = None
+        elif not suspect.is_announced:
+            is_alone = all(job.is_overdue for job in self.running)
+            if not suspect.lot.holds(suspect.record.offset, now) or (is_alone and len(self.running) >= self._concurrency):
+                self._give_back(suspect)
+            elif is_alone and supply.is_settled():
+                suspect.announce(now)
+                self._announced.append(suspect)
+        return self._suspect is not None
+
+    def _fill(self, now: float, supply: Supply, due: float) -> Wish:
+        """Find a record for each free handler."""
+        buffer, ahead = self._buffer, self._prefetch.records
+        awaited = [at for job in self._announced if (at := job.began_at + CONFIRMED_WITHIN_S) > now]
+        free = max(0, self._concurrency - len(self.running) - len(self._confirmed) - len(awaited))
+        while free and (lot := buffer.next_lot(now)) and (lot.caution or not ahead):
+            for record in lot.take(free):
+                free -= 1
+                (job := Job(lot, record, now)).announce(now)
+                if lot.is_reserved:
+                    self._announced.append(job)
+                    awaited.append(now + CONFIRMED_WITHIN_S)
+                else:
+                    self._confirmed.append(job)
+        due = min(due, self._prefetch.trim(now, free, supply.asked), *awaited[:1])
+        waiting = buffer.waiting
+        self._unannounced_max = self._concurrency - len(awaited) if ahead else 0
+        self.startable = len(self._confirmed) + min(free, waiting)
+        return Wish(
+            records=max(0, free + ahead - waiting), least=max(1, ahead // 2), lingers=ahead > 0 and not awaited, due=due
+        )
+
+    def _withdraw(self) -> None:
+        """Give back every record that has not started."""
+        for job in (*self._announced, *self._confirmed):
+            self._give_back(job)
+        if self._suspect is not None and not self._has_suspect_started:
+            self._give_back(self._suspect)
+        self._announced.clear()
+        self._confirmed.clear()
+        self._buffer.give_back()
+        self.startable = self._unannounced_max = 0
+
+    def _give_back(self, job: Job) -> None:
+        job.lot.give_back([job.record])
+        if job is self._suspect:
+            self._suspect = None
