@@ -206,7 +206,9 @@ class Jobs(Generic[_Runner]):
                 self._suspect = None
         elif not suspect.is_announced:
             is_alone = all(job.is_overdue for job in self.running)
-            if not suspect.lot.holds(suspect.record.offset, now) or (is_alone and len(self.running) >= self._concurrency):
+            if not suspect.lot.holds(suspect.record.offset, now) or (
+                is_alone and len(self.running) >= self._concurrency
+            ):
                 self._give_back(suspect)
             elif is_alone and supply.is_settled():
                 suspect.announce(now)

@@ -142,7 +142,9 @@ class ShareSession:
         settings, partitions, known = self._surroundings.settings, self.partitions, self._known
         added = () if known is partitions else [key for key in partitions if key not in known and key not in parcels]
         # An acknowledgement adds its partition to the session.
-        gone = [key for key in dict.fromkeys([*parcels, *(() if known is partitions else known)]) if key not in partitions]
+        gone = [
+            key for key in dict.fromkeys([*parcels, *(() if known is partitions else known)]) if key not in partitions
+        ]
         self._known = partitions
         request = ShareFetch(
             group_id=settings.group_id,

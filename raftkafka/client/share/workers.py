@@ -252,6 +252,8 @@ def _verdict_on(job: Job, error: BaseException) -> int:
     if isinstance(error, RejectRecord):
         _log.info("%s: the handler rejects offset %d: %s", place, record.offset, error)
         return _REJECT
-    text = "%s: the handler failed on delivery %d of offset %d. The group retries a record only up to its delivery limit"
+    text = (
+        "%s: the handler failed on delivery %d of offset %d. The group retries a record only up to its delivery limit"
+    )
     _log.warning(text, place, record.delivery_count, record.offset, exc_info=error)
     return _RELEASE
