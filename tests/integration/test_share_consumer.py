@@ -6,7 +6,7 @@ import asyncio
 import threading
 import time
 from collections import Counter
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, suppress
 
 import pytest
 
@@ -216,28 +216,153 @@ async def test_locks_are_renewed_while_a_blocking_handler_runs(queue):
     assert await queue.states() == [("accepted", 1)] * 2
 
 
-@pytest.mark.release
-@pytest.mark.parametrize(
-    ("configs", "options"), [({"share.renew.acknowledge.enable": "false"}, {}), ({}, {"max_hold_ms": 1})]
-)
-async def test_without_renewals_a_slow_record_is_delivered_again_and_reported(queue, configs, options):
-    await queue.configure(SHORT_LOCK | configs)
-    await queue.put(3)
-    again = asyncio.Event()
+async def test_a_handler_that_has_lost_its_lock_adopts_the_next_delivery(queue):
+    await queue.put(1)
+    started, finish = [], asyncio.Event()
 
     async def handle(record):
-        if record.offset == 1:
-            await again.wait() if record.delivery_count == 1 else again.set()
+        started.append(record.offset)
+        await finish.wait()
 
-    async with queue.worker(handle, concurrency=2, **options):
+    async with queue.worker(handle, concurrency=2):
+        await until(lambda: started, "the start")
+        await queue.cluster.advance(31)
+        await queue.told("delivery 2")
+        await queue.put(1)
+        await until(lambda: len(started) == 2, "the next record")
+        finish.set()
+        await queue.consumed()
+    assert (started, await queue.states()) == ([0, 1], [("accepted", 2), ("accepted", 1)])
+    assert queue.failures == []
+
+
+@pytest.mark.release
+async def test_without_renewals_a_slow_record_is_delivered_again_and_reported(queue):
+    await queue.configure(SHORT_LOCK | {"share.renew.acknowledge.enable": "false"})
+    await queue.put(3)
+
+    async def handle(record):
+        if (record.offset, record.delivery_count) == (1, 1):
+            await queue.told("the lock has timed out")
+
+    async with queue.worker(handle):
         await queue.consumed()
     assert await queue.states() == [("accepted", 1), ("accepted", 2), ("accepted", 1)]
     assert [(each.offsets, each.error.code) for each in queue.failures] == [((1,), ErrorCode.INVALID_RECORD_STATE)]
 
 
 @pytest.mark.release
-async def test_a_worker_that_becomes_slow_gives_its_prefetch_to_the_others(queue):
+async def test_a_polled_record_is_renewed_only_for_the_hold_time(queue):
     await queue.configure(SHORT_LOCK)
+    await queue.put(1)
+    async with queue.member(max_hold_ms=1) as consumer:
+        assert [each.delivery_count for each in await polled(consumer, 2)] == [1, 2]
+
+
+@pytest.mark.long
+async def test_an_overdue_coroutine_is_cancelled_and_its_cleanup_costs_no_attempt(queue, caplog):
+    await queue.configure(SHORT_LOCK)
+    await queue.put(1)
+    attempts = []
+
+    async def handle(record):
+        attempts.append(record.delivery_count)
+        if record.delivery_count == 1:
+            try:
+                await asyncio.Future()
+            finally:
+                await queue.told("delivery 2")
+
+    async with queue.worker(handle, concurrency=2, max_hold_ms=1):
+        await queue.consumed()
+    assert (attempts, await queue.states()) == ([1, 2], [("accepted", 2)])
+    assert "more than 1 s (max_hold_ms)" in caplog.text
+    assert "timed out" not in queue.cluster.story()
+
+
+@pytest.mark.release
+@pytest.mark.parametrize("in_thread", [True, False])
+async def test_a_handler_that_cannot_be_stopped_keeps_its_place_but_not_its_record(queue, caplog, in_thread):
+    await queue.configure(SHORT_LOCK)
+    await queue.put(2)
+    started, finish = [], threading.Event()
+
+    def blocks(record):
+        started.append(record.offset)
+        finish.wait(PATIENCE_S)
+
+    async def ignores(record):
+        started.append(record.offset)
+        with suppress(asyncio.CancelledError):
+            await until(finish.is_set, "the end")
+        await until(finish.is_set, "the end")
+
+    async with queue.worker(blocks if in_thread else ignores, max_hold_ms=1):
+        await until(lambda: "cannot be stopped" in caplog.text, "the error")
+        await queue.told("releases offset 0")
+        assert (started, await queue.states()) == ([0], [("available", 1), ("available", 0)])
+        finish.set()
+        await queue.consumed()
+    assert await queue.states() == [("accepted", 2), ("accepted", 1)]
+    assert [each.offsets for each in queue.failures] == [(0,)]
+
+
+@pytest.mark.release
+@pytest.mark.parametrize("restarts", [False, True])
+async def test_a_thread_of_an_earlier_run_adopts_its_record(queue, restarts):
+    await queue.put(1)
+    started, finish = [], threading.Event()
+
+    def handle(record):
+        started.append(record.offset)
+        finish.wait(PATIENCE_S)
+
+    async with queue.member() as consumer:
+        running = asyncio.create_task(consumer.run(handle))
+        await until(lambda: started, "the start")
+        running.cancel()
+        await asyncio.wait([running])
+        if restarts:
+            await consumer.stop()
+            await consumer.start()
+            consumer.subscribe(["jobs"])
+        await queue.put(1)
+        running = asyncio.create_task(consumer.run(handle, concurrency=2))
+        await until(lambda: len(started) == 2, "the next record")
+        finish.set()
+        await queue.consumed()
+    await running
+    assert (started, await queue.states()) == ([0, 1], [("accepted", 2), ("accepted", 1)])
+
+
+@pytest.mark.release
+async def test_a_record_of_a_recreated_topic_is_not_taken_for_the_running_one(queue):
+    started, finish = [], asyncio.Event()
+
+    async def handle(record):
+        started.append(record)
+        await finish.wait()
+
+    async def put():
+        async with Producer(queue.cluster.bootstrap) as producer:
+            await producer.send_and_wait("jobs", b"same", timestamp_ms=int(began_s * 1000))
+
+    began_s = time.time()
+    await put()
+    async with queue.worker(handle, 2, allow_auto_create_topics=False), Admin(queue.cluster.bootstrap) as admin:
+        await until(lambda: started, "the start")
+        await admin.delete_topic("jobs")
+        await queue.cluster.create_topic("jobs")
+        await put()
+        await until(lambda: len(started) == 2, "the record of the new topic")
+        finish.set()
+        await queue.consumed()
+    assert started[0] == started[1]
+
+
+@pytest.mark.release
+async def test_a_worker_that_becomes_slow_gives_its_prefetch_to_the_others(queue):
+    await queue.configure({"share.retry.backoff.ms": "300000"})
     await queue.put(3000)
     stuck, others = asyncio.Event(), set()
 
@@ -251,10 +376,9 @@ async def test_a_worker_that_becomes_slow_gives_its_prefetch_to_the_others(queue
 
     async with queue.worker(slows_down):
         await stuck.wait()
-        await queue.told("releases offset")
         async with queue.worker(helps):
             await until(lambda: others == set(range(1001, 3000)), "all records but the stuck one")
-        assert (await queue.states())[1000] == ("acquired", 1)
+        assert await queue.states() == [*[("accepted", 1)] * 1000, ("acquired", 1), *[("accepted", 1)] * 1999]
 
 
 @pytest.mark.release

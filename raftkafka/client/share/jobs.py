@@ -22,7 +22,7 @@ ANNOUNCE_AFTER_S: Final = 0.01
 """A quick worker announces only the records that run for this long, so that instant ones cost no request."""
 CONFIRMED_WITHIN_S: Final = 0.5
 """How long a handler stays free for a record whose start the broker has not confirmed."""
-_RETURN: Final = int(AcknowledgeType.RETURN)
+_ACCEPT, _RETURN = int(AcknowledgeType.ACCEPT), int(AcknowledgeType.RETURN)
 
 _Runner = TypeVar("_Runner")
 
@@ -30,27 +30,27 @@ _Runner = TypeVar("_Runner")
 class Job:
     """One call of the handler. `lot` has the latest delivery of its record, and the hold time runs from `held_since`.
     Until the job starts, `began_at` is the time of its announcement.
+
+    `is_released`: the member has given up the record, although the handler still runs. `is_overdue`: the handler has
+    exceeded a hold time. A new delivery ends the first, but not the second.
     """
 
-    is_announced = False
-    is_released = False
-    """The member has given up the record, although the handler still runs."""
-    is_overdue = False
-    """The handler has exceeded a hold time. A new delivery does not change that."""
+    __slots__ = ("began_at", "held_since", "is_announced", "is_overdue", "is_released", "lot", "record")
 
     def __init__(self, lot: Lot, record: ShareRecord, now: float) -> None:
         self.lot = lot
         self.record = record
         self.began_at = self.held_since = now
+        self.is_announced = self.is_released = self.is_overdue = False
 
     def announce(self, now: float) -> None:
-        if self.lot.is_reserved and not self.is_announced and self.lot.holds(self.record.offset, now):
+        if self.lot.is_reserved and self.lot.holds(self.record.offset, now):
             self.lot.announce(self.record.offset)
         self.is_announced = True
 
     def release(self) -> None:
         if not self.is_released:
-            self.is_released, self.lot.is_pressing = True, True
+            self.is_released = self.is_announced = self.lot.is_pressing = True
             self.lot.acknowledge(self.record.offset, AcknowledgeType.RELEASE)
 
 
@@ -108,6 +108,22 @@ class Jobs(Generic[_Runner]):
         else:
             job.lot.acknowledge(job.record.offset, kind)
 
+    def accept_and_take(self, job: Job, now: float) -> bool:
+        """The short path for instant records, at half the cost of `finish` and `take`: the job gets the next record of
+        its lot. Returns False, and changes nothing, if that record may not start at once.
+        """
+        lot = job.lot
+        if job.is_announced or self._confirmed or len(self.running) > self._unannounced_max:
+            return False
+        if lot.taken == len(lot.records) or now >= lot.locked_until:
+            return False
+        self._prefetch.note(now - job.began_at)
+        lot.acknowledge(job.record.offset, _ACCEPT)
+        job.record = lot.records[lot.taken]
+        job.began_at = job.held_since = now
+        lot.taken += 1
+        return True
+
     def drain(self) -> None:
         self.is_draining = True
         self._withdraw()
@@ -142,7 +158,7 @@ class Jobs(Generic[_Runner]):
             return
         lot.withdraw({offset})
         job.lot.open.discard(offset)
-        job.lot, job.held_since, job.is_announced, job.is_released = lot, now, False, False
+        job.lot, job.held_since, job.is_released = lot, now, False
         job.announce(now)
         if lot.caution is Caution.ALONE and self._suspect is None and not job.is_overdue:
             self._withdraw()
@@ -162,28 +178,26 @@ class Jobs(Generic[_Runner]):
 
     def _watch(self, now: float) -> float:
         """Announce the running jobs that last, release the overdue ones, and estimate the prefetch."""
-        due, slow_at, slow, unannounced = inf, inf, 0, []
+        due, slow_at, slow = inf, inf, 0
         for job in self.running:
-            if job.began_at + PREFETCH_S <= now:
+            if (at := job.began_at + PREFETCH_S) <= now:
                 slow += 1
-            elif slow_at == inf:
-                slow_at = job.began_at + PREFETCH_S
+            elif at < slow_at:
+                slow_at = at
             if job.is_released:
                 continue
-            if not job.is_announced:
-                unannounced.append(job)
             if (overdue_at := job.held_since + self.hold_s(job)) <= now:
                 job.is_overdue = True
                 job.release()
                 self.overdue.append(job)
             elif overdue_at < due:
                 due = overdue_at
-        if unannounced and unannounced[0].began_at + ANNOUNCE_AFTER_S > now:
-            due = min(due, unannounced[0].began_at + ANNOUNCE_AFTER_S)
+        unannounced = [job for job in self.running if not job.is_announced]
+        if (at := min([job.began_at for job in unannounced], default=inf) + ANNOUNCE_AFTER_S) > now:
+            due = min(due, at)
         else:
             for job in unannounced:  # the younger ones share the request
-                if not job.is_released:
-                    job.announce(now)
+                job.announce(now)
         self._prefetch.estimate(self._concurrency - slow)
         return min(due, slow_at) if self._prefetch.records else due
 

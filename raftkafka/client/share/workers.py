@@ -160,8 +160,12 @@ class Workers:
                 continue
             kind = _RELEASE
             try:
-                if (result := await (handler(job.record) if handler else self._in_thread(job))) is not None:
-                    await _complete(result)
+                while True:
+                    if (result := await (handler(job.record) if handler else self._in_thread(job))) is not None:
+                        await _complete(result)
+                    if (now := time()) > self._slice_ends_s or not jobs.accept_and_take(job, now):
+                        break
+                    wake()
                 kind = _ACCEPT
             except (Exception, asyncio.CancelledError) as error:
                 # A handler also gets CancelledError from awaiting something else that was cancelled.

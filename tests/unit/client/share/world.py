@@ -79,8 +79,11 @@ class World:
     def finish(self, job, kind=AcknowledgeType.ACCEPT):
         self.has_been_quick |= self.now - job.began_at < PREFETCH_S
         self.unsettled[place_of(job)] += not job.is_released
-        self.jobs.finish(job, kind, self.now)
-        self._take()
+        if kind == AcknowledgeType.ACCEPT and self.jobs.accept_and_take(job, self.now):
+            self._check_start(job)
+        else:
+            self.jobs.finish(job, kind, self.now)
+            self._take()
         self.step()
 
     def work(self, count):
@@ -108,12 +111,12 @@ class World:
     def _take(self):
         count = len(self.started)
         while (job := self.jobs.take(self.now, None)) is not None:
-            self._check_start(job, [each for each in self.running if each is not job])
-            self.started.append(place_of(job))
+            self._check_start(job)
         return len(self.started) > count
 
-    def _check_start(self, job, others):
-        place = place_of(job)
+    def _check_start(self, job):
+        place, others = place_of(job), [each for each in self.running if each is not job]
+        self.started.append(place)
         assert not self.jobs.is_draining
         assert len(others) < self.concurrency
         assert job.record[:-1] not in [each.record[:-1] for each in others], "a record runs twice at once"
