@@ -351,7 +351,7 @@ async def test_a_record_of_a_recreated_topic_is_not_taken_for_the_running_one(qu
     await put()
     async with queue.worker(handle, 2, allow_auto_create_topics=False), Admin(queue.cluster.bootstrap) as admin:
         await until(lambda: started, "the start")
-        await admin.delete_topic("jobs")
+        await admin.delete_topics(["jobs"])
         await queue.cluster.create_topic("jobs")
         await put()
         await until(lambda: len(started) == 2, "the record of the new topic")

@@ -10,7 +10,7 @@ import asyncio
 import logging
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
-from inspect import isasyncgenfunction, iscoroutinefunction, isgeneratorfunction, signature
+from inspect import iscoroutinefunction
 from operator import index
 from random import Random
 from types import TracebackType
@@ -28,11 +28,12 @@ from raftkafka.client.consumer.group.coordinator import Coordinator
 from raftkafka.client.consumer.group.subscription import checked_topics
 from raftkafka.client.share.errors import AcknowledgementFailedError, AcknowledgementFailure
 from raftkafka.client.share.fetcher import ShareFetcher
+from raftkafka.client.share.handlers import Handler, check_handler
 from raftkafka.client.share.holdings import VERDICTS
 from raftkafka.client.share.member import ShareMember
 from raftkafka.client.share.polls import Polls
 from raftkafka.client.share.settings import ShareSettings
-from raftkafka.client.share.workers import Handler, Running, Workers
+from raftkafka.client.share.workers import Running, Workers
 from raftkafka.client.types import NothingToReadError, NotRunningError, ShareRecord
 from raftkafka.model.api.share_fetch import AcknowledgeType
 from raftkafka.model.errors import ApiError, ConfigurationError, ErrorCode
@@ -214,15 +215,7 @@ class ShareConsumer:
             ApiError: the group or a topic refuses this consumer. The running handlers have finished first.
         """
         self._check_readable()
-        if not callable(handler):
-            raise TypeError(f"the handler must be a function, not {type(handler).__name__}")
-        if isgeneratorfunction(handler) or isasyncgenfunction(handler):
-            raise TypeError("the handler must not yield: calling a generator function does not run its body")
-        with suppress(ValueError):  # some built-in functions have no signature
-            try:
-                signature(handler, follow_wrapped=False).bind(None)
-            except TypeError as error:  # every record would fail, until its delivery limit
-                raise TypeError(f"the handler must take one argument, the record: {error}") from None
+        check_handler(handler)
         if index(concurrency) < 1:
             raise ValueError(f"concurrency is {concurrency}, but it must be at least 1")
         fetcher = self._fetcher

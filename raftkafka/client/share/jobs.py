@@ -184,7 +184,7 @@ class Jobs(Generic[_Runner]):
                 slow += 1
             elif at < slow_at:
                 slow_at = at
-            if job.is_released:
+            if job.is_released and job.is_overdue:
                 continue
             if (overdue_at := job.held_since + self.hold_s(job)) <= now:
                 job.is_overdue = True

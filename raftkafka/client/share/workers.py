@@ -14,11 +14,12 @@ from collections.abc import Awaitable, Callable
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import suppress
 from contextvars import copy_context
-from inspect import isasyncgen, isawaitable, iscoroutine, iscoroutinefunction, isgenerator
+from inspect import iscoroutinefunction
 from typing import Final, cast
 
-from raftkafka.client.share.errors import AcknowledgementFailure, RejectRecord
+from raftkafka.client.share.errors import AcknowledgementFailure
 from raftkafka.client.share.fetcher import ShareFetcher
+from raftkafka.client.share.handlers import Handler, call, complete, outcome_of, verdict_on
 from raftkafka.client.share.jobs import Job, Jobs
 from raftkafka.client.types import ShareRecord
 from raftkafka.model.api.share_fetch import AcknowledgeType
@@ -33,7 +34,6 @@ GRACE_S: Final = 1.0
 _ACCEPT, _RELEASE = int(AcknowledgeType.ACCEPT), int(AcknowledgeType.RELEASE)
 _REJECT, _RETURN = int(AcknowledgeType.REJECT), int(AcknowledgeType.RETURN)
 
-Handler = Callable[[ShareRecord], object]
 _AsyncHandler = Callable[[ShareRecord], Awaitable[object]]
 _Task = asyncio.Task[None]
 
@@ -162,7 +162,7 @@ class Workers:
             try:
                 while True:
                     if (result := await (handler(job.record) if handler else self._in_thread(job))) is not None:
-                        await _complete(result)
+                        await complete(result)
                     if (now := time()) > self._slice_ends_s or not jobs.accept_and_take(job, now):
                         break
                     wake()
@@ -172,7 +172,7 @@ class Workers:
                 if isinstance(error, asyncio.CancelledError) and task.cancelling():
                     kind = _RETURN if job.is_overdue else _RELEASE  # an overdue attempt is counted already
                     raise
-                kind = _verdict_on(job, error)
+                kind = verdict_on(job, error)
             finally:
                 now = time()
                 if job not in self._strays:
@@ -204,7 +204,7 @@ class Workers:
 
     async def _in_thread(self, job: Job) -> object:
         assert self._threads is not None
-        future = self._threads.submit(copy_context().run, _call, self._handler, job.record)
+        future = self._threads.submit(copy_context().run, call, self._handler, job.record)
         try:
             return await asyncio.wrap_future(future)
         except asyncio.CancelledError:
@@ -220,44 +220,7 @@ class Workers:
     def _finish_strays(self) -> None:
         for job, future in [each for each in self._strays.items() if each[1].done()]:
             del self._strays[job]
-            kind = _outcome_of(job, future)
+            kind = outcome_of(job, future)
             self._jobs.finish(job, kind, self._loop.time())
             self._report_late(job, kind)
         self._fetcher.wake()
-
-
-def _call(handler: Handler, record: ShareRecord) -> object:
-    try:
-        return handler(record)
-    except StopIteration as error:  # a future of Python 3.11 refuses it, and would never end
-        raise RuntimeError("the handler raised StopIteration") from error
-
-
-async def _complete(result: object) -> None:
-    """A handler may return work that has not run yet, as a lambda that calls a coroutine function does."""
-    while isawaitable(result):
-        result = await result
-    if isgenerator(result) or isasyncgen(result):
-        raise TypeError("the handler returned a generator, which nothing runs")
-
-
-def _outcome_of(job: Job, thread: Future[object]) -> int:
-    if thread.cancelled():
-        return _RETURN
-    if (error := thread.exception()) is not None:
-        return _verdict_on(job, error)
-    if iscoroutine(result := thread.result()):
-        result.close()
-    return _RELEASE if isawaitable(result) or isgenerator(result) or isasyncgen(result) else _ACCEPT
-
-
-def _verdict_on(job: Job, error: BaseException) -> int:
-    place, record = job.lot.topic_partition, job.record
-    if isinstance(error, RejectRecord):
-        _log.info("%s: the handler rejects offset %d: %s", place, record.offset, error)
-        return _REJECT
-    text = (
-        "%s: the handler failed on delivery %d of offset %d. The group retries a record only up to its delivery limit"
-    )
-    _log.warning(text, place, record.delivery_count, record.offset, exc_info=error)
-    return _RELEASE

@@ -112,10 +112,15 @@ class Node:
     def _begin(self, sent, now):
         request, is_fetch = sent.request, isinstance(sent.request, ShareFetch)
         if (code := self._refusal(request)) is not None:
-            self.responses.append((sent, (ShareFetchResponse if is_fetch else ShareAcknowledgeResponse)(error_code=code)))
+            self.responses.append(
+                (sent, (ShareFetchResponse if is_fetch else ShareAcknowledgeResponse)(error_code=code))
+            )
             return
         self.epoch = request.session_epoch + 1
-        codes = {TopicIdPartition(row.topic_id, row.partition): self._acknowledge(request, row, now) for row in request.partitions}
+        codes = {
+            TopicIdPartition(row.topic_id, row.partition): self._acknowledge(request, row, now)
+            for row in request.partitions
+        }
         if is_fetch:
             self.session = dict.fromkeys([*(self.session if request.session_epoch else ()), *codes])
             for row in request.forgotten:
@@ -123,7 +128,9 @@ class Node:
             self.waiting = sent, codes, now + request.max_wait_ms / 1000
             return
         rows = [ShareAcknowledgePartitionResponse(topic_id=t, partition=p, error_code=c) for (t, p), c in codes.items()]
-        self.responses.append((sent, ShareAcknowledgeResponse(lock_timeout_ms=int(LOCK_S * 1000), partitions=tuple(rows))))
+        self.responses.append(
+            (sent, ShareAcknowledgeResponse(lock_timeout_ms=int(LOCK_S * 1000), partitions=tuple(rows)))
+        )
 
     def _refusal(self, request):
         if self.is_old and isinstance(request, ShareFetch) and request.acquire_mode == RESERVE:
@@ -142,7 +149,9 @@ class Node:
         assert all((kind == AcknowledgeType.RENEW) == request.is_renew_ack for kind in kinds.values())
         if kinds and log is None:
             return ErrorCode.NOT_LEADER_OR_FOLLOWER
-        if any(log[offset].holder is not self for offset in kinds) or (request.is_renew_ack and not self.allows_renewals):
+        if any(log[offset].holder is not self for offset in kinds) or (
+            request.is_renew_ack and not self.allows_renewals
+        ):
             return ErrorCode.INVALID_RECORD_STATE
         for offset, kind in kinds.items():
             log[offset].apply(kind, now)

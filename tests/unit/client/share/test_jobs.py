@@ -93,6 +93,19 @@ def test_an_overdue_handler_does_not_block_a_suspect():
     assert world.started == running(world) == [(0, 0), (0, 1)]
 
 
+def test_a_thread_of_an_earlier_run_delays_a_suspect_only_for_its_hold_time():
+    world = World()
+    world.produce(0)
+    world.flow()
+    world.logs[0][0].holder, world.logs[0][0].outcome = None, AcknowledgeType.ACCEPT
+    world.run(2)
+    world.produce(0, caution=Caution.ALONE)
+    world.advance(HOLD_S - 1)
+    assert running(world) == [(0, 0)]
+    world.advance(1)
+    assert running(world) == [(0, 0), (0, 1)]
+
+
 def test_another_record_at_the_same_offset_is_not_adopted():
     world = World(concurrency=2)
     world.produce(0)
@@ -152,7 +165,7 @@ def test_a_start_that_is_not_confirmed_does_not_tie_up_its_handler():
     world.respond(world.nodes[0])
     world.nodes[0].is_silent = True
     world.produce(1)
-    world.advance(CONFIRMED_WITHIN_S)
+    world.advance(CONFIRMED_WITHIN_S + PATIENCE_MIN_S)
     world.nodes[0].is_silent = False
     world.flow()
     assert (running(world), world.held(), world.logs[0][0].deliveries) == ([(1, 0)], {(1, 0)}, 0)

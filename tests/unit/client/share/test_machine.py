@@ -7,7 +7,14 @@ from collections import Counter
 import pytest
 from hypothesis import settings
 from hypothesis import strategies as st
-from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, precondition, rule, run_state_machine_as_test
+from hypothesis.stateful import (
+    RuleBasedStateMachine,
+    initialize,
+    invariant,
+    precondition,
+    rule,
+    run_state_machine_as_test,
+)
 
 from raftkafka.client.share.demand import WAIT_MAX_S
 from raftkafka.client.share.holdings import VERDICTS
@@ -131,9 +138,7 @@ class HealthyWorker(Worker):
             self.finish_everything()
             assert not -world.unsettled
             # Each attempt has ended with a verdict, so a record that never started has used up none.
-            verdicts = Counter(
-                [place for place, kind in world.acknowledged() if kind in VERDICTS]
-            )
+            verdicts = Counter([place for place, kind in world.acknowledged() if kind in VERDICTS])
             assert {place: each.deliveries for place, each in world.entries().items()} == verdicts
 
 
@@ -146,7 +151,9 @@ class FaultyWorker(Worker):
         warm_up=INDEX,
     )
     def start(self, nodes, allows_renewals, concurrency, backlog, warm_up):
-        self.begin([Node(is_old=each, allows_renewals=allows_renewals) for each in nodes], concurrency, backlog, warm_up)
+        self.begin(
+            [Node(is_old=each, allows_renewals=allows_renewals) for each in nodes], concurrency, backlog, warm_up
+        )
 
     @rule(seconds=st.sampled_from([0.02, 0.6, LOCK_S + 0.1]))
     def stall_the_network(self, seconds):
@@ -179,4 +186,6 @@ class FaultyWorker(Worker):
 @pytest.mark.long
 @pytest.mark.parametrize("machine", [HealthyWorker, FaultyWorker])
 def test_each_lock_is_tied_to_a_handler(machine):
-    run_state_machine_as_test(machine, settings=settings(max_examples=examples(500), stateful_step_count=40, deadline=None))
+    run_state_machine_as_test(
+        machine, settings=settings(max_examples=examples(500), stateful_step_count=40, deadline=None)
+    )

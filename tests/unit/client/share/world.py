@@ -43,7 +43,12 @@ class World:
         self.logs = [[] for _ in range(partitions or len(self.nodes))]
         for partition, log in enumerate(self.logs):
             self.nodes[partition % len(self.nodes)].logs[key_of(partition)] = log
-        usual = {"fetch_min_bytes": 1, "fetch_max_wait_ms": 500, "max_poll_records": 8, "max_hold_ms": int(HOLD_S * 1000)}
+        usual = {
+            "fetch_min_bytes": 1,
+            "fetch_max_wait_ms": 500,
+            "max_poll_records": 8,
+            "max_hold_ms": int(HOLD_S * 1000),
+        }
         self.settings = ShareSettings(
             group_id="g",
             client_rack="",
@@ -94,6 +99,7 @@ class World:
 
     def step(self):
         for _ in range(ROUNDS_MAX):
+            released = [job for job in self.running if job.is_released]
             dials, requests, self.due = self.machine.step(self.now)
             for node in dials:
                 self.machine.sessions[node].is_connected = True
@@ -101,8 +107,8 @@ class World:
                 self.nodes[sent.node].requests.append(sent)
             self.sent += requests
             while self.jobs and self.jobs.overdue:
-                self.overdue.append(place := place_of(self.jobs.overdue.pop()))
-                self.unsettled[place] += 1
+                self.overdue.append(place_of(job := self.jobs.overdue.pop()))
+                self.unsettled[place_of(job)] += job not in released
             has_started = self.jobs and self.jobs.startable and self._take()
             if not (dials or has_started or self.due <= self.now):
                 return
@@ -155,7 +161,9 @@ class World:
 
     def place(self):
         leaders = {key: at for at, node in enumerate(self.nodes) for key in node.logs}
-        placed = {at: {key: TopicPartition("t", key.partition) for key in node.logs} for at, node in enumerate(self.nodes)}
+        placed = {
+            at: {key: TopicPartition("t", key.partition) for key in node.logs} for at, node in enumerate(self.nodes)
+        }
         self.machine.place({at: keys for at, keys in placed.items() if keys}, leaders.__getitem__)
 
     def move(self, partition, node):
@@ -195,7 +203,8 @@ class World:
         """Move messages until none is left. No time passes."""
         for _ in range(ROUNDS_MAX):
             nodes = [node for node in self.nodes if not node.is_silent]
-            if not any([node.serve(self.now) or node.responses for node in nodes]):
+            served = [node for node in nodes if node.serve(self.now) or node.responses]
+            if not served:
                 return
             for node in nodes:
                 if node.responses:
