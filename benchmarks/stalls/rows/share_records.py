@@ -11,7 +11,7 @@ from typing import Any, Final, NamedTuple
 from benchmarks.stalls.contents import adopt_topics, batch, create_topics, delete_topics, once_loaded, produce
 from benchmarks.stalls.links import demand
 from benchmarks.stalls.row import in_protocols, job
-from benchmarks.stalls.rows.records import values
+from benchmarks.stalls.rows.records import delete_records, values
 from benchmarks.stalls.scene import LOGIN, PATIENCE_MS, Scene, until
 from benchmarks.stalls.workers import BEYOND_LOCKS_S, UPKEEP, Held, Worker, acknowledgements, acquired, share_group
 from raftkafka.model.api.share_fetch import RECORD_LIMIT, ShareAcknowledge, ShareFetch, SharePartitionRow
@@ -69,7 +69,7 @@ def _in_turns(held: Held, types: bytes) -> tuple[SharePartitionRow, ...]:
     return acknowledgements(single, lambda offset: bytes([types[offset % len(types)]]))
 
 
-async def _unfinished(scene: Scene, queue: Queue) -> list[int]:
+async def unfinished(scene: Scene, queue: Queue) -> list[int]:
     """The state of each unfinished range. A busy leader may have to be asked again."""
     busy = ErrorCode.COORDINATOR_NOT_AVAILABLE
 
@@ -137,7 +137,7 @@ async def _connection_ends(scene: Scene, protocol: str) -> None:
         await Worker(link, queue.group).take(queue.partitions)
         async with scene.measured():
             link.close()
-        demand(set(await _unfinished(scene, queue)) == {RecordState.AVAILABLE}, "the records are not released")
+        demand(set(await unfinished(scene, queue)) == {RecordState.AVAILABLE}, "the records are not released")
 
 
 # Acknowledgements
@@ -174,7 +174,7 @@ async def _locks_end(scene: Scene, queue_of: Any = _all_partitions) -> None:
             await worker.link.ask(worker.acknowledge(_in_turns(held, RENEW + ACCEPT), is_renew_ack=True))
         async with scene.measured():
             await scene.node.order("shift_shares", BEYOND_LOCKS_S)
-        demand(set(await _unfinished(scene, queue)) == {RecordState.AVAILABLE}, "some locks have not ended")
+        demand(set(await unfinished(scene, queue)) == {RecordState.AVAILABLE}, "some locks have not ended")
 
 
 async def _letters(scene: Scene, queue_of: Any = _all_partitions, types: bytes = REJECT) -> None:
@@ -184,22 +184,28 @@ async def _letters(scene: Scene, queue_of: Any = _all_partitions, types: bytes =
     async with queue_of(scene, *_WITH_LETTERS) as queue, _holding(scene, queue) as (worker, held):
 
         async def is_done() -> bool:
-            return not await _unfinished(scene, queue)
+            return not await unfinished(scene, queue)
 
         await scene.measure([(worker.link, [worker.acknowledge(_in_turns(held, types))])], done=is_done)
     await scene.operator.ask(delete_topics([_LETTERS]))
 
 
 async def _upkeep(scene: Scene) -> None:
-    """It looks through the stored states of all partitions, and drops them from the leader's memory."""
+    """It reads the age of a waiting record in every partition, counts the records as expired, and drops the states."""
     async with _all_partitions(scene) as queue:
         async with _holding(scene, queue):
             pass
         await scene.rest()
-        await scene.node.order("shift_shares", BEYOND_LOCKS_S)
-        async with scene.measured():
+
+        async def is_dropped() -> bool:
+            await scene.node.order("shift_shares", BEYOND_LOCKS_S)
             await scene.node.order("duty", UPKEEP)
-        demand(not await scene.node.order("share_partitions"), "idle share-partitions stay in memory")
+            return not await scene.node.order("share_partitions")
+
+        async with scene.measured():
+            demand(not await is_dropped(), "share-partitions with waiting records have left memory")
+            await scene.operator.ask(delete_records(scene))
+            await until(is_dropped)
 
 
 async def _restart(scene: Scene) -> None:
@@ -237,6 +243,6 @@ ROWS = [
     job("locks end in many ranges", partial(_locks_end, queue_of=_deep), _STATES),
     job("dead letters", _letters),
     job("dead letters of many ranges", partial(_letters, queue_of=_deep, types=REJECT + ACCEPT), "dead letters"),
-    job(UPKEEP, _upkeep),
+    job(UPKEEP, _upkeep, spends=("records",)),
     job("start with large share groups", _restart),
 ]
