@@ -22,6 +22,9 @@ ANNOUNCE_AFTER_S: Final = 0.01
 """A quick worker announces only the records that run for this long, so that instant ones cost no request."""
 CONFIRMED_WITHIN_S: Final = 0.5
 """How long a handler stays free for a record whose start the broker has not confirmed."""
+SUSPECT_PATIENCE_S: Final = 2.0
+"""A suspect that waits longer for the running handlers is offered to the other workers. The time doubles with each offer,
+so that it finally outlasts the handlers if no worker is idle."""
 _ACCEPT, _RETURN = int(AcknowledgeType.ACCEPT), int(AcknowledgeType.RETURN)
 
 _Runner = TypeVar("_Runner")
@@ -75,6 +78,9 @@ class Jobs(Generic[_Runner]):
         self._confirmed: deque[Job] = deque()
         self._suspect: Job | None = None
         self._has_suspect_started = False
+        self._patience_s = SUSPECT_PATIENCE_S
+        self._offered: Lot | None = None
+        """That of a suspect which was given back. A fetch before the broker has confirmed this would get it again."""
         self._unannounced_max = 0
         """A record starts without an announcement while fewer handlers run. It is 0 unless the worker is quick."""
 
@@ -170,9 +176,14 @@ class Jobs(Generic[_Runner]):
             self._withdraw()
             return Wish(withdraws=True, due=due)
         self._confirm(now)
-        if self._suspect is not None and self._isolate(self._suspect, now, supply):
+        is_isolating = self._suspect is not None and self._isolate(self._suspect, now, supply)
+        if self._offered is not None and self._offered.is_settled:
+            self._offered = None
+        if is_isolating or self._offered is not None:
             self._buffer.give_back()
             self.startable = len(self._confirmed)
+            if self._suspect is not None and (at := self._suspect.began_at + self._patience_s) > now:
+                due = min(due, at)
             return Wish(withdraws=True, due=due)
         return self._fill(now, supply, due)
 
@@ -227,6 +238,10 @@ class Jobs(Generic[_Runner]):
             elif is_alone and supply.is_settled():
                 suspect.announce(now)
                 self._announced.append(suspect)
+                self._patience_s = SUSPECT_PATIENCE_S
+            elif not is_alone and now >= suspect.began_at + self._patience_s:
+                self._give_back(suspect)
+                self._offered, self._patience_s = suspect.lot, 2 * self._patience_s
         return self._suspect is not None
 
     def _fill(self, now: float, supply: Supply, due: float) -> Wish:

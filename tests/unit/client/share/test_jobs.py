@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from raftkafka.client.share import jobs
 from raftkafka.client.share.demand import WAIT_MAX_S
 from raftkafka.client.share.jobs import ANNOUNCE_AFTER_S, CONFIRMED_WITHIN_S
 from raftkafka.client.share.leaders import PATIENCE_MIN_S
@@ -71,7 +72,8 @@ def test_the_hold_time_runs_from_the_start_and_ends_with_a_release():
     assert (world.logs[0][0].deliveries, world.logs[0][0].caution) == (1, Caution.NONE)
 
 
-def test_a_suspect_waits_for_the_running_handlers_with_a_renewed_lock():
+def test_a_suspect_waits_for_the_running_handlers_with_a_renewed_lock(monkeypatch):
+    monkeypatch.setattr(jobs, "SUSPECT_PATIENCE_S", HOLD_S)
     world = World(2, concurrency=3)
     world.produce(0)
     world.flow()
@@ -82,6 +84,20 @@ def test_a_suspect_waits_for_the_running_handlers_with_a_renewed_lock():
     assert (running(world), world.held(), world.logs[1][0].is_reserved) == ([(0, 0)], {(0, 0), (1, 0)}, True)
     work_slowly(world, 1)
     assert (running(world), world.held()) == ([(1, 0)], {(1, 0)})
+
+
+def test_a_suspect_behind_a_long_job_is_offered_to_other_workers_ever_more_rarely(monkeypatch):
+    monkeypatch.setattr(jobs, "SUSPECT_PATIENCE_S", 0.5)
+    world = World(concurrency=2)
+    world.produce(0)
+    world.flow()
+    world.produce(0, caution=Caution.ALONE)
+    world.flow()
+    offers = []
+    for _ in range(4):
+        world.advance(0.5)
+        offers.append(len(sent(world, AcknowledgeType.RETURN)))
+    assert (offers, running(world)) == ([1, 1, 2, 2], [(0, 0)])
 
 
 def test_an_overdue_handler_does_not_block_a_suspect():
