@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import random
 import struct
 import zlib
 from collections.abc import Iterator
@@ -9,7 +10,7 @@ from typing import Any, Final
 
 from kafka import codec
 from kafka.record import MemoryRecords
-from kafka.record.util import calc_crc32c, encode_varint
+from kafka.record.util import calc_crc32c, decode_varint, encode_varint
 
 from tests.histories.client import Client
 
@@ -79,13 +80,19 @@ def batch(
     transactional: bool,
     compression: str,
     odd: str | None,
+    padding: int = 0,
 ) -> bytes:
-    """One record for each time. `writer` is the producer id, the epoch and the first sequence number."""
+    """One record for each time. `writer` is the producer id, the epoch and the first sequence number. Each value ends
+    with `padding` bytes that no codec can compress.
+    """
     if odd == "no timestamps":
         times_ms = [-1] * len(times_ms)
     if odd == "timestamp in the future":
         times_ms = [*times_ms[:-1], times_ms[-1] + _DAY_MS]
-    records = b"".join([_record(index, each - times_ms[0], value, odd) for index, each in enumerate(times_ms)])
+    noise = random.Random(value).randbytes
+    records = b"".join(
+        [_record(at, each - times_ms[0], value + noise(padding), odd) for at, each in enumerate(times_ms)]
+    )
     records = {"bytes after the records": records + b"\0\0", "record cut short": records[:-2]}.get(odd, records)
     count = len(times_ms) + {"count too high": 1, "count too low": -1}.get(odd, 0)
     largest_ms = {
@@ -125,6 +132,35 @@ def record_offsets(records: bytes) -> set[int]:
         if is_intact and not attributes & _CONTROL:
             offsets.update(range(offset, offset + last_delta + 1))
     return offsets
+
+
+def excerpts(records: bytes) -> list[tuple[int, bytes]]:
+    """The base offset and the checked bytes of each batch that has fewer records than offsets."""
+    return [
+        (offset, checked)
+        for offset, _, checked in _whole_batches(records)
+        if (header := _CHECKED.unpack_from(checked))[-1] <= header[1]
+    ]
+
+
+def excerpted(offset: int, excerpt: bytes, log: bytes) -> list[int] | None:
+    """The offsets of an excerpt's records. None unless its header and records are those of the first batch of `log`."""
+    base, _, whole = next(_whole_batches(log), (-1, False, excerpt))
+    (header, own), (whole_header, all_records) = _parted(excerpt), _parted(whole)
+    if (offset, header) != (base, whole_header) or not set(own) <= set(all_records):
+        return None
+    return [base + all_records.index(each) for each in own] if len(own) == _CHECKED.unpack_from(excerpt)[-1] else None
+
+
+def _parted(checked: bytes) -> tuple[tuple[int, ...], list[bytes]]:
+    """The header without the codec and the count, and the bytes of each record."""
+    attributes, *header, _ = _CHECKED.unpack_from(checked)
+    body, records = bytes(list(CODECS.values())[attributes & 7][1](checked[_CHECKED.size :])), []
+    while body:
+        length, at = decode_varint(bytearray(body[:5]))
+        records.append(body[at : at + length])
+        body = body[at + max(length, 0) :]
+    return (attributes & ~7, *header), records
 
 
 def records_of(records: bytes) -> Iterator[tuple[bytes | None, bytes | None, dict[str, bytes]]]:

@@ -39,7 +39,7 @@ _BOTH: Final = {
     "group.share.record.lock.duration.ms": "600000",
     "group.share.max.record.lock.duration.ms": "600000",
 }
-_OURS: Final = {"log.flush.policy": "os", "socket.busy.poll.us": "0"}
+_OURS: Final = {"log.flush.policy": "os", "socket.busy.poll.us": "0", "group.share.min.record.lock.duration.ms": "1"}
 _KAFKAS: Final = {
     # With one thread at each stage, requests on different connections are served in the order of their arrival.
     "num.network.threads": "1",

@@ -225,9 +225,17 @@ KNOWN: Final = (
     Known(
         "share groups: assignment",
         "A member gets its partitions in the first response, and has the heartbeat intervals of a consumer group. Epochs "
-        "differ from Kafka's. The assignor is not sticky, and the members of each distinct subscription cover all its "
-        "partitions.",
-        "A new member starts sooner. Locks keep deliveries safe, so an assignment only spreads the fetches.",
+        "differ from Kafka's. Each member is assigned all partitions of its subscription, or a part of them in a very large "
+        "group. Kafka divides the partitions among the members.",
+        "A new member starts sooner, and a free member finds any job. Locks keep deliveries safe.",
+    ),
+    Known(
+        "share groups: a topic that is created later",
+        "A topic that is created, or created again, after the group has subscribed to its name is read from its start. "
+        "Kafka applies `share.auto.offset.reset`.",
+        "With `latest`, Kafka skips the records that arrive before the first fetch.",
+        shares.late_topic_is_read_whole,
+        diverges=True,
     ),
     Known(
         "share groups: partitions of a known topic",
@@ -239,7 +247,8 @@ KNOWN: Final = (
     ),
     Known(
         "share groups: start offset and lag",
-        "The start offset is stored before the first fetch is answered, and with each later change. Kafka's is unknown until "
+        "The start offset is stored before the first fetch is answered, even if its `max_records` is 0, and with each later "
+        "change. Kafka's is unknown until "
         "the first acknowledgement, and stays behind afterwards. It does not pass a deleted record that a member still holds, so other "
         "members cannot acknowledge that record. "
         "It passes other deleted records at the next fetch, or earlier. The lag is never negative, and omits deleted and skipped "
@@ -271,10 +280,36 @@ KNOWN: Final = (
         diverges=True,
     ),
     Known(
+        "share groups: records that crash their workers",
+        "A record that was lost with its holder's connection or lock is a *suspect* from half the delivery limit on. It is "
+        "delivered alone, and its holder gets no other record from that broker until it has acknowledged the suspect. A "
+        "record that is lost with a connection returns after a pause of up to a tenth of the lock duration, if it is a "
+        "suspect or was lost before. Kafka delivers such records at once, with others.",
+        "A record that crashes its worker must not use up the attempts of other records.",
+        shares.suspect_comes_alone,
+        diverges=shares.changes_holders,
+    ),
+    Known(
+        "share groups: `max_records` in acquire mode 0",
+        "A fetch finishes a batch only if that adds at most 4 × (`max_records` - 1) records, and at most 2,000. Otherwise it "
+        "stops at `max_records`. If several members read a partition, a fetch may get fewer records while the jobs are slow "
+        "or other fetches wait. Kafka always finishes the batch.",
+        "One member must not lock the records that idle members could work on.",
+        shares.long_batch_is_not_finished,
+        diverges=shares.changes_holders,
+    ),
+    Known(
+        "share groups: parts of a batch",
+        "If a fetch acquires a part of a batch of more than 2 KiB, the response may have an uncompressed batch with only "
+        "those records. It has gaps, like a compacted batch. Kafka sends the whole batch.",
+        "The cost of a record must not depend on the size of its batch.",
+        shares.batch_is_excerpted,
+    ),
+    Known(
         "share groups: size of a response",
         "The broker skips transaction markers and compacted batches, which Kafka delivers for the client to acknowledge as "
-        "gaps. Aborted records do not count against `max_records`. `batch_size` is ignored. A fetch exceeds `max_records` only to finish a batch of the log, and by at most 2,000 "
-        "records. Kafka finishes the range of an earlier delivery, and also halves repeated deliveries by those ranges. "
+        "gaps. Aborted records do not count against `max_records`. `batch_size` is ignored. A fetch exceeds "
+        "`max_records` only to finish a batch of the log. Kafka finishes the range of an earlier delivery, and also halves repeated deliveries by those ranges. "
         "A response has at most 500 ranges of one partition.",
         "The records, their order and their delivery counts are the same.",
         shares.response_has_other_size,
@@ -308,6 +343,14 @@ KNOWN: Final = (
         "can start inside an aborted batch. Kafka can respond to both with UNKNOWN_SERVER_ERROR.",
         "The first is the client's fault, and the second is none.",
         shares.kafka_fails_inside,
+        diverges=True,
+    ),
+    Known(
+        "share groups: unknown acquire modes",
+        "The fetch fails with INVALID_REQUEST, and leaves its session as it was. Kafka fails it with UNKNOWN_SERVER_ERROR "
+        "when it begins to read.",
+        "The fault is in the request.",
+        shares.acquire_mode_is_unknown,
         diverges=True,
     ),
     Known(

@@ -6,7 +6,7 @@ import dataclasses
 from collections.abc import Iterator
 from typing import Any, Final
 
-from tests.histories.dice import SHARE_GROUP, WORKERS, Dice
+from tests.histories.dice import SHARE_GROUP, TIME_MAX_MS, WORKERS, Dice
 from tests.histories.routines import Routines, transaction
 from tests.histories.step import Step
 from tests.histories.steps.configs import IncrementalAlterConfigs
@@ -23,9 +23,10 @@ from tests.histories.steps.share_groups import (
     DescribeShareGroupOffsets,
     ShareGroupHeartbeat,
 )
-from tests.histories.steps.topics import CreatePartitions, DeleteRecords
+from tests.histories.steps.topics import CreatePartitions, CreateTopics, DeleteRecords, DeleteTopics
 from tests.histories.workers import LETTERS_KEY, LIMIT_KEY
 
+PADDING: Final = 2_500
 _PROPER: Final = {"move": "continue", "which": "held", "wrong_id": None}
 _OTHER_KINDS: Final = (
     *(JoinGroup, SyncGroup, Heartbeat, LeaveGroup, ConsumerGroupHeartbeat, ConsumerGroupDescribe),
@@ -59,8 +60,13 @@ def join(dice: Dice, member: str) -> Step:
     return ShareGroupHeartbeat.drawn(dice, group=SHARE_GROUP, member=member, move="join", topics=topics, lacks=None)
 
 
-def _write(dice: Dice, place: str) -> Step:
-    return Produce.drawn(dice, producer=PLAIN, places=[place], odd=None, repeats=None, id_age=0, alias=None)
+def _write(dice: Dice, place: str, **fixed: Any) -> Step:
+    """Some batches have more records than a fetch adds to its limit, and some are large enough for excerpts."""
+    size = {"times": [dice.randrange(TIME_MAX_MS) for _ in range(dice.choice((6, 7, 12)))]} if dice.chance(0.1) else {}
+    size |= {"padding": PADDING} if dice.chance(0.2) else {}
+    return Produce.drawn(
+        dice, producer=PLAIN, places=[place], odd=None, repeats=None, id_age=0, alias=None, **size | fixed
+    )
 
 
 def _by(dice: Dice, kind: type[Step], member: str, **fixed: Any) -> Step:
@@ -106,6 +112,36 @@ def records_fail(dice: Dice) -> Iterator[Step]:
         yield _by(dice, ShareAcknowledge, member, **_PROPER | {"types": ""} | ending)
 
 
+def workers_crash(dice: Dice) -> Iterator[Step]:
+    """Records are lost with their holders' connections until they are suspects, while new ones arrive."""
+    members, places = dice.some(WORKERS), dice.choice((["t/0"], ["t/0"], ["t/0", "t/1"]))
+    for member in members:
+        yield join(dice, member)
+        yield _opens(dice, member, places)
+    for turn in range(dice.randint(2, 5)):
+        if not turn or dice.chance(0.3):
+            yield _write(dice, dice.choice(places), **({"times": [0]} if dice.chance(0.7) else {}))
+        yield _opens(dice, member := dice.choice(members), places)
+        ending = dice.choices(
+            ({"hangs_up": True}, {"move": "close"}, {"types": "release"}, {"types": "renew"}), (6, 1, 1, 1)
+        )[0]
+        yield _by(dice, ShareAcknowledge, member, **_PROPER | {"types": ""} | ending)
+
+
+def topic_comes_late(dice: Dice) -> Iterator[Step]:
+    """The topic is created after a member has subscribed, and sometimes after that member has left."""
+    member, topic = dice.worker(), dice.topic()
+    opening = [DeleteTopics.drawn(dice, topic=topic, id_age=0), join(dice, member)]
+    yield from dice.sample(opening, 2)
+    if leaves := dice.chance(0.3):
+        yield _by(dice, ShareGroupHeartbeat, member, move="leave")
+    yield CreateTopics.drawn(dice, topic=topic)
+    yield _write(dice, f"{topic}/0")
+    if leaves:
+        yield join(dice, member)
+    yield _opens(dice, member, [f"{topic}/0"])
+
+
 def operator_changes_group(dice: Dice) -> Iterator[Step]:
     for member in WORKERS:
         yield _by(dice, ShareGroupHeartbeat, member, move="leave")
@@ -130,6 +166,8 @@ def kinds_meet(dice: Dice) -> Iterator[Step]:
 SHARE_ROUTINES: Final[Routines] = (
     ("shares", 4, workers_share_records),
     ("shares", 1.5, records_fail),
+    ("shares", 1, workers_crash),
+    ("shares", 0.5, topic_comes_late),
     ("shares", 1.5, operator_changes_group),
     ("shares", 1.5, kinds_meet),
 )

@@ -49,6 +49,8 @@ class ShareGroup:
     partition_counts: dict[uuid.UUID, int] = field(default_factory=dict)
     """The topics as they were at the last round of heartbeats."""
     letters_due: int = 0
+    has_pace: bool = False
+    """A member has acknowledged a record, so raftkafka has measured how long its jobs take."""
 
     @property
     def members(self) -> dict[str, Worker]:

@@ -12,7 +12,7 @@ from typing import Any
 
 from tests.histories.client import Answer
 from tests.histories.expected.logs import Log, Logs, topic_of
-from tests.histories.workers import LIMIT_KEY, runs
+from tests.histories.workers import LETTERS_KEY, LIMIT_KEY, runs
 
 Records = list[tuple[int, int]]
 """Offsets with their delivery counts."""
@@ -41,17 +41,30 @@ class Queue:
     """The log starts since the last fetch. The group passes deleted records at the next fetch, or earlier."""
     passed_over: range = range(0)
     """The offsets from the last stable one to the high watermark, when `latest` was applied."""
+    lost: set[int] = field(default_factory=set)
+    """The offsets that were lost with a connection, and that no later holder has released."""
+    may_reach: int = 0
+    """`next`, if a fetch has looked here before a suspect of another partition stopped it."""
+    is_awaited: bool = False
+    """The topic was created after the group had subscribed to its name."""
 
-    def starts(self) -> set[int]:
-        """The first unfinished offset. There is a choice only between a deletion of records and the next fetch."""
+    def progress(self) -> set[tuple[int, int]]:
+        """The first unfinished offset and the lag. Only `trims` and `may_reach` leave a choice."""
         return {
-            min([at for at in self.counts if at >= trim or at in self.holders], default=max(self.next, trim))
+            (
+                min([at for at in self.counts if at >= trim or at in self.holders], default=max(reached, trim)),
+                sum(at >= reached or at in self.counts for at in range(self.log.start, self.log.end)),
+            )
             for trim in {0, *self.trims}
+            for reached in {self.next, max(self.next, self.may_reach)}
         }
 
-    @property
-    def lag(self) -> int:
-        return sum(at >= self.next or at in self.counts for at in range(self.log.start, self.log.end))
+    def starts(self) -> set[int]:
+        return {start for start, _ in self.progress()}
+
+    def is_suspect(self, offset: int, count: int, limit: int) -> bool:
+        """Whether the delivery with this count is that of a suspect."""
+        return offset in self.lost and 2 * (count - 1) >= limit
 
     @property
     def begins_in_aborted_batch(self) -> bool:
@@ -80,8 +93,13 @@ class Queue:
         self.counts = {at: count for at, count in self.counts.items() if at >= self.log.start or at in self.holders}
         self.counts |= acquired
         self.next, self.trims = max(self.next, self.log.start, *[at + 1 for at, _ in acquired]), {self.log.start}
-        while self.next < self.log.visible_end(committed=committed) and self.is_void(self.next, committed):
-            self.next += 1
+        self.next = self.next_record(committed=committed)
+
+    def next_record(self, *, committed: bool) -> int:
+        at = max(self.next, self.log.start)
+        while at < self.log.visible_end(committed=committed) and self.is_void(at, committed):
+            at += 1
+        return at
 
     def settle(self, offset: int, kind: str, limit: int) -> None:
         if kind != "renew" and self.holders.pop(offset, None) and (kind != "release" or self.counts[offset] >= limit):
@@ -101,6 +119,8 @@ class Queues(dict[str, Queue]):
         self.voided: set[str] = set()
         """Those of them whose offsets were deleted after their last use."""
         self._group = group
+        self._names: set[str] = set()
+        """The names to which members have subscribed, including former members."""
         self._members: dict[str, list[str]] = {}
         """The subscription of each."""
         for step, answer in played:
@@ -139,10 +159,29 @@ class Queues(dict[str, Queue]):
             self.configs = dict(line.split("=") for line in step.share_configs)
         elif getattr(step, "group", None) == self._group:
             self.before_fetch(step, answer)
-            for labeled in _subjects(answer, "fetch_error"):
-                if self.logs.exists(labeled):
-                    acquired = records(answer.get(f"{labeled} acquired"))
-                    self.opened(labeled.replace("'", "")).fetch(step.member, acquired, committed=self.committed)
+            if step.api == "ShareFetch":
+                self._fetch(step, answer)
+
+    def holds_suspect(self, member: str) -> bool:
+        return any(
+            each.is_suspect(at, each.counts[at], self.limit) for each in self.values() for at in each.held_by(member)
+        )
+
+    def acquires(self, step: Any) -> bool:
+        """A fetch that may acquire nothing still fixes the start offsets."""
+        return step.max_records > 0 and not self.holds_suspect(step.member)
+
+    def _fetch(self, step: Any, answer: Answer) -> None:
+        served = [each for each in _subjects(answer, "fetch_error") if self.logs.exists(each)]
+        read = [(self.opened(each.replace("'", "")), records(answer.get(f"{each} acquired"))) for each in served]
+        if not self.acquires(step):
+            return
+        is_stopped = any(queue.is_suspect(*each, self.limit) for queue, acquired in read for each in acquired)
+        for queue, acquired in read:
+            if acquired or not is_stopped:
+                queue.fetch(step.member, acquired, committed=self.committed)
+            else:
+                queue.may_reach = queue.next_record(committed=self.committed)
 
     def before_fetch(self, step: Any, answer: Answer) -> None:
         """Apply a step of this group, except for what it acquires."""
@@ -153,8 +192,14 @@ class Queues(dict[str, Queue]):
             places = [each.replace("'", "") for each in _subjects(answer, "ack_error") if self.logs.exists(each)]
             for place, kinds in [(each, self.acknowledged(step, each)) for each in places if each in self]:
                 for offset, kind in kinds.items():
+                    if kind == "release" and offset in self[place].holders:
+                        self[place].lost.discard(offset)
                     self[place].settle(offset, kind, self.limit)
-            if (is_done and step.move == "close") or getattr(step, "hangs_up", False):
+            if is_done and step.move == "close":
+                self._release(step.member)
+            elif getattr(step, "hangs_up", False):
+                for queue in self.values() if LETTERS_KEY not in self.configs else ():  # or it has closed its session
+                    queue.lost.update(queue.held_by(step.member))
                 self._release(step.member)
         elif step.api in ("AlterShareGroupOffsets", "DeleteShareGroupOffsets", "DeleteGroups"):
             self._administer(step, answer)
@@ -164,7 +209,12 @@ class Queues(dict[str, Queue]):
             self._subscribe()
 
     def _subscribe(self) -> None:
-        self.topics |= {topic for topics in self._members.values() for topic in topics if self.logs.places(topic)}
+        names = {topic for topics in self._members.values() for topic in topics}
+        for topic in (names & self._names) - self.topics:
+            for place in self.logs.places(topic):
+                self[place] = Queue(self.logs[place], 0, trims={self.logs[place].start}, is_awaited=True)
+        self.topics |= {topic for topic in names if self.logs.places(topic)}
+        self._names |= names
 
     def _follow_topics(self, step: Any, added: set[str]) -> None:
         if step.api == "DeleteTopics":
@@ -199,8 +249,10 @@ class Queues(dict[str, Queue]):
             self._release()
         if step.api == "DeleteGroups" and answer.get("error") == "NONE":
             self._forget(set(self.topics))
+            self._names.clear()
         elif step.api == "DeleteShareGroupOffsets":
             self._forget(set(_subjects(answer, "error")))
+            self._names -= set(_subjects(answer, "error"))
         for place in self.logs.keys() & _subjects(answer, "reset_error"):
             self.topics.add(topic_of(place))
             self._load(place)

@@ -8,10 +8,12 @@ from typing import Any, Final
 from raftkafka.model import dead_letters
 from tests.histories.client import Answer, about
 from tests.histories.difference import Difference
+from tests.histories.expected.deliveries import deliveries, first_suspect, rest_of_batch, spare
 from tests.histories.expected.logs import topic_of
 from tests.histories.expected.predicting import Predictions, predicts
-from tests.histories.expected.queues import Queue, Queues, Records, ranges, records
-from tests.histories.steps.share_fetch import PLENTY
+from tests.histories.expected.queues import Queue, Queues, records
+from tests.histories.steps.share_acknowledge import FOREIGN_TYPES
+from tests.histories.steps.share_fetch import NATIVE_MODE, PLENTY
 
 _SESSIONS: Final = ("ShareFetch", "ShareAcknowledge")
 _WITH_OFFSETS: Final = (
@@ -19,6 +21,7 @@ _WITH_OFFSETS: Final = (
     *("DescribeShareGroupOffsets", "AlterShareGroupOffsets", "DeleteShareGroupOffsets"),
 )
 _NOT_HELD: Final = ("INVALID_RECORD_STATE", "INVALID_REQUEST", "UNKNOWN_TOPIC_OR_PARTITION")
+_DELIVERED: Final = ("acquired", "first_response", "excerpts", "markers", "fetch_error")
 _LOCK_MS: Final = 600_000
 
 
@@ -37,7 +40,7 @@ def _after(found: Difference) -> Queues:
 def _progress(found: Difference, queues: Queues) -> Iterator[Answer]:
     queue = queues.get(found.place)
     has_lag = found.step.api != "DescribeShareGroupOffsets" or found.step.version > 0
-    for start, lag in [(each, queue.lag) for each in queue.starts()] if queue else [(-1, -1)]:
+    for start, lag in queue.progress() if queue else [(-1, -1)]:
         yield {"start": start, "lag": lag if has_lag else None}
 
 
@@ -75,40 +78,9 @@ def group_knows_whole_topics(found: Difference) -> Predictions:
         yield from (listed | about(found.place, each) for each in _progress(found, queues))
 
 
-def _sizes(step: Any, queues: Queues, queue: Queue, available: Records) -> range:
-    """How many of the available records one response may have."""
-    size = least = min(step.max_records, len(available))
-    if not (step.mode and step.version >= 2):
-        offset, count = available[size - 1]
-        rest = [(at, count) for at in queue.log.batch_at(offset).offsets if at > offset]
-        size += sum(one == other for one, other in zip(rest, available[size:], strict=False))
-        least = size if count == 1 else least  # acknowledgements may have split the batch
-    halvings = [count - max(2, (queues.limit + 1) // 2) for _, count in available]
-    throttled = next((at for at, each in enumerate(halvings) if each > 0), size)
-    if throttled > 0:
-        return range(min(least, throttled), min(size, throttled) + 1)
-    offset, count = available[0]
-    most = 1 if count == queues.limit else max(1, queue.together[offset] >> halvings[0])
-    return range(1, min(size, most) + 1)
-
-
-def _deliveries(found: Difference, queues: Queues, labeled: str) -> Predictions:
-    """The step shows its first response only if that is certain, and then does not exceed `max_records`."""
-    step, ours, queue = found.step, found.our_answer, queues.opened(labeled.replace("'", ""))
-    available, is_limited = queue.available(committed=queues.committed), step.max_records < PLENTY
-    is_alone = sum(key.endswith(" acquired") for key in ours) == 1
-    row = {"fetch_error": "NONE", "acquired": ranges(available), "first_response": None, "markers": []}
-    if not available or any(key.endswith(" ack_error") for key in ours) or (is_limited and not is_alone):
-        yield about(labeled, row)
-        return
-    for size in _sizes(step, queues, queue, available):
-        first = ranges(available[:size])
-        yield about(labeled, row | {"first_response": first} | ({"acquired": first} if is_limited else {}))
-
-
 def _at_fetch(found: Difference) -> Queues | None:
     """The group before it delivers, if the difference is in what a partition delivers."""
-    if found.field not in ("acquired", "first_response", "markers", "fetch_error"):
+    if found.field not in _DELIVERED:
         return None
     queues = _before(found)
     queues.before_fetch(found.step, found.our_answer)
@@ -124,6 +96,51 @@ def _missed_by_kafka(found: Difference, queues: Queues) -> list[int]:
 
 
 @predicts(*_SESSIONS)
+def late_topic_is_read_whole(found: Difference) -> Predictions:
+    """Kafka has applied the reset at the first fetch."""
+    yield from _ignored_by_kafka(
+        found, lambda group, queue: range(queue.log.end if queue.is_awaited and group.reset == "latest" else 0)
+    )
+    queues = _at_fetch(found)
+    if queues is not None and queues.reset != "earliest" and queues.opened(found.place).is_awaited:
+        if _missed_by_kafka(found, queues):
+            yield from deliveries(found, queues)
+
+
+@predicts("ShareFetch")
+def suspect_comes_alone(found: Difference) -> Predictions:
+    """The member holds a suspect, or one of its partitions has one."""
+    if found.field == "fetch_error" or (queues := _at_fetch(found)) is None:
+        return
+    read = [queue for place, queue in queues.items() if f"{queues.logs.labeled(place)} acquired" in found.our_answer]
+    suspects = [first_suspect(queues, each, each.available(committed=queues.committed)) for each in read]
+    if queues.holds_suspect(found.step.member) or any(each is not None for each in suspects):
+        yield from deliveries(found, queues)
+
+
+@predicts("ShareFetch")
+def long_batch_is_not_finished(found: Difference) -> Predictions:
+    """Kafka delivers more of the same records."""
+    if found.field == "fetch_error" or (queues := _at_fetch(found)) is None or not found.step.finishes_batches:
+        return
+    queue, size = queues.opened(found.place), found.step.max_records
+    available = queue.available(committed=queues.committed)
+    kafkas = records(found.kafkas_answer.get(f"{found.subject} acquired"))
+    if (
+        0 < size < len(kafkas)
+        and kafkas == available[: len(kafkas)]
+        and rest_of_batch(queue, available, size) > spare(found.step)
+    ):
+        yield from deliveries(found, queues)
+
+
+@predicts("ShareFetch")
+def batch_is_excerpted(found: Difference) -> Predictions:
+    if found.field == "excerpts" and (queues := _at_fetch(found)) is not None:
+        yield from deliveries(found, queues)
+
+
+@predicts(*_SESSIONS)
 def start_is_kept(found: Difference) -> Predictions:
     """Kafka had not stored its start offset, and has applied the reset again."""
     if found.kafkas_answer.get(f"{found.place} start") != -1:
@@ -135,14 +152,14 @@ def start_is_kept(found: Difference) -> Predictions:
         return
     missed = set(_missed_by_kafka(found, queues)) - set(queues[found.place].passed_over)
     if missed:
-        yield from _deliveries(found, queues, found.subject)
+        yield from deliveries(found, queues)
 
 
 @predicts("ShareFetch")
 def deleted_records_stay_deleted(found: Difference) -> Predictions:
     kafkas = records(found.kafkas_answer.get(f"{found.subject} acquired"))
     if kafkas and (queues := _at_fetch(found)) is not None and kafkas[0][0] < queues.logs[found.place].start:
-        yield from _deliveries(found, queues, found.subject)
+        yield from deliveries(found, queues)
 
 
 @predicts(*_SESSIONS)
@@ -151,7 +168,7 @@ def latest_is_stable(found: Difference) -> Predictions:
     if (queues := _at_fetch(found)) is not None:
         missed = set(_missed_by_kafka(found, queues))
         if missed and missed <= set(queues[found.place].passed_over):
-            yield from _deliveries(found, queues, found.subject)
+            yield from deliveries(found, queues)
 
 
 @predicts("ShareFetch")
@@ -165,7 +182,7 @@ def response_has_other_size(found: Difference) -> Predictions:
     is_same = kafkas == (available[: len(kafkas)] if found.step.max_records < PLENTY else available)
     has_reason = queue.log.markers or any(count > 1 for _, count in available)
     if is_same and has_reason and f"{found.subject} acquired" in found.kafkas_answer:
-        yield from _deliveries(found, queues, found.subject)
+        yield from deliveries(found, queues)
 
 
 def _refusals(found: Difference, queues: Queues, place: str) -> list[str]:
@@ -173,7 +190,7 @@ def _refusals(found: Difference, queues: Queues, place: str) -> list[str]:
     step, queue = found.step, queues.get(place)
     is_unannounced = "renew" in step.types and not step.renews
     offsets = queues.acknowledged(step, place)
-    if step.which in ("backwards", "extra type", "no type") or "unknown" in offsets.values():
+    if step.which in ("backwards", "extra type", "no type") or FOREIGN_TYPES.keys() & offsets.values():
         return ["INVALID_REQUEST"]
     if is_unannounced and "renew" in offsets.values():
         return ["INVALID_REQUEST"]
@@ -233,7 +250,7 @@ def kafka_fails_inside(found: Difference) -> Predictions:
             queues.opened(each.replace("'", "")) for each in failed if queues is not None and queues.logs.exists(each)
         ]
         if any(each.begins_in_aborted_batch for each in read) and queues.committed:
-            yield from _deliveries(found, queues, found.subject)
+            yield from deliveries(found, queues)
 
 
 def _beside_refusal(found: Difference) -> Predictions:
@@ -247,9 +264,16 @@ def _beside_refusal(found: Difference) -> Predictions:
         return
     yield head
     if step.api == "ShareFetch" and (queues := _at_fetch(found)) is not None:
-        yield from _deliveries(found, queues, found.subject)
+        yield from deliveries(found, queues)
     elif step.api == "ShareFetch" and (code := _fetch_refusal(_after(found), found.subject)):
         yield about(found.subject, {"fetch_error": code, "acquired": [], "markers": []})
+
+
+@predicts("ShareFetch")
+def acquire_mode_is_unknown(found: Difference) -> Predictions:
+    if found.step.mode >= NATIVE_MODE and found.step.version >= 2:
+        served = [key for key in found.kafkas_answer if key.endswith(("lock_ms", "may_get_portion", *_DELIVERED))]
+        yield dict.fromkeys(served) | {"error": "INVALID_REQUEST"}
 
 
 @predicts("AlterShareGroupOffsets")

@@ -15,7 +15,7 @@ from tests.histories.link import settled
 from tests.histories.step import Step, step
 from tests.histories.steps.consumer_views import described_consumers, shown_assignment
 from tests.histories.steps.share_rest import notice_topics
-from tests.histories.steps.share_views import described_workers
+from tests.histories.steps.share_views import described_workers, lacking
 
 NEVER_MS: Final = 300_000
 """No session and no rebalance times out during a history."""
@@ -135,8 +135,11 @@ async def group_at_rest(client: Client, name: str) -> Answer:
         await notice_topics(client, name)
         [workers] = (await client.ask("ShareGroupDescribe", 1, group_ids=[client.name(name)])).groups
         if not workers.error_code:
-            told = {client.place(each) for member in client.shares[name].members.values() for each in member.assigned}
-            return answer | about("share", described_workers(client, workers) | {"told": sorted(told)})
+            told = [
+                (each.topics, set(map(client.place, each.assigned))) for each in client.shares[name].members.values()
+            ]
+            heard = {"told": sorted({place for _, own in told for place in own})} | lacking(client, "heartbeat", told)
+            return answer | about("share", described_workers(client, workers) | heard)
     if group.has_consumers and found.group_state == "Dead":
         [consumers] = (await client.ask("ConsumerGroupDescribe", 1, group_ids=[client.name(name)])).groups
         if not consumers.error_code:

@@ -26,6 +26,8 @@ class Produce(ProducerStep):
     """The time of each record."""
     compression: str = "none"
     odd: str | None = None
+    padding: int = 0
+    """More bytes for each record."""
     sequence_shift: int = 0
     repeats: int | None = None
     """Send an earlier batch again: 0 is the last one."""
@@ -80,6 +82,7 @@ class Produce(ProducerStep):
             transactional=self._has_transactions and not self.outside,
             compression=self.compression,
             odd=self.odd,
+            padding=self.padding,
         )
         sent.append((made, writer, len(self.times)))
         return sent[-1]

@@ -12,7 +12,9 @@ from tests.histories.step import Step, step
 from tests.histories.steps.share_rest import hang_up, notice_topics, records_at_rest
 from tests.histories.workers import Partition, ShareGroup, Worker, runs
 
-TYPES: Final = {"gap": 0, "accept": 1, "release": 2, "reject": 3, "renew": 4, "unknown": 9}
+FOREIGN_TYPES: Final = {"start": 5, "return": 6, "unknown": 9}
+"""Kafka's protocol lacks them. The first two exist in the native protocol."""
+TYPES: Final = {"gap": 0, "accept": 1, "release": 2, "reject": 3, "renew": 4} | FOREIGN_TYPES
 _MIXES: Final = ("accept release", "release accept reject", "reject gap", "renew accept", "release renew")
 _WRONG: Final = ("others", "twice", "beyond", "backwards", "extra type", "no type", "0 0", "0 3", "1 2", "4 4", "60 70")
 _WRONG_IDS: Final = {"no group": {"group_id": None}, "no member": {"member_id": None}} | {
@@ -66,7 +68,7 @@ class SessionStep(Step):
             "group": dice.share_group(),
             "member": dice.worker(),
             "move": dice.odd(0.12, "continue", "open", "open", "close", "close", "ahead", "behind", "negative"),
-            "types": dice.odd(0.03, types[0], "unknown", "accept unknown"),
+            "types": dice.odd(0.05, types[0], *FOREIGN_TYPES, *[f"accept {each}" for each in FOREIGN_TYPES]),
             "which": dice.odd(0.2, dice.choice(("held", "held", "held", "first", "last")), "others", *_WRONG),
             "place": dice.place(),
             "hides_renewal": dice.odd(0.05, False, True),
@@ -126,6 +128,7 @@ def _settle(group: ShareGroup, held: dict[int, int], batches: list[tuple[int, in
     for first, last, types in batches:
         for offset, kind in zip(range(first, last + 1), cycle(types)):
             if kind != TYPES["renew"] and (count := held.pop(offset, 0)):
+                group.has_pace = True
                 group.letters_due += kind == TYPES["reject"]
                 group.count_releases([count] if kind == TYPES["release"] else [])
 

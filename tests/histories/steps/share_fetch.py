@@ -2,21 +2,24 @@
 
 A broker may spread the available records over several responses, and Kafka's first ones are empty while it loads a
 share-partition. The step therefore fetches until nothing is left, unless it tests the limit of a single partition.
+It does not test a limit that depends on measured time.
 """
 
 from __future__ import annotations
 
 from typing import Any, Final
 
-from tests.histories.batches import record_offsets
+from tests.histories.batches import excerpted, excerpts, record_offsets
 from tests.histories.client import Answer, Client, about, error
 from tests.histories.dice import Dice
 from tests.histories.step import step
 from tests.histories.steps.share_acknowledge import TYPES, SessionStep, by_partition, may_name, rows_of
 from tests.histories.steps.share_rest import notice_topics, records_at_rest, state_is_stored
-from tests.histories.workers import Partition, Worker, runs
+from tests.histories.workers import Partition, ShareGroup, Worker, runs
 
 PLENTY: Final = 500
+NATIVE_MODE: Final = 2
+"""Only the native protocol has this acquire mode."""
 _NO_LIMITS: Final = {"max_wait_ms": 0, "min_bytes": 0, "max_bytes": 0, "max_records": 0, "batch_size": 0}
 
 
@@ -24,6 +27,33 @@ def _shown(counts: dict[int, int]) -> list[list[int]]:
     """Each range of offsets with its delivery count."""
     by_count = {count: [at for at, each in counts.items() if each == count] for count in set(counts.values())}
     return sorted([[*run, count] for count, offsets in by_count.items() for run in runs(offsets)])
+
+
+async def _check_excerpts(client: Client, seen: dict[Partition, Answer], found: Any, *, shows_first: bool) -> None:
+    """An excerpt must have exactly the acquired records of its batch, as the log has them."""
+    for (topic_id, index), row in by_partition(found).items():
+        acquired = {at for each in row.acquired_records for at in range(each.first_offset, each.last_offset + 1)}
+        for base, excerpt in excerpts(bytes(row.records or b"")):
+            rows = [
+                {"partition": index, "fetch_offset": min(at for at in acquired if at >= base), "partition_max_bytes": 1}
+            ]
+            asked = {
+                "max_wait_ms": 0,
+                "min_bytes": 0,
+                "max_bytes": 1,
+                "topics": [{"topic_id": topic_id, "partitions": rows}],
+            }
+            log = bytes(
+                (await client.ask("Fetch", 13, replica_id=-1, session_epoch=-1, **asked))
+                .responses[0]
+                .partitions[0]
+                .records
+            )
+            own, offsets = seen[topic_id, index], excerpted(base, excerpt, log)
+            if offsets != sorted(acquired & record_offsets(log)):
+                own["wrong_excerpt"] = base
+            elif shows_first and not own["acquired"]:
+                own["excerpts"] = [*own.get("excerpts", ()), offsets]
 
 
 @step
@@ -39,15 +69,27 @@ class ShareFetch(SessionStep):
 
     @classmethod
     def draw(cls, dice: Dice) -> dict[str, Any]:
+        if mode := dice.odd(0.01, 0, NATIVE_MODE, NATIVE_MODE, NATIVE_MODE + 1):
+            # Kafka notices the mode late, and it is open whether it has applied acknowledgements by then.
+            return {"group": dice.share_group(), "member": dice.worker(), "places": dice.places(), "mode": mode}
         return cls.draw_session(dice) | {
             **({"types": ""} if dice.chance(0.6) else {}),
             "places": dice.places(),
             "forgets": dice.odd(0.1, None, dice.place()),
-            "max_records": dice.odd(0.02, dice.choice((PLENTY, PLENTY, 1, 2, 3)), 0),
+            "max_records": dice.odd(0.04, dice.choice((PLENTY, PLENTY, 1, 2, 3)), 0),
             "mode": dice.randrange(2),
             "id_age": dice.age(),
             "renews_with_limits": dice.odd(0.1, False, True),
         }
+
+    @property
+    def finishes_batches(self) -> bool:
+        return not self.mode or self.version < 2
+
+    def _may_get_portion(self, group: ShareGroup, worker: Worker) -> bool:
+        """Whether raftkafka may leave records to other members, if it finds the jobs slow. It leaves no fetch empty."""
+        is_shared = any(each is not worker and each.reads & worker.reads for each in group.workers.values())
+        return self.finishes_batches and self.max_records > 1 and group.has_pace and is_shared
 
     def _session(self, client: Client, worker: Worker, old: set[Partition]) -> set[Partition]:
         """The partitions of the session after this request. At its end, Kafka releases records only in those."""
@@ -88,7 +130,7 @@ class ShareFetch(SessionStep):
             answer |= self.acknowledged(client, batches, codes) | {"lock_ms": found.acquisition_lock_timeout_ms}
             worker.reads = reads
             self.advance(group, worker, epoch)
-            if worker.session_epoch and values["max_records"]:
+            if worker.session_epoch and not self.renews:
                 answer |= await self._collect(client, worker, values, found, bool(batches))
         return answer | await records_at_rest(client, self.group, has_released=epoch == -1)
 
@@ -99,9 +141,13 @@ class ShareFetch(SessionStep):
         seen = {each: {"fetch_error": "NONE", "acquired": {}, "markers": []} for each in worker.reads}
         is_limited = self.max_records < PLENTY
         is_certain = not has_acknowledged and (len(worker.reads) == 1 or not is_limited)
+        answer = {}
+        if is_certain and self._may_get_portion(client.shares[self.group], worker):
+            is_certain, answer = False, {"may_get_portion": True}
         # Kafka may first have to load the state, and then to notice a new log start.
         patience = 2 if client.broker.is_kafka else 0
         while True:
+            await _check_excerpts(client, seen, found, shows_first=is_certain)
             count, markers = self._take(worker, seen, found, shows_first=is_certain)
             if markers:
                 await self._acknowledge_gaps(client, worker, markers)
@@ -116,7 +162,6 @@ class ShareFetch(SessionStep):
             found = await self.ask(client, topics=[], forgotten_topics_data=[], **values)
             if found.error_code:
                 return {"later error": error(found.error_code)}
-        answer = {}
         for partition, each in sorted(seen.items(), key=lambda item: client.place(item[0])):
             answer |= about(client.place(partition), each | {"acquired": _shown(each["acquired"])})
         return answer
@@ -143,7 +188,7 @@ class ShareFetch(SessionStep):
                 own["acquired"] |= counts
                 worker.held[partition] |= counts
                 total += len(counts)
-                if self.mode and self.version >= 2 and total > self.max_records:
+                if not self.finishes_batches and total > self.max_records:
                     own["exceeds_limit"] = True
         return total, markers
 

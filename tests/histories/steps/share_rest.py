@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import contextlib
 from typing import Any
 
 from raftkafka.model.errors import ErrorCode
 from tests.histories.client import Answer, Client
 from tests.histories.link import NoResponseError, settled
+from tests.histories.steps.share_configs import brief_pauses
 from tests.histories.steps.share_views import all_offsets, described_offsets, letters
 from tests.histories.workers import Worker
 
@@ -73,13 +75,17 @@ async def hang_up(client: Client, name: str, member: str, *, closes_first: bool)
         await client.ask("ShareAcknowledge", 1, share_session_epoch=-1, **values)
         group.end_session(worker)
         await records_at_rest(client, name, has_released=True)
-    worker.hang_up()
-    group.end_session(worker)
-    await settled(
-        "the end of a share session",
-        lambda: client.ask("ShareAcknowledge", 1, share_session_epoch=1 << 20, **values),
-        lambda found: found.error_code == ErrorCode.SHARE_SESSION_NOT_FOUND,
-    )
+    may_pause = worker.holds and not client.broker.is_kafka
+    async with brief_pauses(client, name) if may_pause else contextlib.nullcontext():
+        worker.hang_up()
+        group.end_session(worker)
+        await settled(
+            "the end of a share session",
+            lambda: client.ask("ShareAcknowledge", 1, share_session_epoch=1 << 20, **values),
+            lambda found: found.error_code == ErrorCode.SHARE_SESSION_NOT_FOUND,
+        )
+        if may_pause:
+            await state_is_stored(client, name)
 
 
 async def stop_workers(client: Client, name: str) -> None:

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import zlib
+from collections.abc import Iterable
 from typing import Any, Final
 
 from raftkafka.model import dead_letters
@@ -22,16 +24,29 @@ _LETTER_HEADERS: Final = (
 )
 
 
+def lacking(client: Client, what: str, members: Iterable[tuple[list[str], Iterable[str]]]) -> Answer:
+    """Takes the subscribed topics and the assigned places of each member. raftkafka gives each member all partitions of
+    its topics. Kafka's answer never has this field, so a missing partition is a difference.
+    """
+    missing = set()
+    for topics, places in () if client.broker.is_kafka else members:
+        ids = [client.topic_id(each) for each in topics if each in client.topic_ids]
+        wanted = {client.place((each, at)) for each in ids for at in range(client.partition_counts.get(each, 0))}
+        missing |= wanted.difference(places)
+    return {f"{what}_lacks": sorted(missing)} if missing else {}
+
+
 def described_workers(client: Client, found: Any) -> Answer:
-    """Epochs, and which member gets which partition, are each broker's own choice. A client relies on the rest."""
+    """Epochs are each broker's own choice, and so is Kafka's assignment. A client relies on the rest."""
     members = sorted(found.members, key=lambda each: each.member_id)
     places = [places_of(client, each.assignment.topic_partitions) for each in members]
-    return {
+    topics = [client.own(each.subscribed_topic_names) for each in members]
+    return lacking(client, "assignment", zip(topics, places, strict=True)) | {
         "error": error(found.error_code),
         "state": found.group_state,
         "assignor": found.assignor_name,
         "members": [[each.member_id, each.rack_id, each.client_id, each.client_host] for each in members],
-        "topics": [client.own(each.subscribed_topic_names) for each in members],
+        "topics": topics,
         "covered": sorted({place for own in places for place in own}),
         "idle": [each.member_id for each, own in zip(members, places, strict=True) if not own],
         "strays": [
@@ -63,6 +78,10 @@ async def all_offsets(client: Client, name: str) -> Any:
     return found
 
 
+def _brief(value: bytes | None) -> str:
+    return f"{value}" if value is None or len(value) < 100 else f"{len(value)} bytes {zlib.crc32(value):08x}"
+
+
 async def letters(client: Client, name: str) -> Answer:
     """All dead letters of the group, once those that are due have arrived."""
     group = client.shares[name]
@@ -81,6 +100,6 @@ async def letters(client: Client, name: str) -> Answer:
     for row in found.responses[0].partitions:
         for key, value, headers in records_of(bytes(row.records or b"")):
             own = [client.symbol(headers.pop(each, b"?").decode()) for each in _LETTER_HEADERS]
-            lines.append(f"{' '.join(own)} in {row.partition_index}: {key} {value}")
+            lines.append(f"{' '.join(own)} in {row.partition_index}: {key} {_brief(value)}")
             others |= headers.keys()
     return {"letters": sorted(lines), "other_headers": sorted(others)}
