@@ -174,8 +174,7 @@ class ShareFetching:
         unopened, reader = self._session.unopened, self._reader
         self._open_all()
         reader.lacks_memory = False
-        # A client that fetches ahead would lose other records with a suspect. An acknowledgement ends this fetch.
-        if not (self._opened and self._loads_left) and not self._session.holds_suspect():
+        if not (self._opened and self._loads_left):
             count = len(unopened)
             self._read_due()
             if len(unopened) > count and not reader.taken:
@@ -196,11 +195,14 @@ class ShareFetching:
                 unopened.pop(row, None)
 
     def _read_due(self) -> None:
+        """A fetch that may acquire nothing still reports a lost right, topic or leadership."""
         due, reader, min_bytes = self._session.due, self._reader, self._request.min_bytes
         lacking = min_bytes if min_bytes > 1 and self._loop.time() < self._deadline else 0
         held_back: list[tuple[Row, SharePartition]] = []
+        # A client that fetches ahead would lose other records with a suspect. An acknowledgement ends this fetch.
+        acquires = self._request.max_records > 0 and not self._session.holds_suspect()
         for row in sliced(list(due)):
-            if reader.is_full or self._is_over:
+            if (acquires and reader.is_full) or self._is_over:
                 break
             if row not in due:
                 continue
@@ -209,6 +211,8 @@ class ShareFetching:
                 continue
             try:
                 check_right(self._context, self._store.image, row.key)
+                if not acquires:
+                    continue
                 lacking -= reader.readable_bytes(share) if lacking > 0 else 0
             except (ApiError, CorruptionError, StorageError) as error:
                 self._fail(row, error)
