@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from tests.histories.difference import Difference
-from tests.histories.expected import consumers, coordinators, migrations, reads, shares, writes
+from tests.histories.expected import consumers, coordinators, deliveries, migrations, reads, shares, writes
 
 
 @dataclass(frozen=True)
@@ -276,7 +276,7 @@ KNOWN: Final = (
         "share groups: deleted records",
         "A record below the log start is never delivered. Kafka can deliver the whole batch that contains the log start.",
         "DeleteRecords has removed the record.",
-        shares.deleted_records_stay_deleted,
+        deliveries.deleted_records_stay_deleted,
         diverges=True,
     ),
     Known(
@@ -286,16 +286,16 @@ KNOWN: Final = (
         "record that is lost with a connection returns after a pause of up to a tenth of the lock duration, if it is a "
         "suspect or was lost before. Kafka delivers such records at once, with others.",
         "A record that crashes its worker must not use up the attempts of other records.",
-        shares.suspect_comes_alone,
+        deliveries.suspect_comes_alone,
         diverges=shares.changes_holders,
     ),
     Known(
         "share groups: `max_records` in acquire mode 0",
-        "A fetch finishes a batch only if that adds at most 4 × (`max_records` - 1) records, and at most 2,000. Otherwise it "
+        "A fetch finishes a batch only if that adds at most 4 times (`max_records` - 1) records, and at most 2,000. Otherwise it "
         "stops at `max_records`. If several members read a partition, a fetch may get fewer records while the jobs are slow "
         "or other fetches wait. Kafka always finishes the batch.",
         "One member must not lock the records that idle members could work on.",
-        shares.long_batch_is_not_finished,
+        deliveries.long_batch_is_not_finished,
         diverges=shares.changes_holders,
     ),
     Known(
@@ -303,7 +303,7 @@ KNOWN: Final = (
         "If a fetch acquires a part of a batch of more than 2 KiB, the response may have an uncompressed batch with only "
         "those records. It has gaps, like a compacted batch. Kafka sends the whole batch.",
         "The cost of a record must not depend on the size of its batch.",
-        shares.batch_is_excerpted,
+        deliveries.batch_is_excerpted,
     ),
     Known(
         "share groups: size of a response",
@@ -312,7 +312,7 @@ KNOWN: Final = (
         "`max_records` only to finish a batch of the log. Kafka finishes the range of an earlier delivery, and also halves repeated deliveries by those ranges. "
         "A response has at most 500 ranges of one partition.",
         "The records, their order and their delivery counts are the same.",
-        shares.response_has_other_size,
+        deliveries.response_has_other_size,
         diverges=shares.changes_holders,
     ),
     Known(

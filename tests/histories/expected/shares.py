@@ -3,17 +3,18 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
-from typing import Any, Final
+from typing import Final
 
 from raftkafka.model import dead_letters
 from tests.histories.client import Answer, about
 from tests.histories.difference import Difference
-from tests.histories.expected.deliveries import deliveries, first_suspect, rest_of_batch, spare
+from tests.histories.expected.deliveries import DELIVERED, at_fetch, deliveries
 from tests.histories.expected.logs import topic_of
 from tests.histories.expected.predicting import Predictions, predicts
-from tests.histories.expected.queues import Queue, Queues, records
+from tests.histories.expected.queue import Queue, records
+from tests.histories.expected.queues import Queues
 from tests.histories.steps.share_acknowledge import FOREIGN_TYPES
-from tests.histories.steps.share_fetch import NATIVE_MODE, PLENTY
+from tests.histories.steps.share_fetch import NATIVE_MODE
 
 _SESSIONS: Final = ("ShareFetch", "ShareAcknowledge")
 _WITH_OFFSETS: Final = (
@@ -21,7 +22,6 @@ _WITH_OFFSETS: Final = (
     *("DescribeShareGroupOffsets", "AlterShareGroupOffsets", "DeleteShareGroupOffsets"),
 )
 _NOT_HELD: Final = ("INVALID_RECORD_STATE", "INVALID_REQUEST", "UNKNOWN_TOPIC_OR_PARTITION")
-_DELIVERED: Final = ("acquired", "first_response", "excerpts", "markers", "fetch_error")
 _LOCK_MS: Final = 600_000
 
 
@@ -78,15 +78,6 @@ def group_knows_whole_topics(found: Difference) -> Predictions:
         yield from (listed | about(found.place, each) for each in _progress(found, queues))
 
 
-def _at_fetch(found: Difference) -> Queues | None:
-    """The group before it delivers, if the difference is in what a partition delivers."""
-    if found.field not in _DELIVERED:
-        return None
-    queues = _before(found)
-    queues.before_fetch(found.step, found.our_answer)
-    return queues if queues.logs.exists(found.subject) and topic_of(found.place) in queues.topics else None
-
-
 def _missed_by_kafka(found: Difference, queues: Queues) -> list[int]:
     """The available offsets below the first one that Kafka delivers."""
     kafkas = records(found.kafkas_answer.get(f"{found.subject} acquired"))
@@ -101,42 +92,10 @@ def late_topic_is_read_whole(found: Difference) -> Predictions:
     yield from _ignored_by_kafka(
         found, lambda group, queue: range(queue.log.end if queue.is_awaited and group.reset == "latest" else 0)
     )
-    queues = _at_fetch(found)
-    if queues is not None and queues.reset != "earliest" and queues.opened(found.place).is_awaited:
-        if _missed_by_kafka(found, queues):
-            yield from deliveries(found, queues)
-
-
-@predicts("ShareFetch")
-def suspect_comes_alone(found: Difference) -> Predictions:
-    """The member holds a suspect, or one of its partitions has one."""
-    if found.field == "fetch_error" or (queues := _at_fetch(found)) is None:
+    queues = at_fetch(found)
+    if queues is None or queues.reset == "earliest":
         return
-    read = [queue for place, queue in queues.items() if f"{queues.logs.labeled(place)} acquired" in found.our_answer]
-    suspects = [first_suspect(queues, each, each.available(committed=queues.committed)) for each in read]
-    if queues.holds_suspect(found.step.member) or any(each is not None for each in suspects):
-        yield from deliveries(found, queues)
-
-
-@predicts("ShareFetch")
-def long_batch_is_not_finished(found: Difference) -> Predictions:
-    """Kafka delivers more of the same records."""
-    if found.field == "fetch_error" or (queues := _at_fetch(found)) is None or not found.step.finishes_batches:
-        return
-    queue, size = queues.opened(found.place), found.step.max_records
-    available = queue.available(committed=queues.committed)
-    kafkas = records(found.kafkas_answer.get(f"{found.subject} acquired"))
-    if (
-        0 < size < len(kafkas)
-        and kafkas == available[: len(kafkas)]
-        and rest_of_batch(queue, available, size) > spare(found.step)
-    ):
-        yield from deliveries(found, queues)
-
-
-@predicts("ShareFetch")
-def batch_is_excerpted(found: Difference) -> Predictions:
-    if found.field == "excerpts" and (queues := _at_fetch(found)) is not None:
+    if queues.opened(found.place).is_awaited and _missed_by_kafka(found, queues):
         yield from deliveries(found, queues)
 
 
@@ -148,41 +107,20 @@ def start_is_kept(found: Difference) -> Predictions:
     yield from _ignored_by_kafka(
         found, lambda group, queue: range(queue.passed_over.stop, queue.log.end if group.reset == "latest" else 0)
     )
-    if (queues := _at_fetch(found)) is None or queues.reset == "earliest" or found.place not in queues:
+    if (queues := at_fetch(found)) is None or queues.reset == "earliest" or found.place not in queues:
         return
     missed = set(_missed_by_kafka(found, queues)) - set(queues[found.place].passed_over)
     if missed:
         yield from deliveries(found, queues)
 
 
-@predicts("ShareFetch")
-def deleted_records_stay_deleted(found: Difference) -> Predictions:
-    kafkas = records(found.kafkas_answer.get(f"{found.subject} acquired"))
-    if kafkas and (queues := _at_fetch(found)) is not None and kafkas[0][0] < queues.logs[found.place].start:
-        yield from deliveries(found, queues)
-
-
 @predicts(*_SESSIONS)
 def latest_is_stable(found: Difference) -> Predictions:
     yield from _ignored_by_kafka(found, lambda _, queue: queue.passed_over)
-    if (queues := _at_fetch(found)) is not None:
+    if (queues := at_fetch(found)) is not None:
         missed = set(_missed_by_kafka(found, queues))
         if missed and missed <= set(queues[found.place].passed_over):
             yield from deliveries(found, queues)
-
-
-@predicts("ShareFetch")
-def response_has_other_size(found: Difference) -> Predictions:
-    """Kafka delivers the same records in the same order, and a marker or a repeated delivery changes its portions."""
-    if found.field == "fetch_error" or (queues := _at_fetch(found)) is None:
-        return
-    queue = queues.opened(found.place)
-    available = queue.available(committed=queues.committed)
-    kafkas = records(found.kafkas_answer.get(f"{found.subject} acquired"))
-    is_same = kafkas == (available[: len(kafkas)] if found.step.max_records < PLENTY else available)
-    has_reason = queue.log.markers or any(count > 1 for _, count in available)
-    if is_same and has_reason and f"{found.subject} acquired" in found.kafkas_answer:
-        yield from deliveries(found, queues)
 
 
 def _refusals(found: Difference, queues: Queues, place: str) -> list[str]:
@@ -244,7 +182,7 @@ def kafka_fails_inside(found: Difference) -> Predictions:
     if found.kafkas_answer.get("error") == "UNKNOWN_SERVER_ERROR":
         yield from _beside_refusal(found)
     elif found.kafkas_answer.get(f"{found.subject} fetch_error") == "UNKNOWN_SERVER_ERROR":
-        queues = _at_fetch(found)
+        queues = at_fetch(found)
         failed = [key.partition(" ")[0] for key, code in found.kafkas_answer.items() if code == "UNKNOWN_SERVER_ERROR"]
         read = [
             queues.opened(each.replace("'", "")) for each in failed if queues is not None and queues.logs.exists(each)
@@ -263,7 +201,7 @@ def _beside_refusal(found: Difference) -> Predictions:
     if not places or not (step.which[0].isdigit() or step.which == "beyond"):
         return
     yield head
-    if step.api == "ShareFetch" and (queues := _at_fetch(found)) is not None:
+    if step.api == "ShareFetch" and (queues := at_fetch(found)) is not None:
         yield from deliveries(found, queues)
     elif step.api == "ShareFetch" and (code := _fetch_refusal(_after(found), found.subject)):
         yield about(found.subject, {"fetch_error": code, "acquired": [], "markers": []})
@@ -272,7 +210,7 @@ def _beside_refusal(found: Difference) -> Predictions:
 @predicts("ShareFetch")
 def acquire_mode_is_unknown(found: Difference) -> Predictions:
     if found.step.mode >= NATIVE_MODE and found.step.version >= 2:
-        served = [key for key in found.kafkas_answer if key.endswith(("lock_ms", "may_get_portion", *_DELIVERED))]
+        served = [key for key in found.kafkas_answer if key.endswith(("lock_ms", "may_get_portion", *DELIVERED))]
         yield dict.fromkeys(served) | {"error": "INVALID_REQUEST"}
 
 

@@ -29,27 +29,20 @@ def _shown(counts: dict[int, int]) -> list[list[int]]:
     return sorted([[*run, count] for count, offsets in by_count.items() for run in runs(offsets)])
 
 
+async def _stored_batch(client: Client, partition: Partition, offset: int) -> bytes:
+    rows = [{"partition": partition[1], "fetch_offset": offset, "partition_max_bytes": 1}]
+    topics = [{"topic_id": partition[0], "partitions": rows}]
+    found = await client.ask("Fetch", 13, replica_id=-1, session_epoch=-1, max_wait_ms=0, max_bytes=1, topics=topics)
+    return bytes(found.responses[0].partitions[0].records or b"")
+
+
 async def _check_excerpts(client: Client, seen: dict[Partition, Answer], found: Any, *, shows_first: bool) -> None:
     """An excerpt must have exactly the acquired records of its batch, as the log has them."""
-    for (topic_id, index), row in by_partition(found).items():
+    for partition, row in by_partition(found).items():
         acquired = {at for each in row.acquired_records for at in range(each.first_offset, each.last_offset + 1)}
         for base, excerpt in excerpts(bytes(row.records or b"")):
-            rows = [
-                {"partition": index, "fetch_offset": min(at for at in acquired if at >= base), "partition_max_bytes": 1}
-            ]
-            asked = {
-                "max_wait_ms": 0,
-                "min_bytes": 0,
-                "max_bytes": 1,
-                "topics": [{"topic_id": topic_id, "partitions": rows}],
-            }
-            log = bytes(
-                (await client.ask("Fetch", 13, replica_id=-1, session_epoch=-1, **asked))
-                .responses[0]
-                .partitions[0]
-                .records
-            )
-            own, offsets = seen[topic_id, index], excerpted(base, excerpt, log)
+            log = await _stored_batch(client, partition, min([at for at in acquired if at >= base], default=base))
+            own, offsets = seen[partition], excerpted(base, excerpt, log)
             if offsets != sorted(acquired & record_offsets(log)):
                 own["wrong_excerpt"] = base
             elif shows_first and not own["acquired"]:
