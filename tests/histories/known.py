@@ -352,6 +352,7 @@ KNOWN: Final = (
         "The fault is in the request.",
         shares.acquire_mode_is_unknown,
         diverges=True,
+        is_about_rights=True,  # Kafka first refuses the topics that the user may not read
     ),
     Known(
         "share groups: hidden topics",

@@ -37,7 +37,7 @@ class Queue:
     lost: set[int] = field(default_factory=set)
     """The offsets that were lost with a connection, and that no later holder has released."""
     may_reach: int = 0
-    """`next`, if a fetch has looked here before a suspect of another partition stopped it."""
+    """`next`, if the last fetch has passed the markers before its limit or a suspect stopped it."""
     is_awaited: bool = False
     """The topic was created after the group had subscribed to its name."""
 
@@ -79,14 +79,17 @@ class Queue:
         batch = self.log.batch_at(offset)
         return batch is None or (committed and batch.outcome == "abort")
 
-    def fetch(self, member: str, acquired: Records, *, committed: bool) -> None:
+    def fetch(self, member: str, acquired: Records, *, committed: bool, is_full: bool) -> None:
+        """A fetch that `is_full` may have read no further than a large batch."""
         for first, last in runs(at for at, count in acquired if count == 1):
             self.together |= dict.fromkeys(range(first, last + 1), last - first + 1)
         self.holders |= {at: member for at, _ in acquired}
         self.counts = {at: count for at, count in self.counts.items() if at >= self.log.start or at in self.holders}
         self.counts |= acquired
         self.next, self.trims = max(self.next, self.log.start, *[at + 1 for at, _ in acquired]), {self.log.start}
-        self.next = self.next_record(committed=committed)
+        self.may_reach = self.next_record(committed=committed)
+        if not (is_full and any(each.step.padding for each in self.log.batches)):
+            self.next = self.may_reach
 
     def next_record(self, *, committed: bool) -> int:
         at = max(self.next, self.log.start)

@@ -88,7 +88,8 @@ class Queues(dict[str, Queue]):
         is_stopped = any(queue.is_suspect(*each, self.limit) for queue, acquired in read for each in acquired)
         for queue, acquired in read:
             if acquired or not is_stopped:
-                queue.fetch(step.member, acquired, committed=self.committed)
+                is_full = is_stopped or len(acquired) >= step.max_records
+                queue.fetch(step.member, acquired, committed=self.committed, is_full=is_full)
             else:
                 queue.may_reach = queue.next_record(committed=self.committed)
 

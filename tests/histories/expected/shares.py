@@ -15,6 +15,7 @@ from tests.histories.expected.queue import Queue, records
 from tests.histories.expected.queues import Queues
 from tests.histories.steps.share_acknowledge import FOREIGN_TYPES
 from tests.histories.steps.share_fetch import NATIVE_MODE
+from tests.histories.verdicts import is_refusal
 
 _SESSIONS: Final = ("ShareFetch", "ShareAcknowledge")
 _WITH_OFFSETS: Final = (
@@ -209,9 +210,11 @@ def _beside_refusal(found: Difference) -> Predictions:
 
 @predicts("ShareFetch")
 def acquire_mode_is_unknown(found: Difference) -> Predictions:
-    if found.step.mode >= NATIVE_MODE and found.step.version >= 2:
+    if found.step.mode >= NATIVE_MODE and found.step.version >= 2 and not is_refusal(found.kafkas_answer.get("error")):
         served = [key for key in found.kafkas_answer if key.endswith(("lock_ms", "may_get_portion", *DELIVERED))]
         yield dict.fromkeys(served) | {"error": "INVALID_REQUEST"}
+        if found.field in ("start", "lag") and found.kafkas is not None:
+            yield from (about(found.place, each) for each in _progress(found, _after(found)))
 
 
 @predicts("AlterShareGroupOffsets")
