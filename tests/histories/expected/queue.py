@@ -49,8 +49,11 @@ class Queue:
                 sum(at >= reached or at in self.counts for at in range(self.log.start, self.log.end)),
             )
             for trim in {0, *self.trims}
-            for reached in {self.next, max(self.next, self.may_reach)}
+            for reached in self.reaches()
         }
+
+    def reaches(self) -> set[int]:
+        return {self.next, max(self.next, self.may_reach)}
 
     def starts(self) -> set[int]:
         return {start for start, _ in self.progress()}

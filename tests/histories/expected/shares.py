@@ -137,11 +137,12 @@ def _refusals(found: Difference, queues: Queues, place: str) -> list[str]:
         return [*_NOT_HELD, "NOT_LEADER_OR_FOLLOWER"]
     if place not in queues.loaded or queue is None:
         return ["INVALID_RECORD_STATE" if place in queues.loaded else "UNKNOWN_TOPIC_OR_PARTITION"]
-    is_undelivered = max(offsets, default=-1) >= queue.next
+    last = max(offsets, default=-1)
     is_overlap = step.which == "twice" and len(offsets) > 1
     return [
-        "INVALID_REQUEST" if is_overlap or (is_undelivered and start < queue.next) else "INVALID_RECORD_STATE"
+        "INVALID_REQUEST" if is_overlap or start < reached <= last else "INVALID_RECORD_STATE"
         for start in queue.starts()
+        for reached in queue.reaches()
     ]
 
 
