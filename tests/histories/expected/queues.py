@@ -6,86 +6,13 @@ It follows docs/guides/share-groups.md, and reads no start offset and no lag fro
 from __future__ import annotations
 
 from collections.abc import Iterable
-from dataclasses import dataclass, field
 from itertools import cycle
 from typing import Any
 
 from tests.histories.client import Answer
-from tests.histories.expected.logs import Log, Logs, topic_of
-from tests.histories.workers import LIMIT_KEY, runs
-
-Records = list[tuple[int, int]]
-"""Offsets with their delivery counts."""
-
-
-def records(ranges: list[list[int]] | None) -> Records:
-    return [(offset, count) for first, last, count in ranges or () for offset in range(first, last + 1)]
-
-
-def ranges(found: Records) -> list[list[int]]:
-    counts = {count for _, count in found}
-    return sorted([[*run, count] for count in counts for run in runs(at for at, each in found if each == count)])
-
-
-@dataclass
-class Queue:
-    """One partition in one group. An offset below `next` is finished unless it has a delivery count."""
-
-    log: Log
-    next: int
-    counts: dict[int, int] = field(default_factory=dict)
-    holders: dict[int, str] = field(default_factory=dict)
-    together: dict[int, int] = field(default_factory=dict)
-    """The number of adjacent records that were first delivered in the same step as an offset."""
-    trims: set[int] = field(default_factory=set)
-    """The log starts since the last fetch. The group passes deleted records at the next fetch, or earlier."""
-    passed_over: range = range(0)
-    """The offsets from the last stable one to the high watermark, when `latest` was applied."""
-
-    def starts(self) -> set[int]:
-        """The first unfinished offset. There is a choice only between a deletion of records and the next fetch."""
-        return {
-            min([at for at in self.counts if at >= trim or at in self.holders], default=max(self.next, trim))
-            for trim in {0, *self.trims}
-        }
-
-    @property
-    def lag(self) -> int:
-        return sum(at >= self.next or at in self.counts for at in range(self.log.start, self.log.end))
-
-    @property
-    def begins_in_aborted_batch(self) -> bool:
-        """Whether a reset or a deletion of records has split such a batch."""
-        first = max(self.next, self.log.start)
-        return any(each.outcome == "abort" and first in each.offsets[1:] for each in self.log.batches)
-
-    def held_by(self, member: str) -> list[int]:
-        return sorted([at for at, holder in self.holders.items() if holder == member])
-
-    def available(self, *, committed: bool) -> Records:
-        return [
-            (at, self.counts.get(at, 0) + 1)
-            for at in range(self.log.start, self.log.visible_end(committed=committed))
-            if (at >= self.next or at in self.counts) and at not in self.holders and not self.is_void(at, committed)
-        ]
-
-    def is_void(self, offset: int, committed: bool) -> bool:
-        batch = self.log.batch_at(offset)
-        return batch is None or (committed and batch.outcome == "abort")
-
-    def fetch(self, member: str, acquired: Records, *, committed: bool) -> None:
-        for first, last in runs(at for at, count in acquired if count == 1):
-            self.together |= dict.fromkeys(range(first, last + 1), last - first + 1)
-        self.holders |= {at: member for at, _ in acquired}
-        self.counts = {at: count for at, count in self.counts.items() if at >= self.log.start or at in self.holders}
-        self.counts |= acquired
-        self.next, self.trims = max(self.next, self.log.start, *[at + 1 for at, _ in acquired]), {self.log.start}
-        while self.next < self.log.visible_end(committed=committed) and self.is_void(self.next, committed):
-            self.next += 1
-
-    def settle(self, offset: int, kind: str, limit: int) -> None:
-        if kind != "renew" and self.holders.pop(offset, None) and (kind != "release" or self.counts[offset] >= limit):
-            del self.counts[offset]
+from tests.histories.expected.logs import Logs, topic_of
+from tests.histories.expected.queue import Queue, records
+from tests.histories.workers import LETTERS_KEY, LIMIT_KEY, runs
 
 
 class Queues(dict[str, Queue]):
@@ -101,6 +28,8 @@ class Queues(dict[str, Queue]):
         self.voided: set[str] = set()
         """Those of them whose offsets were deleted after their last use."""
         self._group = group
+        self._names: set[str] = set()
+        """The names to which members have subscribed, including former members."""
         self._members: dict[str, list[str]] = {}
         """The subscription of each."""
         for step, answer in played:
@@ -139,10 +68,30 @@ class Queues(dict[str, Queue]):
             self.configs = dict(line.split("=") for line in step.share_configs)
         elif getattr(step, "group", None) == self._group:
             self.before_fetch(step, answer)
-            for labeled in _subjects(answer, "fetch_error"):
-                if self.logs.exists(labeled):
-                    acquired = records(answer.get(f"{labeled} acquired"))
-                    self.opened(labeled.replace("'", "")).fetch(step.member, acquired, committed=self.committed)
+            if step.api == "ShareFetch":
+                self._fetch(step, answer)
+
+    def holds_suspect(self, member: str) -> bool:
+        return any(
+            each.is_suspect(at, each.counts[at], self.limit) for each in self.values() for at in each.held_by(member)
+        )
+
+    def acquires(self, step: Any) -> bool:
+        """A fetch that may acquire nothing still fixes the start offsets."""
+        return step.max_records > 0 and not self.holds_suspect(step.member)
+
+    def _fetch(self, step: Any, answer: Answer) -> None:
+        served = [each for each in _subjects(answer, "fetch_error") if self.logs.exists(each)]
+        read = [(self.opened(each.replace("'", "")), records(answer.get(f"{each} acquired"))) for each in served]
+        if not self.acquires(step):
+            return
+        is_stopped = any(queue.is_suspect(*each, self.limit) for queue, acquired in read for each in acquired)
+        for queue, acquired in read:
+            if acquired or not is_stopped:
+                is_full = is_stopped or len(acquired) >= step.max_records
+                queue.fetch(step.member, acquired, committed=self.committed, is_full=is_full)
+            else:
+                queue.may_reach = queue.next_record(committed=self.committed)
 
     def before_fetch(self, step: Any, answer: Answer) -> None:
         """Apply a step of this group, except for what it acquires."""
@@ -153,8 +102,14 @@ class Queues(dict[str, Queue]):
             places = [each.replace("'", "") for each in _subjects(answer, "ack_error") if self.logs.exists(each)]
             for place, kinds in [(each, self.acknowledged(step, each)) for each in places if each in self]:
                 for offset, kind in kinds.items():
+                    if kind == "release" and offset in self[place].holders:
+                        self[place].lost.discard(offset)
                     self[place].settle(offset, kind, self.limit)
-            if (is_done and step.move == "close") or getattr(step, "hangs_up", False):
+            if is_done and step.move == "close":
+                self._release(step.member)
+            elif getattr(step, "hangs_up", False):
+                for queue in self.values() if LETTERS_KEY not in self.configs else ():  # or it has closed its session
+                    queue.lost.update(queue.held_by(step.member))
                 self._release(step.member)
         elif step.api in ("AlterShareGroupOffsets", "DeleteShareGroupOffsets", "DeleteGroups"):
             self._administer(step, answer)
@@ -164,7 +119,12 @@ class Queues(dict[str, Queue]):
             self._subscribe()
 
     def _subscribe(self) -> None:
-        self.topics |= {topic for topics in self._members.values() for topic in topics if self.logs.places(topic)}
+        names = {topic for topics in self._members.values() for topic in topics}
+        for topic in (names & self._names) - self.topics:
+            for place in self.logs.places(topic):
+                self[place] = Queue(self.logs[place], 0, trims={self.logs[place].start}, is_awaited=True)
+        self.topics |= {topic for topic in names if self.logs.places(topic)}
+        self._names |= names
 
     def _follow_topics(self, step: Any, added: set[str]) -> None:
         if step.api == "DeleteTopics":
@@ -199,8 +159,10 @@ class Queues(dict[str, Queue]):
             self._release()
         if step.api == "DeleteGroups" and answer.get("error") == "NONE":
             self._forget(set(self.topics))
+            self._names.clear()
         elif step.api == "DeleteShareGroupOffsets":
             self._forget(set(_subjects(answer, "error")))
+            self._names -= set(_subjects(answer, "error"))
         for place in self.logs.keys() & _subjects(answer, "reset_error"):
             self.topics.add(topic_of(place))
             self._load(place)
