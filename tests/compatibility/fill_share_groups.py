@@ -1,4 +1,5 @@
-"""Writes data of feature level 7: a share group that is killed with records in every state.
+"""Writes data of feature level 7: a share group that is killed with records in every state. From level 10, another
+group has a state that is stored as changes.
 
 `freeze` runs it with the code of a release: `python -m tests.compatibility.fill_share_groups DIRECTORY`.
 """
@@ -34,6 +35,23 @@ CONFIGS = {
 RECORDS = 8
 IDLE_START = 5
 
+LARGE_GROUP, LARGE_TOPIC, LARGE_RECORDS = "large", "batch", 80
+LAST_STEPS = {0: RELEASE, 2: REJECT, **dict.fromkeys(range(4, 24, 2), ACCEPT), 24: REJECT, 26: RELEASE}
+"""By offset. Each is one write. They are enough for a second whole state, so that some keys hold outdated changes."""
+
+
+async def store_changes(cluster: Cluster, producer: Producer, worker: Worker) -> None:
+    """The worker keeps the records with even offsets, except for those of LAST_STEPS. The group has no dead letters."""
+    await cluster.create_topic(LARGE_TOPIC, partitions=1)
+    await cluster.configure_group(LARGE_GROUP, {"share.auto.offset.reset": "earliest"})
+    for offset in range(LARGE_RECORDS):
+        await producer.send_and_wait(LARGE_TOPIC, b"job %d" % offset)
+    await worker.join(LARGE_TOPIC)
+    assert await worker.wait(max_records=LARGE_RECORDS, acquire_mode=RECORD_LIMIT) == [(0, LARGE_RECORDS - 1, 1)]
+    assert await worker.ack(*[(each, each, ACCEPT) for each in range(1, LARGE_RECORDS, 2)]) is ErrorCode.NONE
+    for offset, kind in LAST_STEPS.items():
+        assert await worker.ack((offset, offset, kind)) is ErrorCode.NONE
+
 
 async def main(directory: Path) -> None:
     async with (
@@ -56,6 +74,7 @@ async def main(directory: Path) -> None:
         assert await busy.ack((0, 4, ACCEPT, RELEASE, ACCEPT, REJECT, RELEASE)) is ErrorCode.NONE
         assert await busy.wait(max_records=1, acquire_mode=RECORD_LIMIT) == [(1, 1, 2)]
         assert await busy.ack((1, 1, RELEASE)) is ErrorCode.NONE
+        await store_changes(cluster, producer, Worker(connection, LARGE_GROUP, "slow"))
         await cluster.kill(1)
         os._exit(0)  # the clients would wait for the node
 

@@ -14,9 +14,9 @@ from raftkafka.model.share_snapshots import applied
 
 RECORD_BYTES: Final = 150
 """About what a record takes in the log besides its snapshot or change."""
-BYTES_PER_SNAPSHOT_BYTE: Final = 2
-"""The state is written whole once its changes would take this multiple of its size. So whole states add at most half
-to the cost of a change, and a load reads at most three times the state.
+BYTES_PER_SNAPSHOT_BYTE: Final = 4
+"""The state is written whole once its changes would take this multiple of its size. So whole states add a quarter to
+the cost of a change, and a compacted log holds about five times the state.
 """
 
 

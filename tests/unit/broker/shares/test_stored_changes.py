@@ -205,7 +205,7 @@ def cost_of_a_job(retries: int, jobs: int) -> tuple[float, float]:
 def test_waiting_retries_do_not_raise_the_cost_of_a_job(retries):
     (usual_sent, usual_logged), (sent, logged) = cost_of_a_job(0, 10), cost_of_a_job(retries, retries)
     assert sent == usual_sent + 15
-    assert logged < 2 * usual_logged
+    assert logged < 1.7 * usual_logged
 
 
 def test_a_small_state_is_sent_whole():
@@ -245,9 +245,9 @@ def changed() -> Leader:
     """Its state has had several whole snapshots with changes behind them."""
     leader = Leader(Coordinator())
     leader.scatter(100)
-    for _ in range(50):
+    for _ in range(80):
         leader.run_job()
-    assert 10 < leader.coordinator.keys()[Kind.CHANGE] <= 20
+    assert 20 < leader.coordinator.keys()[Kind.CHANGE] <= 40
     return leader
 
 
