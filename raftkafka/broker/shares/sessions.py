@@ -27,6 +27,9 @@ ROWS_MAX: Final = 100_000
 class Fetching(Protocol):
     """The fetch that a session is serving."""
 
+    @property
+    def is_waiting(self) -> bool: ...
+
     def wake(self, share: SharePartition) -> bool: ...
 
     def hurry(self) -> None:
@@ -34,6 +37,14 @@ class Fetching(Protocol):
 
     def abandon(self) -> None:
         """The member will not get the response."""
+
+
+class Tour(Protocol):
+    """Directs the members that fetch from one broker at a time."""
+
+    def miss(self, session: Session) -> None: ...
+
+    def is_called(self, session: Session) -> bool: ...
 
 
 class Row:
@@ -47,6 +58,12 @@ class Row:
         self.share: SharePartition | None = None
         self.error = ErrorCode.NONE
 
+    @property
+    def is_open(self) -> bool:
+        """Whether it has a share-partition with a start offset."""
+        share = self.share
+        return share is not None and share.stored.is_open() and share.stored.deliveries is not None
+
     def attach(self, share: SharePartition | None) -> None:
         old, self.share = self.share, share
         if old is not None:
@@ -56,8 +73,10 @@ class Row:
             share.sessions += 1
 
     def wake(self) -> bool:
-        self.session.due[self] = None
+        self.session.make_due(self)
         fetch = self.session.fetch
+        if fetch is None and self.session.tour is not None:
+            self.session.tour.miss(self.session)
         return fetch is not None and self.share is not None and fetch.wake(self.share)
 
 
@@ -72,8 +91,11 @@ class Session:
         self.epoch = OPEN_EPOCH
         self.rows: dict[TopicIdPartition, Row] = {}
         self.due: dict[Row, None] = {}
+        self.unopened: dict[Row, None] = {}
+        """The due rows that are known not to be open."""
         self.holds: dict[TopicIdPartition, SharePartition] = {}
         self.fetch: Fetching | None = None
+        self.tour: Tour | None = None
         self.is_closed = self.reserves = False
         self.suspect: tuple[SharePartition, int] | None = None
         self.working_since_s = 0.0
@@ -90,17 +112,37 @@ class Session:
         if row is not None:
             if row.share is not None:
                 row.share.forget(row)
-            self.due[row] = None
+            self.make_due(row)
+
+    def make_due(self, row: Row) -> None:
+        self.due[row] = None
+        if not row.is_open:
+            self.unopened[row] = None
 
     def remove(self, key: TopicIdPartition) -> None:
         if (row := self.rows.pop(key, None)) is not None:
             self.due.pop(row, None)
+            self.unopened.pop(row, None)
             row.attach(None)
 
     def clear(self) -> None:
         """May pause."""
         for key in sliced_rows(list(self.rows)):
             self.remove(key)
+
+    def find_work(self) -> tuple[SharePartition, int] | None:
+        """A partition with records for a member that is not fetching here, and about how many. May pause."""
+        for row in sliced(list(self.due)):
+            if self.fetch is not None or self.holds_suspect():
+                break
+            if row in self.due and (share := row.share) is not None and row.is_open:
+                settings, deliveries = share.settings, share.ready()
+                if deliveries is not None and deliveries.wanted(0, end := share.end_offset(settings), settings):
+                    return share, deliveries.waiting(end)
+                if row.is_open:
+                    del self.due[row]
+                    share.sleep(row)
+        return None
 
     def holds_suspect(self) -> bool:
         if self.suspect is not None:
@@ -125,6 +167,9 @@ class Sessions:
 
     def __len__(self) -> int:
         return len(self._sessions)
+
+    def get(self, group_id: GroupId, member_id: MemberId) -> Session | None:
+        return self._sessions.get((group_id, member_id))
 
     def open(self, group_id: GroupId, member_id: MemberId, context: RequestContext, limit: int) -> Session:
         """As in Kafka, a member that replaces its session keeps its records. May pause. Raises ApiError."""
