@@ -35,6 +35,7 @@ def why_no_prometheus() -> str | None:
 def shortened(rules: str) -> str:
     """The rules with their ranges and `for` durations cut from minutes to seconds; nothing else changes."""
     rules = re.sub(r"\[(\w+)\]", lambda found: f"[{_SHORT[found[1]]}]", rules)
+    rules = re.sub(r"(?<=\] offset )\w+", lambda found: _SHORT[found[0]], rules)
     return re.sub(r"(?m)^( +for:) \w+$", rf"\1 {FOR}", rules)
 
 
