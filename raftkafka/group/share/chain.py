@@ -10,7 +10,7 @@ from typing import Final
 
 from raftkafka.group.share.records import ChangePlace, Kind, ShareRecord, StoredChange, StoredState
 from raftkafka.model.ids import GroupId, TopicIdPartition
-from raftkafka.model.share_snapshots import applied
+from raftkafka.model.share_snapshots import HEADS, applied
 
 RECORD_BYTES: Final = 150
 """About what a record takes in the log besides its snapshot or change."""
@@ -53,9 +53,9 @@ class Chain:
         return ShareRecord(kind=Kind.CHANGE, group_id=self._group_id, subject=subject, value=change)
 
     def restart(self, state: StoredState) -> list[ShareRecord]:
-        """`state` was written whole. Returns the tombstones of the keys that a state of its size does not need."""
+        """`state` was written whole. Returns the tombstones of the keys that its number of ranges does not need."""
         self._length = self._bytes = 0
-        needed = BYTES_PER_SNAPSHOT_BYTE * len(state.snapshot) // RECORD_BYTES
+        needed = BYTES_PER_SNAPSHOT_BYTE * max(0, len(state.snapshot) - HEADS[-1].size) // RECORD_BYTES
         spare = self.tombstones[needed:]
         del self.tombstones[needed:]
         return spare

@@ -269,6 +269,7 @@ def test_a_change_that_the_coordinator_cannot_place_is_followed_by_a_whole_snaps
 
 def test_the_keys_of_changes_go_when_the_state_shrinks(changed):
     changed.deliveries.skip(range(1_000))
+    changed.deliveries.losses = Losses(0, 100, 1)
     changed.store()
     assert changed.coordinator.keys()[Kind.CHANGE] == 0
 
