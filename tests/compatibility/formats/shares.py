@@ -10,7 +10,8 @@ from raftkafka.group.share.records import ChangePlace, Kind, Profile, ShareRecor
 from raftkafka.model.ids import GroupId, LeaderEpoch, PartitionIndex, TopicId, TopicIdPartition
 from raftkafka.model.share_snapshots import applied
 from raftkafka.share import snapshot
-from raftkafka.share.deliveries import Deliveries, Losses
+from raftkafka.share.deliveries import Deliveries
+from raftkafka.share.losses import Losses
 from raftkafka.share.spans import Span, State
 from tests.compatibility.formats.groups import key_and_value, write_record
 from tests.compatibility.formats.kinds import Format
