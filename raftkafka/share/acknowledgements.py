@@ -1,14 +1,16 @@
-"""Checks the form of a partition's acknowledgements, and reads them as runs of one type. Layer 1, pure."""
+"""Checks a partition's acknowledgements, and reads them as runs of one type. Layer 1, pure."""
 
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from typing import Final
 
 from raftkafka.model.api.share_fetch import TYPES_MAX, AcknowledgementBatch, AcknowledgeType
 from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.ids import MemberId
 from raftkafka.model.slices import pause, sliced_rows
+from raftkafka.share.spans import Span, Spans
 
 _TYPES: Final = tuple(AcknowledgeType)
 _RUN: Final = re.compile(b"\0+|\1+|\2+|\3+|\4+|\5+|\6+")
@@ -16,6 +18,8 @@ _PLAIN: Final = bytes(_TYPES[: AcknowledgeType.RENEW])
 _RENEW: Final = bytes([AcknowledgeType.RENEW])
 _START: Final = bytes([AcknowledgeType.START])
 _NATIVE: Final = _START + bytes([AcknowledgeType.RETURN])
+_FAR: Final = 16
+"""Passing the spans of this many offsets costs about as much as a search."""
 
 
 def check_form(batches: Sequence[AcknowledgementBatch], *, may_renew: bool, is_native: bool = False) -> None:
@@ -47,6 +51,42 @@ def only_start(batches: Sequence[AcknowledgementBatch]) -> bool:
     return not any(batch.acknowledge_types.strip(_START) for batch in sliced_rows(batches))
 
 
+def held_runs(
+    spans: Spans, delivered: range, member_id: MemberId, batches: Sequence[AcknowledgementBatch]
+) -> list[tuple[int, int, AcknowledgeType]]:
+    """The runs of all batches, if the member holds each of their records from the start of `delivered` on.
+
+    Raises:
+        ApiError: INVALID_RECORD_STATE, INVALID_REQUEST.
+    """
+    found: list[tuple[int, int, AcknowledgeType]] = []
+    start, previous, held_to = delivered.start, -1, -1
+    ahead: Iterator[Span] | None = None
+    for batch in batches:
+        offset, last = batch.first_offset, batch.last_offset
+        if last < start:
+            continue
+        if last >= delivered.stop and spans:
+            raise ApiError(ErrorCode.INVALID_REQUEST, f"Offset {last} has not been delivered.")
+        if offset <= previous:
+            raise _not_held(offset)
+        if ahead is None or offset > held_to + _FAR:
+            ahead = spans.touching(offset, delivered.stop)
+        while held_to < last:
+            offset = max(offset, start, held_to + 1)
+            for span in ahead:
+                if span.last >= offset:
+                    break
+            else:
+                raise _not_held(offset)
+            if span.first > offset or span.holder != member_id:
+                raise _not_held(offset)
+            held_to = span.last
+        previous = last
+        found += runs(batch, start)
+    return found
+
+
 def runs(batch: AcknowledgementBatch, start: int) -> list[tuple[int, int, AcknowledgeType]]:
     """The first offset, last offset and type of each run from `start` on. The batch has passed `check_form`."""
     first, types = batch.first_offset, batch.acknowledge_types
@@ -54,3 +94,7 @@ def runs(batch: AcknowledgementBatch, start: int) -> list[tuple[int, int, Acknow
         return [(first if first > start else start, batch.last_offset, _TYPES[types[0]])]  # noqa: FURB136 - `max` is slow
     bounds = [run.span() for run in _RUN.finditer(types, max(0, start - first))]
     return [(first + begin, first + end - 1, _TYPES[types[begin]]) for begin, end in bounds]
+
+
+def _not_held(offset: int) -> ApiError:
+    return ApiError(ErrorCode.INVALID_RECORD_STATE, f"The member does not hold offset {offset}.")

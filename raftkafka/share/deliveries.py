@@ -16,12 +16,10 @@ from raftkafka.model.api.share_fetch import AcknowledgementBatch, AcknowledgeTyp
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import MemberId
 from raftkafka.model.settings.values import ShareGroupSettings
-from raftkafka.share.acknowledgements import runs
+from raftkafka.share.acknowledgements import held_runs
 from raftkafka.share.delivery import Delivery, allowed_together, caution_of
 from raftkafka.share.losses import Loss, Losses, Lost
 from raftkafka.share.spans import Span, Spans, State
-
-__all__ = ["Deliveries", "Losses"]
 
 _AVAILABLE, _ACQUIRED, _WAITING, _REJECTED = State.AVAILABLE, State.ACQUIRED, State.WAITING, State.REJECTED
 _ACCEPT, _RELEASE = AcknowledgeType.ACCEPT, AcknowledgeType.RELEASE
@@ -104,7 +102,7 @@ class Deliveries:
         first, limit = offsets.start, settings.delivery_count_limit
         while first < offsets.stop and (span := spans.first_available(first, offsets.stop - 1)) is not None:
             allowed, caution = allowed_together(span, limit), caution_of(span, limit)
-            is_joined = delivery.acquired or (delivery.has_company and caution is Caution.ALONE)
+            is_joined = delivery.acquired or (delivery.has_company and allowed == 1)
             if delivery.left <= 0 or (allowed is not None and is_joined):
                 delivery.left = 0
                 return
@@ -167,8 +165,10 @@ class Deliveries:
         """
         finished: list[Span] = []
         renewed_s = now_s + settings.record_lock_duration_ms / 1000
-        held_runs = self._held_runs(member_id, batches, settings)
-        for span, kind in self.spans.cut_all(held_runs):
+        runs = held_runs(self.spans, range(self.start_offset, self.next_offset), member_id, batches)
+        if not settings.renew_acknowledge_enable and any(kind is _RENEW for _, _, kind in runs):
+            raise ApiError(ErrorCode.INVALID_RECORD_STATE, "share.renew.acknowledge.enable is false for this group.")
+        for span, kind in self.spans.cut_all(runs):
             if kind is _RENEW:
                 span.due_s = renewed_s
                 self.due_s = min(self.due_s, renewed_s)
@@ -190,54 +190,26 @@ class Deliveries:
                     self._lose(Loss.COMPACTED, span)
         self.version += len(finished)
         self.spans.remove_all(finished)
-        return sum([last - first + 1 for first, last, kind in held_runs if _ACCEPT <= kind <= _REJECT])
-
-    def _held_runs(
-        self, member_id: MemberId, batches: Sequence[AcknowledgementBatch], settings: ShareGroupSettings
-    ) -> list[tuple[int, int, AcknowledgeType]]:
-        found: list[tuple[int, int, AcknowledgeType]] = []
-        start, previous, held_to = self.start_offset, -1, -1
-        ahead = self.spans.touching(batches[0].first_offset if batches else 0, self.next_offset)
-        for batch in batches:
-            offset, last = batch.first_offset, batch.last_offset
-            if last < start:
-                continue
-            if last >= self.next_offset and self.spans:
-                raise ApiError(ErrorCode.INVALID_REQUEST, f"Offset {last} has not been delivered.")
-            if offset <= previous:
-                raise _not_held(offset)
-            while held_to < last:
-                offset = max(offset, start, held_to + 1)
-                for span in ahead:
-                    if span.last >= offset:
-                        break
-                else:
-                    raise _not_held(offset)
-                if span.first > offset or span.holder != member_id:
-                    raise _not_held(offset)
-                held_to = span.last
-            previous = last
-            found += runs(batch, start)
-        if not settings.renew_acknowledge_enable and any(kind is _RENEW for _, _, kind in found):
-            raise ApiError(ErrorCode.INVALID_RECORD_STATE, "share.renew.acknowledge.enable is false for this group.")
-        return found
+        return sum([last - first + 1 for first, last, kind in runs if _ACCEPT <= kind <= _REJECT])
 
     def release_all(
         self, member_id: MemberId, settings: ShareGroupSettings, now_s: float, *, is_crash: bool, pause_s: float = 0.0
     ) -> None:
-        """End the member's session. One that the member closes has not failed, so its records need no back-off.
+        """End the member's session. One that the member closes has not failed, so its records need no back-off. They
+        still become suspects in the end, because an exception in the application closes its client too.
 
-        Records that crash again wait `pause_s` longer. Each partition chooses another pause, so that the records of one
+        Suspects, and records that crash again, wait `pause_s` longer. Each partition chooses another pause, so that the records of one
         dead worker do not meet in the next one.
         """
         for span in [each for each in self.spans if each.holder == member_id]:
+            is_late = 2 * span.deliveries >= settings.delivery_count_limit
             if is_crash:
-                is_repeated = span.has_crashed or 2 * span.deliveries >= settings.delivery_count_limit
-                self._crash(span, "abandoned", settings, now_s, pause_s if is_repeated else 0.0)
+                self._crash(span, "abandoned", settings, now_s, pause_s if is_late or span.has_crashed else 0.0)
             elif span.is_reserved:
                 self._undeliver(span)
             else:
-                self._release(span, "abandoned", settings, now_s, now_s)
+                span.has_crashed |= is_late
+                self._release(span, "abandoned", settings, now_s + pause_s * is_late, now_s)
 
     def _crash(self, span: Span, outcome: str, settings: ShareGroupSettings, now_s: float, pause_s: float) -> None:
         span.has_crashed = True
@@ -322,7 +294,3 @@ class Deliveries:
 def _back_off_s(span: Span, settings: ShareGroupSettings) -> float:
     longest_ms = max(settings.retry_backoff_ms, settings.retry_backoff_max_ms)
     return min(settings.retry_backoff_ms << (span.deliveries - 1), longest_ms) / 1000
-
-
-def _not_held(offset: int) -> ApiError:
-    return ApiError(ErrorCode.INVALID_RECORD_STATE, f"The member does not hold offset {offset}.")

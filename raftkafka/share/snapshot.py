@@ -13,7 +13,7 @@ from typing import Final, NamedTuple
 from raftkafka.model.errors import CorruptionError
 from raftkafka.model.share_snapshots import FINISHED, HEADS, RANGE, ranges_in
 from raftkafka.model.share_snapshots import is_readable as is_readable  # noqa: PLC0414 - readers need only this module
-from raftkafka.share.deliveries import Losses
+from raftkafka.share.losses import Losses
 from raftkafka.share.spans import Span, Spans, State
 
 NO_LOSSES: Final = Losses()

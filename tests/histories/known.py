@@ -284,9 +284,10 @@ KNOWN: Final = (
     Known(
         "share groups: records that crash their workers",
         "A record that was lost with its holder's connection or lock is a *suspect* from half the delivery limit on. It is "
+        "one as well if its holder closes its session from then on without an acknowledgement. A suspect is "
         "delivered alone, and its holder gets no other record from that broker until it has acknowledged the suspect. A "
-        "record that is lost with a connection returns after a pause of up to a tenth of the lock duration, if it is a "
-        "suspect or was lost before. Kafka delivers such records at once, with others.",
+        "record that is lost with a connection or session returns after a pause of up to a tenth of the lock duration, if it is a "
+        "suspect or was lost with a connection before. Kafka delivers such records at once, with others.",
         "A record that crashes its worker must not use up the attempts of other records.",
         deliveries.suspect_comes_alone,
         diverges=shares.changes_holders,

@@ -152,6 +152,8 @@ class Queues(dict[str, Queue]):
     def _release(self, member: str | None = None) -> None:
         for queue in self.values():
             for offset in queue.held_by(member) if member else list(queue.holders):
+                if 2 * queue.counts[offset] >= self.limit:
+                    queue.lost.add(offset)
                 queue.settle(offset, "release", self.limit)
 
     def _administer(self, step: Any, answer: Answer) -> None:

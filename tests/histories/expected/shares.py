@@ -14,6 +14,7 @@ from tests.histories.expected.predicting import Predictions, predicts
 from tests.histories.expected.queue import Queue, records
 from tests.histories.expected.queues import Queues
 from tests.histories.steps.share_acknowledge import FOREIGN_TYPES
+from tests.histories.steps.share_configs import LOCK_MS
 from tests.histories.steps.share_fetch import NATIVE_MODE
 from tests.histories.verdicts import is_refusal
 
@@ -23,7 +24,6 @@ _WITH_OFFSETS: Final = (
     *("DescribeShareGroupOffsets", "AlterShareGroupOffsets", "DeleteShareGroupOffsets"),
 )
 _NOT_HELD: Final = ("INVALID_RECORD_STATE", "INVALID_REQUEST", "UNKNOWN_TOPIC_OR_PARTITION")
-_LOCK_MS: Final = 600_000
 
 
 def changes_holders(found: Difference) -> bool:
@@ -196,7 +196,7 @@ def kafka_fails_inside(found: Difference) -> Predictions:
 def _beside_refusal(found: Difference) -> Predictions:
     step, before = found.step, _before(found)
     places = [place for place in before.logs if before.acknowledged(step, place)]
-    head = {"error": "NONE", "lock_ms": _LOCK_MS if step.api == "ShareFetch" or step.version >= 2 else 0}
+    head = {"error": "NONE", "lock_ms": LOCK_MS if step.api == "ShareFetch" or step.version >= 2 else 0}
     for place in places:
         key, codes = f"{before.logs.labeled(place)} ack_error", _refusals(found, before, place)
         head[key] = found.our_answer[key] if found.our_answer.get(key) in codes else codes[0]

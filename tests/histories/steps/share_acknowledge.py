@@ -2,14 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Awaitable, Iterable, Mapping
 from itertools import cycle, islice
 from typing import Any, Final
 
 from tests.histories.client import Answer, Client, error
 from tests.histories.dice import Dice
 from tests.histories.step import Step, step
-from tests.histories.steps.share_rest import hang_up, notice_topics, records_at_rest
+from tests.histories.steps.share_configs import BRIEF_LOCK_MS, LOCK_MS
+from tests.histories.steps.share_rest import hang_up, notice_topics, records_at_rest, session_ends
 from tests.histories.workers import Partition, ShareGroup, Worker, runs
 
 FOREIGN_TYPES: Final = {"start": 5, "return": 6, "unknown": 9}
@@ -85,6 +86,16 @@ class SessionStep(Step):
         values = {"group_id": client.name(self.group), "member_id": self.member, "is_renew_ack": self.renews}
         return values | {"share_session_epoch": special.get(self.move, epoch)} | _WRONG_IDS.get(self.wrong_id, {})
 
+    async def respond(self, client: Client, worker: Worker, asking: Awaitable[Any]) -> Any:
+        """The response to the step's request. If it has brief locks, it is shown with the usual ones."""
+        if self.move != "close":
+            return await asking
+        async with session_ends(client, self.group, worker) as is_brief:
+            found = await asking
+        if is_brief and found.acquisition_lock_timeout_ms == BRIEF_LOCK_MS:
+            found.acquisition_lock_timeout_ms = LOCK_MS
+        return found
+
     def _ranges(self, offsets: Iterable[int]) -> list[tuple[int, int]]:
         found = runs(offsets)
         (first, _), (start, last) = found[0], found[-1]
@@ -148,7 +159,7 @@ class ShareAcknowledge(SessionStep):
         await notice_topics(client, self.group)
         worker, batches = group.workers[self.member], self.batches(client)
         values = self.identity(client, worker.session_epoch or 1)
-        found = await self.ask(client, topics=rows_of(batches, batches), **values)
+        found = await self.respond(client, worker, self.ask(client, topics=rows_of(batches, batches), **values))
         answer = {"error": error(found.error_code)}
         if not found.error_code:
             answer |= self.acknowledged(

@@ -16,7 +16,8 @@ from tests.histories.workers import LETTERS_KEY
 _GROUP: Final = 32
 _SET, _DELETE = 0, 1
 _LOCK_KEY: Final = "share.record.lock.duration.ms"
-_BRIEF_LOCK_MS: Final = 1
+LOCK_MS: Final = 600_000
+BRIEF_LOCK_MS: Final = 1
 
 
 async def set_share_configs(client: Client, name: str, lines: list[str]) -> Answer:
@@ -45,10 +46,10 @@ async def brief_pauses(client: Client, name: str) -> AsyncIterator[None]:
 
     Their pause is a part of the lock duration at the time of the loss. The locks that members hold keep their length.
     """
-    await _alter_lock(client, name, _SET, str(_BRIEF_LOCK_MS))
+    await _alter_lock(client, name, _SET, str(BRIEF_LOCK_MS))
     yield
     # Ten times the longest pause. The node then serves its due timers before it can commit the next change.
-    await asyncio.sleep(_BRIEF_LOCK_MS / 1000)
+    await asyncio.sleep(BRIEF_LOCK_MS / 1000)
     await _alter_lock(client, name, _DELETE, None)
 
 
@@ -61,7 +62,7 @@ async def _alter_lock(client: Client, name: str, operation: int, value: str | No
     await settled(
         "the lock duration",
         lambda: client.ask("DescribeConfigs", 4, resources=[resource | {"configuration_keys": [_LOCK_KEY]}]),
-        lambda shown: (shown.results[0].configs[0].value == str(_BRIEF_LOCK_MS)) == (operation == _SET),
+        lambda shown: (shown.results[0].configs[0].value == str(BRIEF_LOCK_MS)) == (operation == _SET),
     )
 
 

@@ -114,9 +114,8 @@ class ShareFetch(SessionStep):
         added = reads if client.broker.has_rights else (reads - old) | batches.keys()
         forgotten = [{"topic_id": topic_id, "partitions": [index]} for topic_id, index in old - reads]
         topics = rows_of(sorted(added, key=client.place), batches)
-        found = await self._first_response(
-            client, worker, values | {"topics": topics, "forgotten_topics_data": forgotten}
-        )
+        asking = self._first_response(client, worker, values | {"topics": topics, "forgotten_topics_data": forgotten})
+        found = await self.respond(client, worker, asking)
         answer = {"error": error(found.error_code)}
         if not found.error_code:
             codes = {partition: row.acknowledge_error_code for partition, row in by_partition(found).items()}

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+from collections.abc import AsyncIterator
 from typing import Any
 
 from raftkafka.model.errors import ErrorCode
@@ -68,15 +69,23 @@ async def records_at_rest(client: Client, name: str, *, has_released: bool = Fal
     return answer | described_offsets(client, await all_offsets(client, name))
 
 
+@contextlib.asynccontextmanager
+async def session_ends(client: Client, name: str, worker: Worker) -> AsyncIterator[bool]:
+    """Surrounds the end of a session, so that its suspects return at once. Says whether the locks are brief meanwhile."""
+    may_pause = bool(worker.holds) and not client.broker.is_kafka
+    async with brief_pauses(client, name) if may_pause else contextlib.nullcontext():
+        yield may_pause
+
+
 async def hang_up(client: Client, name: str, member: str, *, closes_first: bool) -> None:
     group = client.shares[name]
     worker, values = group.workers[member], {"group_id": client.name(name), "member_id": member, "topics": []}
     if closes_first and worker.session_epoch:
-        await client.ask("ShareAcknowledge", 1, share_session_epoch=-1, **values)
+        async with session_ends(client, name, worker):
+            await client.ask("ShareAcknowledge", 1, share_session_epoch=-1, **values)
         group.end_session(worker)
         await records_at_rest(client, name, has_released=True)
-    may_pause = worker.holds and not client.broker.is_kafka
-    async with brief_pauses(client, name) if may_pause else contextlib.nullcontext():
+    async with session_ends(client, name, worker) as may_pause:
         worker.hang_up()
         group.end_session(worker)
         await settled(

@@ -213,13 +213,17 @@ def test_kafkas_protocol_has_no_start_and_no_return(kind):
         check_form([row], may_renew=True)
 
 
-def test_a_session_that_is_closed_in_order_causes_no_back_off_and_no_suspicion():
-    queue = Queue(2, retry_backoff_ms=60_000, delivery_count_limit=2)
+def test_a_session_that_is_closed_in_order_causes_no_back_off_and_only_late_suspicion():
+    queue = Queue(2, retry_backoff_ms=60_000, delivery_count_limit=4)
     queue.fetch("a", 1)
     queue.fetch("a", 1, reserves=True)
     queue.deliveries.release_all("a", queue.settings, queue.now, is_crash=False)
     queue.fetch("b", 2)
     assert queue.last.acquired == [(0, 0, 2, Caution.NONE), (1, 1, 1, Caution.NONE)]
+    queue.deliveries.release_all("b", queue.settings, queue.now, is_crash=False, pause_s=2)
+    assert queue.fetch("c", 2) == [(1, 1, 2)]
+    queue.wait(2)
+    assert (queue.fetch("d", 2), queue.last.acquired[0].caution) == ([(0, 0, 3)], Caution.ALONE)
 
 
 def test_a_record_pauses_from_its_second_crash_on():

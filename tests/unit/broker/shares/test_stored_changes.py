@@ -22,7 +22,7 @@ from raftkafka.model.errors import ErrorCode
 from raftkafka.model.features import SHARE_CHANGES
 from raftkafka.model.ids import TopicIdPartition
 from raftkafka.share import snapshot
-from raftkafka.share.deliveries import Losses
+from raftkafka.share.losses import Losses
 from raftkafka.share.spans import State
 from tests.example_counts import examples
 from tests.unit.share.test_deliveries import ACCEPT, REJECT, RELEASE, RETURN, Queue
