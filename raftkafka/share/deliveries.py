@@ -83,6 +83,10 @@ class Deliveries:
     def is_held_by(self, member_id: MemberId, offset: int) -> bool:
         return any(span.holder == member_id for span in self.spans.touching(offset, offset))
 
+    def is_suspect(self, offset: int, settings: ShareGroupSettings) -> bool:
+        span = self.spans.first_available(offset, offset)
+        return span is not None and caution_of(span, settings.delivery_count_limit) is Caution.ALONE
+
     def acquire(
         self,
         delivery: Delivery,

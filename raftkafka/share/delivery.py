@@ -15,6 +15,8 @@ from raftkafka.share.spans import Span
 
 DELIVERY_SPANS_MAX: Final = 500
 """A delivery ends with this many spans, however many records the fetch asks for."""
+TURN_MS: Final = 1_000
+TURN_GAP_MS: Final = 250
 
 
 class Acquired(NamedTuple):
@@ -63,3 +65,13 @@ def allowed_together(span: Span, limit: int) -> int | None:
         return 1
     halvings = span.deliveries - max(2, (limit + 1) // 2) + 1
     return max(1, span.together >> halvings) if halvings > 0 else None
+
+
+def has_turn(rank: int, brokers: int, now_ms: int) -> bool:
+    """Whether the broker with this rank may give a suspect to a client that fetches from all brokers at once.
+
+    Such a client would get one suspect from each, and lose them together at every attempt. So the brokers take turns by
+    their clocks, with a gap for the time between its requests.
+    """
+    turn, passed_ms = divmod(now_ms, TURN_MS)
+    return brokers < 2 or (turn % brokers == rank and passed_ms < TURN_MS - TURN_GAP_MS)

@@ -6,12 +6,17 @@ lock what all the others could work on.
 
 from __future__ import annotations
 
+from math import ceil, exp
 from typing import Final
 
 OVERSHOOT_MAX: Final = 2_000
 """How many records a delivery may add to finish a batch. This bounds the spans, and with them every step."""
 PORTION_S: Final = 1.0
-"""A worker may always take the records that it finishes in this time."""
+"""A worker may take the records that it finishes in this time, until the group has had idle workers."""
+FETCHES_PER_S: Final = 20
+"""Dividing jobs among idle workers costs a group about this many fetches."""
+LOCK_PART: Final = 0.75
+"""A portion is expected to take at most this part of its lock."""
 _WEIGHT: Final = 1 / 8
 
 
@@ -21,26 +26,34 @@ def spare_for(max_records: int) -> int:
 
 
 class Pace:
-    """How fast one group's workers are, as one broker sees it. `is_contested`: two fetches have waited for the same record."""
+    """How fast one group's workers are, as one broker sees it. `is_contested`: two idle workers have wanted the same record."""
 
-    __slots__ = ("__weakref__", "_record_s", "is_contested")
+    __slots__ = ("__weakref__", "_noted_s", "_record_s", "_records_per_s", "is_contested")
 
     def __init__(self) -> None:
         self.is_contested = False
         self._record_s: float | None = None
+        self._records_per_s = self._noted_s = 0.0
 
-    def note(self, records: int, seconds: float) -> None:
-        """A worker has taken this long for so many records."""
-        record_s, mean_s = seconds / records, self._record_s
+    def note(self, records: int, since_s: float, now_s: float) -> None:
+        """A worker has taken the time from `since_s` to `now_s` for so many records."""
+        record_s, mean_s = max((now_s - since_s) / records, 1e-9), self._record_s
         self._record_s = record_s if mean_s is None else mean_s + (record_s - mean_s) * _WEIGHT
+        self._records_per_s, self._noted_s = self._rate(now_s) + records, now_s
 
-    def portion(self, waiting: int, members: int) -> int | None:
+    def _rate(self, now_s: float) -> float:
+        """The records that all workers have finished in about the last second."""
+        return self._records_per_s * exp(self._noted_s - now_s)
+
+    def portion(self, waiting: int, members: int, lock_s: float, now_s: float) -> int | None:
         """The most that one of the `members` takes of the `waiting` records. None if there is no limit.
 
-        Half of an even share leaves enough for the others if the jobs differ in length.
+        Half of an even share leaves enough for the others if the jobs differ in length. Earlier quick jobs say little
+        about the next burst, so with idle workers only a high rate justifies more.
         """
         if members < 2 or not (self._record_s or self.is_contested):
             return None
         if self._record_s is None:
             return 1  # the first acknowledgement tells the pace
-        return max(1, waiting // (2 * members), int(PORTION_S / max(self._record_s, 1e-9)))
+        least = self._rate(now_s) / FETCHES_PER_S if self.is_contested else PORTION_S / self._record_s
+        return min(max(1, waiting // (2 * members), int(least)), ceil(LOCK_PART * lock_s / self._record_s))

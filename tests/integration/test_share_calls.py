@@ -8,6 +8,7 @@ import pytest
 from confluent_kafka import ShareConsumer
 
 from raftkafka.broker.handlers import share_fetch
+from raftkafka.broker.shares.calls import IN_VAIN_MAX
 from raftkafka.client import Producer
 from raftkafka.model.api.share_calls import CallShareMembers, ShareCall
 from raftkafka.testing import Cluster
@@ -18,7 +19,7 @@ __all__ = ["queue"]
 pytestmark = pytest.mark.integration
 
 
-async def test_a_call_ends_two_fetches_for_each_record(queue, monkeypatch):
+async def test_a_call_ends_two_fetches_for_each_record_and_few_for_a_member_that_does_not_come(queue, monkeypatch):
     monkeypatch.setattr(share_fetch, "tours", lambda *_: True)
     monkeypatch.setattr("raftkafka.broker.shares.calls.VALID_S", PATIENCE_S)
     worker, shares = await queue.worker("a", EARLIEST), queue.parts.shares
@@ -27,8 +28,8 @@ async def test_a_call_ends_two_fetches_for_each_record(queue, monkeypatch):
         session = shares.sessions.get("g", "a")
         return session and session.fetch and session.fetch.is_waiting
 
-    def call(member_id: str) -> None:
-        calls = (ShareCall(group_id="g", member_ids=(member_id,), record_count=1),)
+    def call(member_id: str, epoch: int = 1, records: int = 1) -> None:
+        calls = (ShareCall(group_id="g", members=((member_id, epoch),), record_count=records),)
         shares.calls.hear(CallShareMembers(broker_id=2, calls=calls))
 
     waiting = asyncio.create_task(worker.fetch(max_wait_ms=10**6))
@@ -39,6 +40,13 @@ async def test_a_call_ends_two_fetches_for_each_record(queue, monkeypatch):
     assert (await waiting, await worker.fetch(max_wait_ms=10**6)) == ([], [])
     waiting = asyncio.create_task(worker.fetch(max_wait_ms=10**6))
     await eventually(is_waiting, "the third fetch waits")
+    call("a", epoch=2, records=1_000)
+    await waiting
+    for _ in range(IN_VAIN_MAX - 1):
+        assert await worker.fetch(max_wait_ms=10**6) == []
+    waiting = asyncio.create_task(worker.fetch(max_wait_ms=10**6))
+    await eventually(is_waiting, "the member is not sent away again")
+    call("a", epoch=2, records=1_000)
     await queue.put([b"job"])
     assert await waiting == [(0, 0, 1)]
 

@@ -18,7 +18,7 @@ _CALLING_S: Final = 1.0
 
 
 def _calls(scene: Scene) -> CallShareMembers:
-    calls = [ShareCall(group_id=f"g{at}", member_ids=(f"m{at}",), record_count=1) for at in range(scene.size)]
+    calls = [ShareCall(group_id=f"g{at}", members=((f"m{at}", 1),), record_count=1) for at in range(scene.size)]
     return CallShareMembers(broker_id=1, calls=tuple(calls))
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from asyncio.tasks import sleep
+from functools import partial
 from typing import Final
 
 from raftkafka.broker.fetch.memory import FetchMemory
@@ -38,15 +39,17 @@ from raftkafka.model.api.share_fetch import (
 from raftkafka.model.api.share_state import DescribeSharePartitions, DescribeSharePartitionsResponse
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
-from raftkafka.model.ids import GroupId, TopicIdPartition
+from raftkafka.model.ids import GroupId, NodeId, TopicIdPartition
 from raftkafka.model.kafka_types import STRING_MAX_BYTES
 from raftkafka.model.slices import sliced_rows
+from raftkafka.share.delivery import has_turn
 
 _INVALID: Final = ErrorCode.INVALID_REQUEST
 
 
 class ShareFetchHandler:
-    def __init__(self, *, shares: Shares, store: MetadataStore, memory: FetchMemory) -> None:
+    def __init__(self, *, shares: Shares, store: MetadataStore, memory: FetchMemory, node_id: NodeId) -> None:
+        self._node_id = node_id
         self._shares = shares
         self._table = shares.table
         self._sessions = shares.sessions
@@ -80,8 +83,16 @@ class ShareFetchHandler:
             session=session,
             acknowledged=acknowledged,
             reservation=self._memory.reservation(context),
+            takes_suspects=partial(self._takes_suspects, session, self._table.surroundings.clock.now_ms()),
         )
         return fetching.start()
+
+    def _takes_suspects(self, session: Session, asked_at_ms: int) -> bool:
+        if session.reserves or session.tour is not None:
+            return True
+        image = self._store.image
+        brokers = sorted((image.active() - image.controllers_only()) | {self._node_id})
+        return has_turn(brokers.index(self._node_id), len(brokers), asked_at_ms)
 
     def _session_of(self, context: RequestContext, request: ShareFetch) -> Session:
         if not BATCH_OPTIMIZED <= request.acquire_mode <= (RESERVE if context.is_native else RECORD_LIMIT):
@@ -164,7 +175,9 @@ class ShareFetchHandler:
 
 
 def routes(services: Services) -> Routes:
-    handler = ShareFetchHandler(shares=services.shares, store=services.store, memory=services.fetch_memory)
+    handler = ShareFetchHandler(
+        shares=services.shares, store=services.store, memory=services.fetch_memory, node_id=services.settings.node_id
+    )
     return {
         ShareFetch: handler.fetch,
         ShareAcknowledge: handler.acknowledge,

@@ -94,8 +94,10 @@ class Acknowledging:
                 share.changed()
         if ended:
             now_s = table.surroundings.loop_time()
-            self.unstored[0].pace.note(ended, now_s - session.working_since_s)
+            self.unstored[0].pace.note(ended, session.working_since_s, now_s)
             session.working_since_s = now_s
+            if session.suspect is not None and session.tour is not None:
+                session.tour.miss(session)  # it was not called while it held the suspect
 
     def settle(self, outcomes: Mapping[SharePartition, ErrorCode]) -> None:
         for share in self.unstored:

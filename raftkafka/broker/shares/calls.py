@@ -38,6 +38,8 @@ INTERVAL_PER_MEMBER_S: Final = 0.000_25
 VALID_S: Final = 1.0
 FETCHES_PER_RECORD: Final = 2
 """Java tours by partition, so it may come to the same broker twice."""
+IN_VAIN_MAX: Final = 32
+"""A member that does not come after this many fetches has left the caller's partitions without telling it."""
 _TOUR_WITH_A_LIMIT: Final = frozenset({"apache-kafka-java", "kgo"})
 
 
@@ -47,7 +49,7 @@ def tours(software_name: str, acquire_mode: int) -> bool:
 
 @mutable
 class _Call:
-    member_ids: frozenset[MemberId]
+    epochs: dict[MemberId, int]
     fetches: int
     """How many more it may end."""
     ends_s: float
@@ -81,22 +83,26 @@ class Calls:
         ends_s = self._now_s() + VALID_S
         self._heard[request.broker_id] = {
             each.group_id: _Call(
-                member_ids=frozenset(each.member_ids), fetches=FETCHES_PER_RECORD * each.record_count, ends_s=ends_s
+                epochs=dict(each.members), fetches=FETCHES_PER_RECORD * each.record_count, ends_s=ends_s
             )
             for each in sliced(request.calls)
         }
         for each in sliced(request.calls):
-            for member_id in sliced_sparsely(each.member_ids):
+            for member_id, _ in sliced_sparsely(each.members):
                 session = self._sessions.get(each.group_id, member_id)
                 if session is not None and (fetch := session.fetch) and fetch.is_waiting and self.is_called(session):
                     fetch.hurry()
 
     def is_called(self, session: Session) -> bool:
         """Whether the member's fetch should end instead of waiting. That uses up a part of the call."""
-        for calls in self._heard.values():
+        for node_id, calls in self._heard.items():
             call = calls.get(session.group_id)
-            if call and call.fetches > 0 and session.member_id in call.member_ids and self._now_s() < call.ends_s:
+            if call is None or (epoch := call.epochs.get(session.member_id)) is None or self._now_s() >= call.ends_s:
+                continue
+            earlier, ended = session.ended_for.get(node_id, (epoch, 0))
+            if call.fetches > 0 and (ended := ended if earlier == epoch else 0) < IN_VAIN_MAX:
                 call.fetches -= 1
+                session.ended_for[node_id] = epoch, ended + 1
                 return True
         return False
 
@@ -125,18 +131,18 @@ class Calls:
 
     def _calls(self) -> tuple[ShareCall, ...]:
         """May pause."""
-        found: dict[GroupId, tuple[list[MemberId], dict[SharePartition, int]]] = {}
+        found: dict[GroupId, tuple[list[tuple[MemberId, int]], dict[SharePartition, int]]] = {}
         for session in sliced(list(self._missed)):
             del self._missed[session]
             if (work := session.find_work()) is not None:
                 self._missed[session] = None
-                member_ids, waiting = found.setdefault(session.group_id, ([], {}))
-                member_ids.append(session.member_id)
+                members, waiting = found.setdefault(session.group_id, ([], {}))
+                members.append((session.member_id, session.epoch))
                 waiting[work[0]] = work[1]
         return tuple(
             [
-                ShareCall(group_id=group_id, member_ids=tuple(member_ids), record_count=sum(waiting.values()))
-                for group_id, (member_ids, waiting) in found.items()
+                ShareCall(group_id=group_id, members=tuple(members), record_count=sum(waiting.values()))
+                for group_id, (members, waiting) in found.items()
             ]
         )
 

@@ -34,6 +34,7 @@ from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode, StorageError
 from raftkafka.model.ids import TopicIdPartition
 from raftkafka.model.slices import FEW_ROWS, sliced, sliced_rows
+from raftkafka.share.delivery import TURN_GAP_MS
 
 LOAD_TIMEOUT_S: Final = 5.0
 LOADS_MAX: Final = 3
@@ -72,6 +73,7 @@ class ShareFetching:
         session: Session,
         acknowledged: Acknowledging,
         reservation: Reservation,
+        takes_suspects: Callable[[], bool],
     ) -> None:
         self._table = table
         self._store = store
@@ -80,7 +82,7 @@ class ShareFetching:
         self._session = session
         self._acknowledged = acknowledged
         self._written = set(acknowledged.unstored)
-        self._reader = ShareReader(request, reservation, table.surroundings)
+        self._reader = ShareReader(request, reservation, table.surroundings, takes_suspects)
         self._loop = asyncio.get_running_loop()
         self._deadline = self._loop.time() + (
             min(WAIT_MAX_S, request.max_wait_ms / 1000) if request.max_records > 0 else 0
@@ -221,6 +223,8 @@ class ShareFetching:
             while lacking <= 0 and held_back:
                 self._read(*held_back.pop())
         self._must_poll = self._must_poll or bool(held_back)
+        if reader.has_left_suspect:  # the next fetch may have the turn
+            self._deadline = min(self._deadline, self._loop.time() + TURN_GAP_MS / 1000)
 
     def _open(self, row: Row) -> None:
         """Take the row a step towards a share-partition with a start offset."""
@@ -270,7 +274,9 @@ class ShareFetching:
             elif not has_more:
                 share.sleep(row)
             else:
-                self._has_news = self._has_news or not (self._reader.is_full or row.error)
+                self._has_news = self._has_news or not (
+                    self._reader.is_full or self._reader.has_left_suspect or row.error
+                )
         if has_taken:
             share.changed()
 

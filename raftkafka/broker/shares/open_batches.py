@@ -17,6 +17,8 @@ BYTES_MAX: Final = 32 << 20
 """For all share-partitions of a node."""
 EACH_MAX: Final = 2
 """For one share-partition: the batch of its new records, and one with retries."""
+STALE_AFTER: Final = 1_000
+"""A batch makes room for another once so many excerpts were made without it."""
 
 
 class OpenBatches:
@@ -25,6 +27,8 @@ class OpenBatches:
     def __init__(self) -> None:
         self.size_bytes = 0
         self._by_owner: OrderedDict[Hashable, list[IndexedBatch]] = OrderedDict()
+        self._used_at: dict[Hashable, int] = {}
+        self._excerpts = 0
 
     def at(self, owner: Hashable, offset: int) -> IndexedBatch | None:
         for each in self._by_owner.get(owner, ()):
@@ -41,14 +45,18 @@ class OpenBatches:
         kept = [each for each in self.drop(owner) if each.header.base_offset != header.base_offset]
         if ranges[-1][1] < header.last_offset:
             kept = [indexed, *kept][:EACH_MAX]
+        self._excerpts += 1
         if kept:
-            self._by_owner[owner] = kept
+            self._by_owner[owner], self._used_at[owner] = kept, self._excerpts
             self.size_bytes += sum([each.size_bytes for each in kept])
         while self.size_bytes > BYTES_MAX:
-            self.drop(next(iter(self._by_owner)))
+            # Partitions take turns, so dropping the least recent one would always drop the next one.
+            oldest = next(iter(self._by_owner))
+            self.drop(oldest if self._used_at[oldest] + STALE_AFTER < self._excerpts else owner)
         return indexed.excerpt(ranges)
 
     def drop(self, owner: Hashable) -> list[IndexedBatch]:
         dropped = self._by_owner.pop(owner, [])
+        self._used_at.pop(owner, None)
         self.size_bytes -= sum([each.size_bytes for each in dropped])
         return dropped

@@ -6,6 +6,7 @@ Layer 3. Reads go through the planned reads of the log, which verify every batch
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from functools import partial
 from typing import Final
 
@@ -49,21 +50,32 @@ class ColdRead:
 
 
 class ShareReader:
-    """`size_bytes` counts the records that were taken. After `read`, the fetch looks at `cold` and `lacks_memory`."""
+    """`size_bytes` counts the records that were taken. After `read`, the fetch looks at `cold`, `lacks_memory`
+    and `has_left_suspect`.
+    """
 
     __slots__ = (
         "_left_records",
         "_max_bytes",
         "_request",
         "_surroundings",
+        "_takes_suspects",
         "cold",
+        "has_left_suspect",
         "lacks_memory",
         "reservation",
         "size_bytes",
         "taken",
     )  # fmt: skip
 
-    def __init__(self, request: ShareFetch, reservation: Reservation, surroundings: Surroundings) -> None:
+    def __init__(
+        self,
+        request: ShareFetch,
+        reservation: Reservation,
+        surroundings: Surroundings,
+        takes_suspects: Callable[[], bool],
+    ) -> None:
+        self._takes_suspects = takes_suspects
         self._request = request
         self._surroundings = surroundings
         self._max_bytes = max(1, min(request.max_bytes, ON_LOOP_BYTES))
@@ -72,7 +84,7 @@ class ShareReader:
         self.taken: list[Taken] = []
         self.size_bytes = 0
         self.cold: ColdRead | None = None
-        self.lacks_memory = False
+        self.lacks_memory = self.has_left_suspect = False
 
     @property
     def is_full(self) -> bool:
@@ -102,8 +114,13 @@ class ShareReader:
                 return deliveries is not None and first > 0 and deliveries.wanted(0, end, settings) is not None
             if self.is_full or (taken is not None and taken.delivery.left <= 0):
                 break
+            if deliveries.is_suspect(wanted.start, settings) and not self._takes_suspects():
+                self.has_left_suspect = True
+                break
             if taken is None and request.acquire_mode == BATCH_OPTIMIZED:
-                portion = share.pace.portion(deliveries.waiting(end), share.sessions)
+                waiting = min(deliveries.waiting(end), settings.partition_max_record_locks)
+                lock_s = settings.record_lock_duration_ms / 1000
+                portion = share.pace.portion(waiting, share.sessions, lock_s, self._surroundings.loop_time())
                 if portion is not None and portion < request.max_records:
                     self._left_records = min(self._left_records, portion)
                 else:

@@ -16,7 +16,7 @@ from raftkafka.model.api.share_fetch import CLOSE_EPOCH, OPEN_EPOCH
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.fields import INT32_MAX
-from raftkafka.model.ids import GroupId, MemberId, TopicIdPartition
+from raftkafka.model.ids import GroupId, MemberId, NodeId, TopicIdPartition
 from raftkafka.model.slices import sliced, sliced_rows
 
 IDLE_S: Final = 3_600.0
@@ -75,6 +75,8 @@ class Row:
     def wake(self) -> bool:
         self.session.make_due(self)
         fetch = self.session.fetch
+        if self.share is not None and self.session.tour is not None:
+            self.share.pace.is_contested |= self.share.sessions > 1  # the others may wait at another broker
         if fetch is None and self.session.tour is not None:
             self.session.tour.miss(self.session)
         return fetch is not None and self.share is not None and fetch.wake(self.share)
@@ -96,6 +98,8 @@ class Session:
         self.holds: dict[TopicIdPartition, SharePartition] = {}
         self.fetch: Fetching | None = None
         self.tour: Tour | None = None
+        self.ended_for: dict[NodeId, tuple[int, int]] = {}
+        """For each broker that has called the member: its session epoch there, and the fetches that have ended for it."""
         self.is_closed = self.reserves = False
         self.suspect: tuple[SharePartition, int] | None = None
         self.working_since_s = 0.0

@@ -5,17 +5,19 @@ from __future__ import annotations
 from typing import ClassVar
 
 from raftkafka.model.api import Request, Response
-from raftkafka.model.fields import Size
+from raftkafka.model.fields import Int32, Size
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import GroupId, MemberId, NodeId
 
 
 @frozen
 class ShareCall:
-    """About `record_count` records of one group wait for these members."""
+    """About `record_count` records of one group wait for these members. Each id comes with the epoch of the member's
+    session at the sender, which shows whether it has followed an earlier call.
+    """
 
     group_id: GroupId
-    member_ids: tuple[MemberId, ...]
+    members: tuple[tuple[MemberId, Int32], ...]
     record_count: Size
 
 

@@ -71,6 +71,9 @@ def test_open_batches_are_bounded_and_end_with_their_last_record(monkeypatch):
     cache, batch = OpenBatches(), memoryview(batch_of([1_000] * 10))
     for owner in "abc":
         cache.excerpt(owner, batch, [(100, 100)])
+    assert [cache.at(owner, 105) is not None for owner in "abc"] == [True, True, False]
+    monkeypatch.setattr(open_batches, "STALE_AFTER", 2)
+    cache.excerpt("c", batch, [(101, 101)])
     assert [cache.at(owner, 105) is not None for owner in "abc"] == [False, True, True]
     for owner in "bc":
         cache.excerpt(owner, batch, [(109, 109)])
