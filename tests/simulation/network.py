@@ -389,14 +389,20 @@ class SimNetwork:
                 del self.servers[address]
         if power:
             self.down[host] = True
-        for end in list(self.ends):
-            if end.own == host:
-                end.gone = end.closing = True
-                end.unsent.clear()
-                end.held.clear()
-                self.ends.pop(end, None)
-                if not power:
-                    self._reset_later(end.remote)
+        self._drop([end for end in self.ends if end.own == host], tells_remote=not power)
+
+    def exited(self, process: Incarnation) -> None:
+        """One of several processes on a host has ended. It has listened on no port."""
+        self._drop([end for end in self.ends if end.owner is process], tells_remote=True)
+
+    def _drop(self, ends: list[SimTransport], *, tells_remote: bool) -> None:
+        for end in ends:
+            end.gone = end.closing = True
+            end.unsent.clear()
+            end.held.clear()
+            self.ends.pop(end, None)
+            if tells_remote:
+                self._reset_later(end.remote)
 
     def power_on(self, host: str) -> None:
         """The host is reachable again and answers data on its old connections with resets."""

@@ -7,6 +7,7 @@ from tests.simulation import zookeeper_mutations as zookeeper
 from tests.simulation.consumer_groups import mutations as groups
 from tests.simulation.containment import mutations as containment
 from tests.simulation.everything import mutations as everything
+from tests.simulation.jobs import mutations as jobs
 from tests.simulation.journal import mutations as journal
 from tests.simulation.links import mutations as links
 from tests.simulation.shares import mutations as shares
@@ -19,6 +20,7 @@ HUNTS = {
     "transactions": transactions.HUNTS,
     "groups": groups.HUNTS,
     "shares": shares.HUNTS,
+    "jobs": jobs.HUNTS,
     "links": links.HUNTS,
     "upkeep": upkeep.HUNTS,
     "containment": containment.HUNTS,

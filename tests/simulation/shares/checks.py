@@ -24,7 +24,7 @@ def nothing_lost(of: Evidence) -> Iterator[str]:
     for each in of.endings():
         if each.has_failed:
             if not of.has_failed(each):
-                yield f"{of.name(each.offset)} counts as failed at {_time(each.at)} without a reason"
+                yield f"{of.name(each.offset)} counts as failed at {time_of(each.at)} without a reason"
         elif not (
             (each.was is not None and each.was.has_failed)
             or of.was_acknowledged(each, A.ACCEPT, A.GAP)
@@ -32,7 +32,7 @@ def nothing_lost(of: Evidence) -> Iterator[str]:
             or of.is_void(each.offset, each.at)
             or of.precedes_the_group(each)
         ):
-            yield f"{of.name(each.offset)} is finished at {_time(each.at)} without a reason"
+            yield f"{of.name(each.offset)} is finished at {time_of(each.at)} without a reason"
     for each in of.delivered():
         is_tombstone = each.offset < len(of.log) and of.log[each.offset].value is None
         if each.value is None and not is_tombstone and not of.is_removable(each.offset, each.call.at):
@@ -75,6 +75,8 @@ def _lock_end(of: Evidence, delivery: Delivered, but: Acknowledged | None = None
     for ack in of.acks_of.get(delivery.offset, ()):
         if ack is but or ack.call.session.member != session.member or ack.call.at <= delivery.call.at:
             continue
+        if ack.types[delivery.offset] is A.START:
+            continue
         if ack.types[delivery.offset] is not A.RENEW:
             end = min(end, ack.call.sent_at)
             break
@@ -95,18 +97,19 @@ def counts_rise(of: Evidence) -> Iterator[str]:
     """S4"""
     for old, new in of.steps():
         if new.start_offset < old.start_offset or (new.next_offset or 0) < (old.next_offset or 0):
-            yield f"the stored offsets of {of.partition} fall at {_time(new.at)}"
+            yield f"the stored offsets of {of.partition} fall at {time_of(new.at)}"
         for offset, now in new.unfinished.items():
             was = old.unfinished.get(offset, now)
             if old.has_finished(offset) or now.deliveries < was.deliveries or now.has_failed < was.has_failed:
-                yield f"the stored state of {of.name(offset)} goes back at {_time(new.at)}"
+                yield f"the stored state of {of.name(offset)} goes back at {time_of(new.at)}"
     for each in of.delivered():
         stored = [state.unfinished.get(each.offset) for state in of.during(each.call.sent_at, each.call.at)]
         if not min(row.deliveries if row else 0 for row in stored) < each.number <= of.rules.limit:
             yield f"{_delivery(of, each)} has a count that is stored already, or is beyond the limit"
     for deliveries in of.deliveries.values():
         for one, two in permutations(deliveries, 2):
-            if one.call.at < two.call.sent_at and two.number <= one.number and _is_one_claim(of, one.call, two.call):
+            is_repeated = two.number < one.number + of.has_counted(one, two.call.sent_at)
+            if one.call.at < two.call.sent_at and is_repeated and _is_one_claim(of, one.call, two.call):
                 yield f"{_delivery(of, two)} repeats the count of {_delivery(of, one)}"
 
 
@@ -129,13 +132,14 @@ def deposed_is_silent(of: Evidence) -> Iterator[str]:
     """S6"""
     for old, new in of.steps():
         if new.number and (new.claim != old.claim or new.number <= old.number):
-            yield f"a state of {of.partition} is stored at {_time(new.at)} with a void claim or an old number"
+            yield f"a state of {of.partition} is stored at {time_of(new.at)} with a void claim or an old number"
         if new.leader_epoch < old.leader_epoch:
-            yield f"a deposed leader of {of.partition} stores a state at {_time(new.at)}"
+            yield f"a deposed leader of {of.partition} stores a state at {time_of(new.at)}"
     for ack, offset in of.confirmed(A.ACCEPT, A.REJECT, A.GAP):
         if not any(_has_ended(each, offset) for each in of.during(ack.call.sent_at, ack.call.at)):
             yield f"{_ack(of, ack, offset)} is confirmed, but not stored"
-    served = [each.call for each in of.delivered()] + [each.call for each in of.acks if each.code is ErrorCode.NONE]
+    stored = [ack for ack in of.acks if ack.code is ErrorCode.NONE and set(ack.types.values()) != {A.START}]
+    served = [each.call for each in (*of.delivered(), *stored)]
     for call in dict.fromkeys(served):
         claims = [each for each in of.during(call.sent_at, call.at) if each.claim]
         if call.session.host not in [of.history.leaders.get((of.partition, each.leader_epoch)) for each in claims]:
@@ -153,10 +157,10 @@ def _resets_are_asked_for(of: Evidence) -> Iterator[str]:
     stored = [each for each in of.states[1:] if not each.claim]
     for state in stored:
         if not any(each.sent_at < state.at and each.offset == state.next_offset for each in asked):
-            yield f"{of.partition} is reset at {_time(state.at)}, which nobody has asked for"
+            yield f"{of.partition} is reset at {time_of(state.at)}, which nobody has asked for"
     for reset in [each for each in asked if each.at < inf]:
         if not any(reset.sent_at < each.at <= reset.at and reset.offset == each.next_offset for each in stored):
-            yield f"the reset of {of.partition} at {_time(reset.at)} is confirmed, but not stored"
+            yield f"the reset of {of.partition} at {time_of(reset.at)} is confirmed, but not stored"
 
 
 def bounded(of: Evidence) -> Iterator[str]:
@@ -166,7 +170,7 @@ def bounded(of: Evidence) -> Iterator[str]:
         last = max(state.unfinished, default=len(of.log))
         # A fetch may exceed the limit to finish a batch.
         if last < len(of.log) and sum(each < of.log[last].base_offset for each in state.unfinished) >= rules.locks_max:
-            yield f"{len(state.unfinished)} records of {of.partition} are unfinished at {_time(state.at)}"
+            yield f"{len(state.unfinished)} records of {of.partition} are unfinished at {time_of(state.at)}"
     for ack, offset in of.confirmed(A.RELEASE) if rules.backoff_s else ():
         for each in of.deliveries.get(offset, ()):
             backoff_s = min(rules.backoff_s * 2 ** (each.number - 2), rules.backoff_max_s)
@@ -185,13 +189,13 @@ def letters_first(of: Evidence) -> Iterator[str]:
         elif each.was is not None and each.was.has_failed:
             since = failures.get(each.offset, [-inf])[-1]
             if not any(letter.offset == each.offset and since <= letter.at <= each.at for letter in letters):
-                yield f"{of.name(each.offset)} is archived at {_time(each.at)} without a letter"
+                yield f"{of.name(each.offset)} is archived at {time_of(each.at)} without a letter"
         elif of.has_failed(each) and not (
             of.was_acknowledged(each, A.ACCEPT, A.GAP) or of.is_void(each.offset, each.at) or each.is_first
         ):
-            yield f"{of.name(each.offset)} has failed, and is archived at {_time(each.at)} without a letter"
+            yield f"{of.name(each.offset)} has failed, and is archived at {time_of(each.at)} without a letter"
     for letter in letters:
-        name, headers = f"the letter for {of.name(letter.offset)} at {_time(letter.at)}", letter.headers
+        name, headers = f"the letter for {of.name(letter.offset)} at {time_of(letter.at)}", letter.headers
         if min(failures.get(letter.offset, [inf])) > letter.at:
             yield f"{name} is of a record that has not failed"
             continue
@@ -213,7 +217,7 @@ def lag_is_counted(of: Evidence) -> Iterator[str]:
             for state in of.during(lag.sent_at, lag.at)
         ]
         if (lag.start_offset, lag.lag) not in counted:
-            yield f"{of.partition} starts at {lag.start_offset} with lag {lag.lag} at {_time(lag.at)}, not {counted}"
+            yield f"{of.partition} starts at {lag.start_offset} with lag {lag.lag} at {time_of(lag.at)}, not {counted}"
 
 
 CHECKS: Final[tuple[Callable[[Evidence], Iterator[str]], ...]] = (
@@ -230,7 +234,7 @@ CHECKS: Final[tuple[Callable[[Evidence], Iterator[str]], ...]] = (
 
 
 def violations(history: ShareHistory) -> list[str]:
-    partitions = [Evidence(history, each) for each in range(PARTITIONS_MAX)]
+    partitions = [Evidence(history, each) for each in sorted({*range(PARTITIONS_MAX), *history.logs})]
     found = [
         f"S{number}: {text}"
         for number, check in enumerate(CHECKS, start=1)
@@ -241,13 +245,13 @@ def violations(history: ShareHistory) -> list[str]:
     return found + [f"unexpected: {each}" for each in history.unexpected[:SHOWN_MAX]]
 
 
-def _time(at: float) -> str:
+def time_of(at: float) -> str:
     """As in the story of a seed."""
     return f"{at - 1_000:.4f}"
 
 
 def _call(call: Call) -> str:
-    return f"{call.session.member} at {call.session.host}, {_time(call.sent_at)} to {_time(call.at)}"
+    return f"{call.session.member} at {call.session.host}, {time_of(call.sent_at)} to {time_of(call.at)}"
 
 
 def _delivery(of: Evidence, delivery: Delivered) -> str:

@@ -55,6 +55,15 @@ class Evidence:
             if ack.code is ErrorCode.NONE:
                 yield from [(ack, offset) for offset, kind in ack.types.items() if kind in kinds]
 
+    def has_counted(self, delivery: Delivered, at: float) -> bool:
+        """Whether the delivery counts for certain by then. That of a reserved record does so from its start on."""
+        kinds = {
+            ack.types[delivery.offset]: ack.code
+            for ack in self.acks_of.get(delivery.offset, ())
+            if ack.call.session is delivery.call.session and delivery.call.at <= ack.call.sent_at and ack.call.at < at
+        }
+        return not delivery.call.reserves or (kinds.get(A.START) is ErrorCode.NONE and A.RETURN not in kinds)
+
     # Stored states
 
     def during(self, since: float, until: float) -> list[Stored]:

@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 from math import inf
 from typing import Final, NamedTuple
 
-from raftkafka.model.api.share_fetch import AcknowledgeType
+from raftkafka.model.api.share_fetch import AcknowledgeType, Caution
 from raftkafka.model.errors import ErrorCode
 
 REFUSALS: Final = frozenset(
@@ -57,6 +57,7 @@ class Call:
 
     session: Session
     partitions: frozenset[int] = frozenset()
+    reserves: bool = False
     sent_at: float
     at: float = inf
 
@@ -69,6 +70,10 @@ class Delivered(NamedTuple):
     offset: int
     number: int
     value: bytes | None
+    caution: Caution = Caution.NONE
+
+    def __str__(self) -> str:
+        return f"{self.partition}@{self.offset}:{self.number}{'!' * self.caution}"
 
 
 @dataclass(kw_only=True, eq=False)
@@ -174,6 +179,8 @@ class ShareHistory:
     lags: list[Lag] = field(default_factory=list)
     added: set[int] = field(default_factory=set)
     """The partitions that were asked for after a member had joined."""
+    created_at: dict[int, float] = field(default_factory=dict)
+    """For each partition."""
     leaders: dict[tuple[int, int], str] = field(default_factory=dict)
     """The host of each partition and leader epoch."""
     logs: dict[int, list[Logged]] = field(default_factory=lambda: defaultdict(list))

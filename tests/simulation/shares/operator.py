@@ -40,6 +40,14 @@ class Operator:
         self.admin = Admin(queue.world.bootstrap, random=Random(random.getrandbits(64)), default_api_timeout_ms=1_500)
 
     async def set_up(self) -> None:
+        await self.configure_group()
+        if TOPIC not in self._queue.world.newest_image.topic_ids:
+            configs = _COMPACTED if self._history.rules.is_compacted else None
+            await self.admin.create_topic(TOPIC, num_partitions=self._random.choice([1, 2]), configs=configs)
+        if self._random.random() < 0.6:
+            await self.create_letters_topic()
+
+    async def configure_group(self) -> None:
         rules = self._history.rules
         configs = {
             "share.auto.offset.reset": rules.reset_policy,
@@ -52,12 +60,6 @@ class Operator:
         }
         changes = [AlterableConfig(name=name, value=str(value)) for name, value in configs.items()]
         await self.admin.alter_configs({ConfigResource(ResourceType.GROUP, GROUP): changes})
-        if TOPIC not in self._queue.world.newest_image.topic_ids:
-            await self.admin.create_topic(
-                TOPIC, num_partitions=self._random.choice([1, 2]), configs=_COMPACTED if rules.is_compacted else None
-            )
-        if self._random.random() < 0.6:
-            await self.create_letters_topic()
 
     async def create_letters_topic(self) -> None:
         while self._history.rules.has_letters and LETTERS_TOPIC not in self._queue.world.newest_image.topic_ids:
@@ -73,6 +75,9 @@ class Operator:
     async def disturb(self) -> None:
         deeds = [self._reset, self._reset, self._delete_records, self._add_partition, self.create_letters_topic]
         await self._repeat(self._random.sample(deeds, 3), self._random.choice([0.4, 1.0]))
+
+    async def change_topic(self) -> None:
+        await self._repeat([self._delete_records, self._delete_records, self._add_partition], 0.8)
 
     async def _repeat(self, deeds: list[Callable[[], Awaitable[None]]], mean_pause_s: float) -> None:
         while True:
@@ -125,6 +130,7 @@ class Operator:
         if count < PARTITIONS_MAX and queue.has_had_member:
             queue.world.tell("the operator adds a partition")
             self._history.added.add(count)
+            self._history.created_at[count] = queue.now
             await self.admin.create_partitions([NewPartitions(name=TOPIC, count=count + 1)])
             queue.actions["partitions added"] += 1
 

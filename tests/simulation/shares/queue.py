@@ -14,7 +14,7 @@ from raftkafka.model.api.groups import KEY_TYPE_GROUP
 from raftkafka.model.errors import RaftKafkaError
 from raftkafka.model.ids import GroupId
 from tests.simulation.consumer_groups.group import MOVED
-from tests.simulation.shares.history import ShareHistory
+from tests.simulation.shares.history import ShareHistory, Stored
 from tests.simulation.transactions import client
 from tests.simulation.world import World
 
@@ -50,6 +50,20 @@ class Queue:
         topic = self.world.newest_image.topic_by_name(TOPIC)
         assert topic is not None
         return topic
+
+    def undone(self) -> list[str]:
+        """Describes the partitions whose stored state has unfinished records."""
+        found = []
+        for partition in range(len(self.topic.partitions)):
+            state, end = (self.history.states[partition] or [Stored(0)])[-1], len(self.history.logs[partition])
+            if state.start_offset < end:
+                found.append(f"{partition} is at {state.start_offset} of {end}")
+        return found
+
+    def note_leaders(self) -> None:
+        if (topic := self.world.newest_image.topic_by_name(TOPIC)) is not None:
+            led = [each for each in self.world.history.led if each.partition[0] == topic.topic_id]
+            self.history.leaders = {(each.partition[1], each.leader_epoch): each.node for each in led}
 
     def misbehaves(self, random: Random, chance: float) -> bool:
         return not self.is_calm and random.random() < chance * self.mischief

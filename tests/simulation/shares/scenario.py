@@ -22,7 +22,7 @@ from raftkafka.model.settings.values import (
 from tests.simulation.health import FORM_S, HEAL_S
 from tests.simulation.run import Feature, Run, Scenario, Tally, configure
 from tests.simulation.shares import checks, producers
-from tests.simulation.shares.history import Rules, ShareHistory, Stored
+from tests.simulation.shares.history import Rules, ShareHistory
 from tests.simulation.shares.logs import Logs
 from tests.simulation.shares.operator import Operator
 from tests.simulation.shares.queue import GROUP, LETTERS_TOPIC, Queue
@@ -122,9 +122,7 @@ class ShareGroup(Feature):
         await self.run.client(self._come_to_rest(self._operator, self._writing))
 
     async def inspect(self) -> None:
-        if led := self.run.history.led:
-            topic_id = self.queue.topic.topic_id
-            self.history.leaders = {(e.partition[1], e.leader_epoch): e.node for e in led if e.partition[0] == topic_id}
+        self.queue.note_leaders()
         self.actions += _counts(self.history)
         self.actions["runs with a new leader"] = min(1, self.actions["new leaders"])
         self.actions["runs with a new coordinator"] = min(1, self.actions["new coordinators"])
@@ -157,25 +155,17 @@ class ShareGroup(Feature):
                 await operator.read_lag()
                 working = self.run.background(self._worker().live(2 * DRAIN_S))
                 try:
-                    await world.until(lambda: not self._undone(), timeout_s=2 * DRAIN_S)
+                    await world.until(lambda: not self.queue.undone(), timeout_s=2 * DRAIN_S)
                 finally:
                     working.cancel()
                 await operator.read_lag()
         except TimeoutError:
-            history.undone.append(f"after {DRAIN_S:g} s without faults: {self._undone() or 'a client is stuck'}")
+            history.undone.append(f"after {DRAIN_S:g} s without faults: {self.queue.undone() or 'a client is stuck'}")
         else:
             for node in world.nodes.values():
                 world.network.reset(node.host, CLIENTS)  # a cut may have hidden the end of a connection
             if not await world.until(lambda: not self._sessions(), timeout_s=DRAIN_S):
                 history.unbounded.append(f"{self._sessions()} sessions outlive their connections")
-
-    def _undone(self) -> list[str]:
-        found = []
-        for partition in range(len(self.queue.topic.partitions)):
-            state, end = (self.history.states[partition] or [Stored(0)])[-1], len(self.history.logs[partition])
-            if state.start_offset < end:
-                found.append(f"{partition} is at {state.start_offset} of {end}")
-        return found
 
     def _sessions(self) -> int:
         nodes = [each.node for each in self.world.nodes.values() if each.is_up and each.node and each.node._parts]

@@ -108,7 +108,7 @@ class ShareSession:
         noted = {each: Acknowledged(call=call, partition=each, types=types) for each, types in acks.items()}
         history.calls.append(call)
         history.acknowledged += noted.values()
-        self._tell(lambda: f"{type(request).__name__} {request.session_epoch} of {sorted(partitions)} {_text(acks)}")
+        self._tell(lambda: f"{type(request).__name__} {request.session_epoch} of {sorted(partitions)} {text_of(acks)}")
         try:
             response = await self._links.ask(self._node_id, request, timeout_s=self._random.choice([1.0, 2.5]))
         except RaftKafkaError as error:
@@ -131,9 +131,9 @@ class ShareSession:
                 self._expect(code, _ACKNOWLEDGE_ERRORS)
             if is_fetch:
                 self._expect(row.error_code, _PARTITION_ERRORS)
-                delivered += _delivered(call, row)
+                delivered += delivered_in(call, row)
         history.delivered += delivered
-        self._tell(lambda: f"gets {' '.join(f'{each.partition}@{each.offset}:{each.number}' for each in delivered)}")
+        self._tell(lambda: f"gets {' '.join(map(str, delivered))}")
         if any(each.code is None for each in noted.values()):
             history.unexpected.append(f"{self._member_id} at {queue.now - 1_000:.4f}: a partition has no verdict")
         if (
@@ -184,18 +184,18 @@ def _batches(types: dict[int, AcknowledgeType]) -> tuple[AcknowledgementBatch, .
     return tuple(batches)
 
 
-def _delivered(call: Call, row: ShareFetchPartitionResponse) -> list[Delivered]:
+def delivered_in(call: Call, row: ShareFetchPartitionResponse) -> list[Delivered]:
     values = {
         record.offset: record.value
         for position, _ in iter_headers(row.records)
         for record in decode_records(row.records, position)
     }
     return [
-        Delivered(call, row.partition, offset, each.delivery_count, values.get(offset))
+        Delivered(call, row.partition, offset, each.delivery_count, values.get(offset), each.caution)
         for each in row.acquired
         for offset in range(each.first_offset, each.last_offset + 1)
     ]
 
 
-def _text(acks: Acknowledgements) -> str:
+def text_of(acks: Acknowledgements) -> str:
     return " ".join(f"{kind.name} {each}@{offset}" for each, types in acks.items() for offset, kind in types.items())

@@ -1,0 +1,136 @@
+"""A process that runs the shipped `ShareConsumer` with a coroutine handler, on the host of the clients."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import sys
+from collections.abc import Iterator
+from functools import partial
+from math import inf
+from random import Random
+from typing import Final
+from unittest.mock import patch
+
+from raftkafka.client import RejectRecord, ShareConsumer, ShareRecord
+from raftkafka.model.errors import RaftKafkaError
+from tests.simulation.jobs.history import Attempt, Job, JobHistory, Kind, Life, Place
+from tests.simulation.jobs.tap import Tap
+from tests.simulation.loop import Incarnation, SimLoop
+from tests.simulation.shares.queue import GROUP, TOPIC, Queue
+from tests.simulation.world import CLIENTS
+
+HOLD_S: Final = 1.0
+"""After this time, a handler counts as hung."""
+REQUEST_S: Final = 1.0
+
+
+class JobError(Exception):
+    """The handler of a failing job raises it."""
+
+
+@contextlib.contextmanager
+def timing_handlers_by(loop: SimLoop) -> Iterator[None]:
+    """The consumer measures its handlers with `perf_counter`, which is finer than the clock of a real loop."""
+    with contextlib.ExitStack() as stack:
+        for name, module in list(sys.modules.items()):
+            if name.startswith("raftkafka.client.share.") and hasattr(module, "perf_counter"):
+                stack.enter_context(patch.object(module, "perf_counter", loop.time))
+        yield
+
+
+class Worker:
+    """It starts at once."""
+
+    def __init__(self, queue: Queue, history: JobHistory, random: Random, *, concurrency: int) -> None:
+        self.life = Life(name=f"w{len(history.lives) + 1}", concurrency=concurrency, began_at=queue.now)
+        self.process = Incarnation(CLIENTS)
+        self._queue = queue
+        self._history = history
+        self._loop = queue.world.loop
+        self._consumer = ShareConsumer(
+            queue.world.bootstrap,
+            group_id=GROUP,
+            max_hold_ms=round(HOLD_S * 1000),
+            max_poll_records=random.choice([3, 500, 500]),
+            on_acknowledgement_failed=lambda _: queue.actions.update(["acknowledgements that fail"]),
+            request_timeout_ms=round(REQUEST_S * 1000),
+            retry_backoff_max_ms=200,
+            allow_auto_create_topics=False,
+            busy_poll_us=0,
+            connect=partial(Tap.to, queue, self.life.name),
+            random=random,
+        )
+        history.lives.append(self.life)
+        queue.world.tell(f"{self.life.name} starts with {concurrency} handlers")
+        self._loop.create_task(self._main(), context=self.process.context)
+
+    @property
+    def takes_jobs(self) -> bool:
+        return self.life.drained_at == inf
+
+    def drain(self) -> None:
+        """SIGTERM, in a program that lets its handlers finish."""
+        self._queue.world.tell(f"{self.life.name} drains")
+        self.life.drained_at = min(self.life.drained_at, self._queue.now)
+        self._loop.call_soon(self._consumer.drain, context=self.process.context)
+
+    def kill(self) -> None:
+        self._end("is killed")
+
+    async def _main(self) -> None:
+        try:
+            async with self._consumer as consumer:
+                consumer.subscribe([TOPIC])
+                await consumer.run(self._handle, concurrency=self.life.concurrency)
+        except Exception as error:  # noqa: BLE001 - a real process ends with a traceback
+            # A program that starts during a fault may find no node.
+            if self.process.alive and (self._consumer._has_run or not isinstance(error, RaftKafkaError)):
+                self._queue.history.unexpected.append(f"{self.life.name} at {self._queue.now - 1_000:.4f}: {error!r}")
+        self._end("exits")
+
+    def _end(self, how: str) -> None:
+        if not self.process.alive:
+            return
+        queue, life = self._queue, self.life
+        queue.world.tell(f"{life.name} {how}")
+        self.process.alive = False
+        queue.world.network.exited(self.process)
+        life.drained_at, life.ended_at = min(life.drained_at, queue.now), queue.now
+        for each in self._history.attempts:
+            if each.life is life:
+                each.ended_at = min(each.ended_at, queue.now)
+
+    async def _handle(self, record: ShareRecord) -> None:
+        queue, job, place = self._queue, Job.decode(record.value or b""), Place(record.partition, record.offset)
+        if not self.process.alive:  # another handler has killed the process within this callback
+            await asyncio.Future()
+        attempt = Attempt(life=self.life, place=place, number=record.delivery_count, began_at=queue.now)
+        self._history.attempts.append(attempt)
+        queue.world.tell(f"{self.life.name} begins {place}:{attempt.number}, {job.encode().decode()}")
+        try:
+            await self._work(job, attempt)
+            attempt.has_returned = True
+        finally:
+            if self.process.alive:
+                attempt.ended_at = queue.now
+                queue.tell(f"{self.life.name} {'has done' if attempt.has_returned else 'fails'} {place}")
+
+    async def _work(self, job: Job, attempt: Attempt) -> None:
+        is_bad = attempt.number <= job.bad_deliveries
+        try:
+            if job.kind is Kind.HUNG and is_bad:
+                await asyncio.Future()
+        except asyncio.CancelledError:
+            await asyncio.sleep(job.seconds)
+            raise
+        if job.seconds:
+            await asyncio.sleep(job.seconds)
+        if job.kind is Kind.REJECTED:
+            raise RejectRecord("the job is invalid")
+        if job.kind is Kind.FAILING and is_bad:
+            raise JobError
+        if job.kind is Kind.POISON and is_bad:
+            self.life.killer = attempt.place
+            self._end(f"is killed by {attempt.place}")
+            await asyncio.Future()
