@@ -13,12 +13,14 @@ from math import inf
 from random import Random
 from typing import Any, Final
 
+from raftkafka.broker.groups.shard import GroupShard
 from raftkafka.model.settings.values import ShareGroupSettings
+from raftkafka.share import snapshot
 from raftkafka.storage.cleanup.log_cleanup import LogCleanup
 from tests.simulation.health import FORM_S, HEAL_S
 from tests.simulation.jobs import checks
 from tests.simulation.jobs.fleet import Fleet
-from tests.simulation.jobs.history import Job, JobHistory
+from tests.simulation.jobs.history import Counted, Job, JobHistory
 from tests.simulation.jobs.producers import JobSource
 from tests.simulation.jobs.worker import REQUEST_S, timing_handlers_by
 from tests.simulation.observers import replaced_on
@@ -26,7 +28,7 @@ from tests.simulation.run import Feature, Run, Scenario, Tally, configure, until
 from tests.simulation.shares.history import Deletion, Rules, ShareHistory
 from tests.simulation.shares.logs import Logs
 from tests.simulation.shares.operator import Operator
-from tests.simulation.shares.queue import LETTERS_TOPIC, TOPIC, Queue
+from tests.simulation.shares.queue import GROUP, LETTERS_TOPIC, TOPIC, Queue
 from tests.simulation.shares.scenario import ShortStorm, make_world
 from tests.simulation.storm import Storm
 
@@ -121,10 +123,19 @@ class Jobs(Feature):
         if not await world.until(lambda: not self.queue.undone(), timeout_s=HEAL_S):
             history.shares.undone.append(f"after {HEAL_S:g} s without faults: {self.queue.undone()}")
             return
+        await until_none(world, lambda: not self._coordinators(), "the group has no coordinator", timeout_s=HEAL_S)
+        [topic] = self._coordinators()[0].share_states.stored(GROUP, None)
+        for each in [each for each in topic.partitions if each.snapshot]:
+            losses = snapshot.summary(each.snapshot).losses
+            history.counted[each.partition] = Counted(losses.given_up, losses.expired)
         self._supervising.cancel()
         for each in self._fleet.workers:
             each.drain()
         await until_none(world, lambda: [each.life.name for each in self._fleet.workers], "workers still drain")
+
+    def _coordinators(self) -> list[GroupShard]:
+        nodes = [each.node for each in self.world.nodes.values() if each.is_ready]
+        return [shard for each in nodes if (shard := each.parts.groups.serving(GROUP)) is not None]
 
     async def inspect(self) -> None:
         self.queue.note_leaders()
