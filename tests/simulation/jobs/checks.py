@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterator
 from itertools import islice
 from typing import Final
 
-from raftkafka.model.api.share_fetch import AcknowledgeType, Caution
+from raftkafka.model.api.share_fetch import AcknowledgeType
 from tests.simulation.jobs.evidence import JobEvidence
 from tests.simulation.jobs.history import JobHistory, Kind, Place
 from tests.simulation.jobs.periods import overlaps, united
@@ -15,8 +15,8 @@ from tests.simulation.shares import checks as shares
 from tests.simulation.shares.checks import SHOWN_MAX, time_of
 
 A = AcknowledgeType
-IDLE_S: Final = 0.3
-"""The bound of J1. Half of the slow jobs' time is in jobs that take twice as long."""
+IDLE_S: Final = 0.35
+"""The bound of J1. A worker keeps a record that it has fetched ahead for up to 0.3 s."""
 ACCEPTED, LETTER, GIVEN_UP, EXPIRED = "accepted", "letter", "given_up", "expired"
 
 
@@ -66,26 +66,27 @@ def _fates(of: JobEvidence, place: Place) -> set[str]:
 
 
 def one_handler_each(of: JobEvidence) -> Iterator[str]:
-    """J4"""
+    """J4. A suspect does not wait for a hung handler that is slow to end."""
     for life in of.history.lives:
         own = [each for each in of.history.attempts if each.life is life]
         for index, attempt in enumerate(own):
             others = [each for each in own[:index] if each.ended_at > attempt.began_at]
+            active = [each for each in others if each.cancelled_at > attempt.began_at]
             what = f"{life.name} begins {attempt.place} at {time_of(attempt.began_at)}"
             if any(each.place == attempt.place for each in others):
                 yield f"{what}, which it is running already"
             elif len(others) >= life.concurrency:
                 yield f"{what}, although its {life.concurrency} handlers are busy"
-            elif others and any(of.is_of_a_suspect(each) for each in (attempt, *others)):
+            elif active and any(of.is_of_a_suspect(each) for each in (attempt, *active)):
                 yield f"{what}, so that a suspect does not run alone"
 
 
 def waiting_is_free(of: JobEvidence) -> Iterator[str]:
-    """J5. A worker announces the start of a record that has crashed before it calls the handler, and may end in between."""
+    """J5. A worker announces a start before it calls the handler, and may lose the record in between."""
     for place, holdings in of.holdings.items():
         for each in holdings:
             earlier = [one for one in holdings if one is not each and one.delivery.call.sent_at < each.delivery.call.at]
-            begun = sum(one.has_run or (one.is_announced and one.delivery.caution > Caution.NONE) for one in earlier)
+            begun = sum(one.has_run or (one.is_announced and not one.is_confirmed) for one in earlier)
             if each.delivery.number > begun + 1:
                 yield f"{each.life.name} gets {each.delivery} at {time_of(each.delivery.call.at)} after {begun} starts"
                 break

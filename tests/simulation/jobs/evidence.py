@@ -7,6 +7,7 @@ from math import inf
 from typing import Final, NamedTuple
 
 from raftkafka.model.api.share_fetch import AcknowledgeType, Caution
+from raftkafka.model.errors import ErrorCode
 from tests.simulation.jobs.history import Attempt, Job, JobHistory, Life, Place
 from tests.simulation.jobs.periods import Period, without
 from tests.simulation.shares.evidence import Ending, Evidence
@@ -26,6 +27,7 @@ class Holding(NamedTuple):
     delivery: Delivered
     until: float
     verdict: AcknowledgeType | None
+    is_confirmed: bool
     is_announced: bool
     has_run: bool
 
@@ -62,17 +64,17 @@ class JobEvidence:
         for index, delivery in enumerate(deliveries):
             life, since = self._lives[delivery.call.session.member], delivery.call.at
             again = [each.call.at for each in deliveries[index + 1 :] if each.call.session.member == life.name]
-            until, verdict, is_announced = min([life.ended_at, *again]), None, False
+            until, verdict, is_confirmed, is_announced = min([life.ended_at, *again]), None, False, False
             for ack in of.acks_of.get(place.offset, ()):
                 kind = ack.types[place.offset]
                 if ack.call.session.member == life.name and since <= ack.call.sent_at <= until and kind is not A.RENEW:
                     if kind is not A.START:
-                        until, verdict = ack.call.sent_at, kind
+                        until, verdict, is_confirmed = ack.call.sent_at, kind, ack.code is ErrorCode.NONE
                         break
                     is_announced = True
             own = [each for each in self.attempts[place] if each.life is life]
             has_run = any(each.began_at <= until and since <= each.ended_at for each in own)
-            found.append(Holding(life, delivery, until, verdict, is_announced, has_run))
+            found.append(Holding(life, delivery, until, verdict, is_confirmed, is_announced, has_run))
         return found
 
     def is_of_a_suspect(self, attempt: Attempt) -> bool:
@@ -100,13 +102,13 @@ class JobEvidence:
         return min(rules.backoff_s * 2 ** (number - 1), rules.backoff_max_s) + rules.lock_s / 10
 
     def has_a_free_handler(self, life: Life) -> list[Period]:
-        """The times at which the worker could have started a job."""
+        """The times at which the worker could have started a job. Each start ends such a period."""
         own = [each for each in self.history.attempts if each.life is life]
         excuses = []
         for index, attempt in enumerate(own):
             running = [attempt, *[each for each in own[:index] if each.ended_at > attempt.began_at]]
-            if len(running) >= life.concurrency:
-                excuses.append((attempt.began_at, min(each.ended_at for each in running)))
+            is_full = len(running) >= life.concurrency
+            excuses.append((attempt.began_at, min(each.ended_at for each in running) if is_full else attempt.began_at))
         for place, holdings in self.holdings.items():
             for each in [each for each in holdings if each.life is life and each.is_suspect]:
                 since, ends = each.delivery.call.at, [one.ended_at for one in own if one.place == place]

@@ -66,6 +66,7 @@ class Attempt:
     number: int
     began_at: float
     ended_at: float = inf
+    cancelled_at: float = inf
     has_returned: bool = False
 
 

@@ -22,7 +22,7 @@ from tests.simulation.jobs import checks
 from tests.simulation.jobs.fleet import Fleet
 from tests.simulation.jobs.history import Counted, Job, JobHistory
 from tests.simulation.jobs.producers import JobSource
-from tests.simulation.jobs.worker import REQUEST_S, timing_handlers_by
+from tests.simulation.jobs.worker import REQUEST_S
 from tests.simulation.observers import replaced_on
 from tests.simulation.run import Feature, Run, Scenario, Tally, configure, until_none
 from tests.simulation.shares.history import Deletion, Rules, ShareHistory
@@ -65,7 +65,7 @@ class Jobs(Feature):
         self._fleet = Fleet(self.queue, self.history, self.new_random())
         self._disturbing: list[asyncio.Task[None]] = []
         run.history.letters.add(LETTERS_TOPIC)
-        run.observers += [Logs(self.queue).copying(), self._noting_deletions(), timing_handlers_by(self.world.loop)]
+        run.observers += [Logs(self.queue).copying(), self._noting_deletions()]
 
     async def set_up(self) -> None:
         await self.run.client(self._set_up())

@@ -3,20 +3,16 @@
 from __future__ import annotations
 
 import asyncio
-import contextlib
-import sys
-from collections.abc import Iterator
 from functools import partial
 from math import inf
 from random import Random
 from typing import Final
-from unittest.mock import patch
 
 from raftkafka.client import RejectRecord, ShareConsumer, ShareRecord
 from raftkafka.model.errors import RaftKafkaError
 from tests.simulation.jobs.history import Attempt, Job, JobHistory, Kind, Life, Place
 from tests.simulation.jobs.tap import Tap
-from tests.simulation.loop import Incarnation, SimLoop
+from tests.simulation.loop import Incarnation
 from tests.simulation.shares.queue import GROUP, TOPIC, Queue
 from tests.simulation.world import CLIENTS
 
@@ -27,16 +23,6 @@ REQUEST_S: Final = 1.0
 
 class JobError(Exception):
     """The handler of a failing job raises it."""
-
-
-@contextlib.contextmanager
-def timing_handlers_by(loop: SimLoop) -> Iterator[None]:
-    """The consumer measures its handlers with `perf_counter`, which is finer than the clock of a real loop."""
-    with contextlib.ExitStack() as stack:
-        for name, module in list(sys.modules.items()):
-            if name.startswith("raftkafka.client.share.") and hasattr(module, "perf_counter"):
-                stack.enter_context(patch.object(module, "perf_counter", loop.time))
-        yield
 
 
 class Worker:
@@ -80,9 +66,10 @@ class Worker:
 
     async def _main(self) -> None:
         try:
-            async with self._consumer as consumer:
-                consumer.subscribe([TOPIC])
-                await consumer.run(self._handle, concurrency=self.life.concurrency)
+            await self._consumer.start()
+            self._consumer.subscribe([TOPIC])
+            await self._consumer.run(self._handle, concurrency=self.life.concurrency)
+            await self._consumer.stop()
         except Exception as error:  # noqa: BLE001 - a real process ends with a traceback
             # A program that starts during a fault may find no node.
             if self.process.alive and (self._consumer._has_run or not isinstance(error, RaftKafkaError)):
@@ -122,6 +109,7 @@ class Worker:
             if job.kind is Kind.HUNG and is_bad:
                 await asyncio.Future()
         except asyncio.CancelledError:
+            attempt.cancelled_at = self._queue.now
             await asyncio.sleep(job.seconds)
             raise
         if job.seconds:

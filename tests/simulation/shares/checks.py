@@ -73,7 +73,9 @@ def _lock_end(of: Evidence, delivery: Delivered, but: Acknowledged | None = None
     """The earliest time at which the lock may have ended. It starts after the fetch or the renewal was sent."""
     session, end = delivery.call.session, delivery.call.sent_at + of.rules.lock_s
     for ack in of.acks_of.get(delivery.offset, ()):
-        if ack is but or ack.call.session.member != session.member or ack.call.at <= delivery.call.at:
+        # An acknowledgement that follows a waiting fetch applies to what that fetch has acquired.
+        is_earlier = ack.call.at <= delivery.call.at and ack.call.sent_at <= delivery.call.sent_at
+        if ack is but or ack.call.session.member != session.member or is_earlier:
             continue
         if ack.types[delivery.offset] is A.START:
             continue
@@ -108,7 +110,7 @@ def counts_rise(of: Evidence) -> Iterator[str]:
             yield f"{_delivery(of, each)} has a count that is stored already, or is beyond the limit"
     for deliveries in of.deliveries.values():
         for one, two in permutations(deliveries, 2):
-            is_repeated = two.number < one.number + of.has_counted(one, two.call.sent_at)
+            is_repeated = two.number < one.number + of.has_counted(one, two.call)
             if one.call.at < two.call.sent_at and is_repeated and _is_one_claim(of, one.call, two.call):
                 yield f"{_delivery(of, two)} repeats the count of {_delivery(of, one)}"
 

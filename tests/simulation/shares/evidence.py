@@ -11,7 +11,7 @@ from typing import NamedTuple
 
 from raftkafka.model.api.share_fetch import AcknowledgeType
 from raftkafka.model.errors import ErrorCode
-from tests.simulation.shares.history import REFUSALS, Acknowledged, Delivered, ShareHistory, Stored, Unfinished
+from tests.simulation.shares.history import REFUSALS, Acknowledged, Call, Delivered, ShareHistory, Stored, Unfinished
 
 A = AcknowledgeType
 
@@ -55,14 +55,16 @@ class Evidence:
             if ack.code is ErrorCode.NONE:
                 yield from [(ack, offset) for offset, kind in ack.types.items() if kind in kinds]
 
-    def has_counted(self, delivery: Delivered, at: float) -> bool:
-        """Whether the delivery counts for certain by then. That of a reserved record does so from its start on."""
-        kinds = {
-            ack.types[delivery.offset]: ack.code
-            for ack in self.acks_of.get(delivery.offset, ())
-            if ack.call.session is delivery.call.session and delivery.call.at <= ack.call.sent_at and ack.call.at < at
-        }
-        return not delivery.call.reserves or (kinds.get(A.START) is ErrorCode.NONE and A.RETURN not in kinds)
+    def has_counted(self, delivery: Delivered, later: Call) -> bool:
+        """Whether the delivery counts for certain when a later fetch is served. A reserved record must have started."""
+        has_started = not delivery.call.reserves
+        for ack in self.acks_of.get(delivery.offset, ()):
+            if ack.call.session.member == delivery.call.session.member and delivery.call.sent_at <= ack.call.sent_at:
+                kind = ack.types[delivery.offset]
+                if kind is A.RETURN and ack.call.sent_at < later.at:
+                    return False
+                has_started |= kind is A.START and ack.code is ErrorCode.NONE and ack.call.at < later.sent_at
+        return has_started
 
     # Stored states
 

@@ -42,9 +42,9 @@ def take_acknowledgements_of_any_member() -> Bug:
     """An acknowledgement counts as that of the record's holder."""
 
     def make(original: Any) -> Any:
-        def acknowledge(self: Deliveries, member_id: Any, batches: Any, *given: Any) -> None:
+        def acknowledge(self: Deliveries, member_id: Any, batches: Any, *given: Any) -> Any:
             holders = [each.holder for each in self.spans.touching(batches[0].first_offset, batches[0].first_offset)]
-            original(self, holders[0] if holders else member_id, batches, *given)
+            return original(self, holders[0] if holders else member_id, batches, *given)
 
         return acknowledge
 
@@ -68,12 +68,13 @@ def ignore_renewals() -> Bug:
     """A renewal is confirmed, and the lock keeps its end."""
 
     def make(original: Any) -> Any:
-        def acknowledge(self: Deliveries, *given: Any) -> None:
+        def acknowledge(self: Deliveries, *given: Any) -> Any:
             before = [(each.first, each.last, each.due_s) for each in self.spans if each.state is State.ACQUIRED]
-            original(self, *given)
+            ended = original(self, *given)
             for first, last, due_s in before:
                 for span in self.spans.touching(first, last):
                     span.due_s = due_s if span.state is State.ACQUIRED else span.due_s
+            return ended
 
         return acknowledge
 
