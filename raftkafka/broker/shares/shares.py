@@ -6,6 +6,7 @@ import logging
 from typing import Final
 
 from raftkafka.broker.groups.coordinator import GroupCoordinator
+from raftkafka.broker.shares.calls import Calls
 from raftkafka.broker.shares.descriptions import ShareDescriptions
 from raftkafka.broker.shares.reminders import Reminders
 from raftkafka.broker.shares.sessions import Sessions
@@ -25,6 +26,7 @@ STEP_MAX_S: Final = 3.0
 class Shares:
     table: ShareTable
     sessions: Sessions
+    calls: Calls
     descriptions: ShareDescriptions
     groups: GroupCoordinator
     reminders: Reminders
