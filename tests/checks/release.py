@@ -17,6 +17,7 @@ SEEDS = {
     "containment": "--seeds 100",
     "groups": "--seeds 100",
     "shares": "--seeds 100 --seconds 5",
+    "jobs": "--seeds 300",
     "links": "--seeds 50",
     "zookeeper": "--seeds 100",
     "journal": "--seeds 2000",

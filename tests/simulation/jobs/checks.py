@@ -117,8 +117,11 @@ CHECKS: Final[tuple[Callable[[JobEvidence], Iterator[str]], ...]] = (
 )
 
 
+def own_violations(history: JobHistory) -> list[str]:
+    of = JobEvidence(history)
+    return [f"J{number}: {text}" for number, check in enumerate(CHECKS, 1) for text in islice(check(of), SHOWN_MAX)]
+
+
 def violations(history: JobHistory) -> list[str]:
     """With those of S1 to S9."""
-    of = JobEvidence(history)
-    own = [f"J{number}: {text}" for number, check in enumerate(CHECKS, 1) for text in islice(check(of), SHOWN_MAX)]
-    return own + shares.violations(history.shares)
+    return own_violations(history) + shares.violations(history.shares)

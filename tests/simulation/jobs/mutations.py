@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+from math import inf
 from typing import Any
 
+from raftkafka.client.share.jobs import Jobs
+from raftkafka.client.share.prefetch import Prefetch
 from raftkafka.group.share.membership import Team
 from raftkafka.group.share.states import ShareStates
 from raftkafka.model.api.consumer_groups import NamedPartitions
@@ -27,6 +30,11 @@ def assign_as_kafka_does() -> Bug:
         return tuple(rows)
 
     return _replaced(Team, "assignment_of", lambda _: assignment_of)
+
+
+def keep_jobs_that_cannot_start() -> Bug:
+    """A busy worker keeps what it has fetched ahead."""
+    return _replaced(Prefetch, "trim", lambda _: lambda *given: inf)
 
 
 def skip_the_first_jobs_of_a_new_topic() -> Bug:
@@ -53,6 +61,27 @@ def leave_exhausted_jobs_uncounted() -> Bug:
     return _ignore(Loss.EXHAUSTED)
 
 
+def run_a_redelivered_job_again() -> Bug:
+    """A worker starts a second handler for a record that it gets again."""
+    return _replaced(Jobs, "_adopt", lambda _: lambda *given: None)
+
+
+def start_a_suspect_at_once() -> Bug:
+    """A suspect does not wait for the running handlers."""
+
+    def make(original: Any) -> Any:
+        def isolate(self: Jobs[Any], *given: Any) -> Any:
+            running, self.running = self.running, self.running if self._has_suspect_started else {}
+            try:
+                return original(self, *given)
+            finally:
+                self.running = running
+
+        return isolate
+
+    return _replaced(Jobs, "_isolate", make)
+
+
 def count_a_returned_job_as_delivered() -> Bug:
     """A record that the worker has not started uses up an attempt."""
 
@@ -74,9 +103,12 @@ def suspect_no_record() -> Bug:
 HUNTS = Hunts(
     SCENARIO,
     Hunt(assign_as_kafka_does, "J1"),
+    Hunt(keep_jobs_that_cannot_start, "J1"),
     Hunt(skip_the_first_jobs_of_a_new_topic, "J2"),
     Hunt(leave_expired_jobs_uncounted, "J3"),
     Hunt(leave_exhausted_jobs_uncounted, "J3"),
+    Hunt(run_a_redelivered_job_again, "J4"),
+    Hunt(start_a_suspect_at_once, "J4"),
     Hunt(count_a_returned_job_as_delivered, "J5"),
     Hunt(suspect_no_record, "J6"),
 )
