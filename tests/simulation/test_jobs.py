@@ -43,7 +43,9 @@ class Story:
         self.shares.delivered.append(Delivered(_call(life, at), 0, offset, number, SLOW, caution))
 
     def says(self, life: Life, at: float, offset: int, kind: A) -> None:
-        self.shares.acknowledged.append(Acknowledged(call=_call(life, at), partition=0, types={offset: kind}, code=ErrorCode.NONE))
+        self.shares.acknowledged.append(
+            Acknowledged(call=_call(life, at), partition=0, types={offset: kind}, code=ErrorCode.NONE)
+        )
 
     def begins(self, life: Life, at: float, offset: int, number: int = 1, caution: Caution = Caution.NONE) -> Attempt:
         self.gets(life, at, offset, number, caution)
@@ -137,10 +139,17 @@ def test_a_job_is_accepted_although_its_handler_has_failed(story: Story) -> None
 
 @pytest.mark.parametrize(
     ("concurrency", "offset", "caution", "found"),
-    [(1, 1, Caution.NONE, {"J4"}), (2, 0, Caution.NONE, {"J4"}), (2, 1, Caution.ALONE, {"J4"}), (2, 1, Caution.NONE, set())],
+    [
+        (1, 1, Caution.NONE, {"J4"}),
+        (2, 0, Caution.NONE, {"J4"}),
+        (2, 1, Caution.ALONE, {"J4"}),
+        (2, 1, Caution.NONE, set()),
+    ],
     ids=["too many", "the same job", "a suspect", "another job"],
 )
-def test_a_second_handler_starts(story: Story, concurrency: int, offset: int, caution: Caution, found: set[str]) -> None:
+def test_a_second_handler_starts(
+    story: Story, concurrency: int, offset: int, caution: Caution, found: set[str]
+) -> None:
     story.ann.concurrency = concurrency
     story.begins(story.ann, 1.0, 0)
     story.begins(story.ann, 1.5, offset, caution=caution)

@@ -34,7 +34,9 @@ class Fleet:
             await asyncio.sleep(self._random.uniform(0.02, 0.2))
 
     async def disturb(self) -> None:
-        deeds = self._random.choice([[self._drain_one], [self._kill_one], [self.deploy, self._drain_one, self._kill_one]])
+        deeds = self._random.choice(
+            [[self._drain_one], [self._kill_one], [self.deploy, self._drain_one, self._kill_one]]
+        )
         mean_pause_s = self._random.choice([0.8, 2.0])
         while True:
             await asyncio.sleep(self._random.expovariate(1 / mean_pause_s))
