@@ -83,7 +83,7 @@ def one_handler_each(of: JobEvidence) -> Iterator[str]:
 
 def waiting_is_free(of: JobEvidence) -> Iterator[str]:
     """J5. A worker announces a start before it calls the handler, and may lose the record in between."""
-    for place, holdings in of.holdings.items():
+    for holdings in of.holdings.values():
         for each in holdings:
             earlier = [one for one in holdings if one is not each and one.delivery.call.sent_at < each.delivery.call.at]
             begun = sum(one.has_run or (one.is_announced and not one.is_confirmed) for one in earlier)

@@ -45,6 +45,9 @@ def one_holder(of: Evidence) -> Iterator[str]:
         for one, two in permutations(deliveries, 2):
             # A response may be overtaken, so the counts say which of two concurrent fetches was served first.
             is_later = one.call.at <= two.call.sent_at or (one.number <= two.number and one.call.at <= two.call.at)
+            is_tied = two.call.reserves and one.number == two.number and two.call.sent_at < one.call.at
+            if is_tied and not _holds(of, two, one.call.at):
+                continue  # a reservation repeats its count, so it may have come first
             if is_later and _holds(of, one, two.call.at):
                 yield f"{_delivery(of, two)} falls into the lock of {_delivery(of, one)}"
     for ack, offset in of.confirmed(*A):
