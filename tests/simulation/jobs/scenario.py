@@ -83,12 +83,13 @@ class Jobs(Feature):
         await until_none(self.world, lambda: not self.queue.has_had_member, "no worker has joined", timeout_s=FORM_S)
         if is_topic_late:
             await self._create_topic()
-            self.history.shares.added.update(self.history.shares.created_at)
+            shares, partitions = self.history.shares, range(len(self.queue.topic.partitions))
+            shares.added.update(partitions)
+            shares.created_at = dict.fromkeys(partitions, self.queue.now)
 
     async def _create_topic(self) -> None:
         count, configs = self.random.choice([1, 2, 2, 4]), _RETENTION if self.random.random() < 0.25 else None
         await self._operator.admin.create_topic(TOPIC, num_partitions=count, configs=configs)
-        self.history.shares.created_at = dict.fromkeys(range(count), self.queue.now)
         self._source = JobSource(self.queue, self.new_random())
         await self._source.producer.start()
         self._disturbing.append(self.run.client(self._source.run()))

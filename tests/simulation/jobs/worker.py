@@ -9,7 +9,6 @@ from random import Random
 from typing import Final
 
 from raftkafka.client import RejectRecord, ShareConsumer, ShareRecord
-from raftkafka.model.errors import RaftKafkaError
 from tests.simulation.jobs.history import Attempt, Job, JobHistory, Kind, Life, Place
 from tests.simulation.jobs.tap import Tap
 from tests.simulation.loop import Incarnation
@@ -71,8 +70,7 @@ class Worker:
             await self._consumer.run(self._handle, concurrency=self.life.concurrency)
             await self._consumer.stop()
         except Exception as error:  # noqa: BLE001 - a real process ends with a traceback
-            # A program that starts during a fault may find no node.
-            if self.process.alive and (self._consumer._has_run or not isinstance(error, RaftKafkaError)):
+            if self.process.alive:  # the loop closes the coroutines of dead processes in the end
                 self._queue.history.unexpected.append(f"{self.life.name} at {self._queue.now - 1_000:.4f}: {error!r}")
         self._end("exits")
 

@@ -180,7 +180,7 @@ class ShareHistory:
     added: set[int] = field(default_factory=set)
     """The partitions that were asked for after a member had joined."""
     created_at: dict[int, float] = field(default_factory=dict)
-    """For each partition."""
+    """For each of these partitions."""
     leaders: dict[tuple[int, int], str] = field(default_factory=dict)
     """The host of each partition and leader epoch."""
     logs: dict[int, list[Logged]] = field(default_factory=lambda: defaultdict(list))
