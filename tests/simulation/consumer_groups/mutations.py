@@ -80,6 +80,11 @@ def advance_a_member_that_missed_a_response() -> Bug:
     return _replaced(heartbeats, "advance", make)
 
 
+def free_a_partition_in_doubt() -> Bug:
+    """A member that has left a topic is trusted not to apply its partitions."""
+    return _replaced(membership, "while_in_doubt", lambda _: lambda holding, goal: None)
+
+
 def grant_what_is_not_released() -> Bug:
     """A member gets its whole target at once."""
     return _replaced(Roster, "holders", lambda _: lambda self, topic: {})
@@ -189,6 +194,7 @@ HUNTS = Hunts(
     fence_the_previous_epoch_without_a_list,
     take_an_unapplied_assignment_for_a_release,
     advance_a_member_that_missed_a_response,
+    free_a_partition_in_doubt,
     grant_what_is_not_released,
     respond_before_the_change_is_committed,
     take_commits_of_any_older_epoch,
