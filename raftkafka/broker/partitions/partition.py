@@ -197,6 +197,7 @@ class Partition:
             now=self._now(),
             lag_time_max_s=self._lag_time_max_s,
         )
+        self.waiting_fetches.role_changed()
         if self.appender.counts_flushed and self.appender.flushed_offset < self.appender.log_end_offset:
             self._flusher.request(self)
         # An ISR of one commits its records without waiting for a fetch.
@@ -227,7 +228,7 @@ class Partition:
         if self.leader is not None:
             self._refusal = self.space.refusal
             _log.debug("%s: no longer leading, epoch %d", self, state.leader_epoch)
-        if self.leader is not None or state.leader_epoch != self.leader_epoch:
+        if has_new_role := self.leader is not None or state.leader_epoch != self.leader_epoch:
             self._leave_role()
         self.appender.leader = None
         self.state = state
@@ -237,6 +238,8 @@ class Partition:
             self.space.catching_up.discard(self.topic_partition)
         else:
             self.space.catching_up.add(self.topic_partition)
+        if has_new_role:
+            self.waiting_fetches.role_changed()
 
     def leave(self, code: ErrorCode = ErrorCode.NOT_LEADER_OR_FOLLOWER) -> None:
         """Stop serving a replica that is deleted or no longer assigned here. Its log is deleted later."""
@@ -289,10 +292,10 @@ class Partition:
         )
 
     def _leave_role(self, *, keep_commits: bool = False) -> None:
+        """The caller notifies the waiting fetches once the new role is set, because some look at it at once."""
         self._reset_backlog(False)
         if not keep_commits:
             self.waiting_commits.fail(ErrorCode.NOT_LEADER_OR_FOLLOWER)
-        self.waiting_fetches.role_changed()
         self.follower_starts.clear()
 
     # Checks

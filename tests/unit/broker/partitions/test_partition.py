@@ -152,6 +152,24 @@ async def test_losing_the_leadership_answers_who_waits_and_keeps_the_watermark(w
     assert (three.leader_id, three.high_watermark) == (2, 1)
 
 
+@pytest.mark.parametrize("leader", [1, 2])
+async def test_a_waiting_fetch_sees_the_new_role_when_it_is_notified(three, leader):
+    """A share-partition looks at the role at once, and waits for the next notification if it is unchanged."""
+    seen = []
+
+    class Watcher:
+        def news(self, *, urgent: bool) -> None:
+            seen.append((three.is_leader, three.leader_epoch))
+
+    three.waiting_fetches.join(Watcher(), follower=False)
+    state = replace(three.state, leader=leader, leader_epoch=2)
+    if leader == 1:
+        three.lead(state, min_insync_replicas=1)
+    else:
+        three.follow(state)
+    assert seen == [(leader == 1, 2)]
+
+
 async def test_a_new_epoch_of_the_same_leader_answers_who_waits(world, three):
     append(world, three)
     codes = wait_for(three, 0)
