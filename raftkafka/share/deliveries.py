@@ -84,7 +84,7 @@ class Deliveries:
         return any(span.holder == member_id for span in self.spans.touching(offset, offset))
 
     def is_suspect(self, offset: int, settings: ShareGroupSettings) -> bool:
-        span = self.spans.first_available(offset, offset)
+        span = self.spans.first_available(offset, offset) if offset < self.next_offset else None
         return span is not None and caution_of(span, settings.delivery_count_limit) is Caution.ALONE
 
     def acquire(
@@ -100,11 +100,16 @@ class Deliveries:
         def last_of(first: int, count: int, last: int) -> int:
             least = min(last, first + count - 1)
             finished = min(last, batch_end(least)) if delivery.spare else least
-            return finished if finished - least <= delivery.spare else least
+            if finished - least <= delivery.spare:
+                return finished
+            return least + delivery.spare if delivery.is_bulk else least
 
         spans, due_s = self.spans, now_s + settings.record_lock_duration_ms / 1000
         first, limit = offsets.start, settings.delivery_count_limit
-        while first < offsets.stop and (span := spans.first_available(first, offsets.stop - 1)) is not None:
+        while (
+            first < min(offsets.stop, self.next_offset)
+            and (span := spans.first_available(first, offsets.stop - 1)) is not None
+        ):
             allowed, caution = allowed_together(span, limit), caution_of(span, limit)
             is_joined = delivery.acquired or (delivery.has_company and allowed == 1)
             if delivery.left <= 0 or (allowed is not None and is_joined):

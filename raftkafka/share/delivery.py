@@ -36,6 +36,8 @@ class Delivery:
     left: int
     acquired: list[Acquired]
     spare: int = 0
+    is_bulk: bool = False
+    """It adds the spare records even if they do not finish the batch."""
     reserves: bool = False
     has_company: bool = False
     spans: int = 0

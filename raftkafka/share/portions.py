@@ -11,6 +11,7 @@ from typing import Final
 
 OVERSHOOT_MAX: Final = 2_000
 """How many records a delivery may add to finish a batch. This bounds the spans, and with them every step."""
+CLIENT_DEFAULT: Final = 500
 PORTION_S: Final = 1.0
 """A worker may take the records that it finishes in this time, until the group has had idle workers."""
 FETCHES_PER_S: Final = 20
@@ -44,6 +45,12 @@ class Pace:
     def _rate(self, now_s: float) -> float:
         """The records that all workers have finished in about the last second."""
         return self._records_per_s * exp(self._noted_s - now_s)
+
+    def is_bulk(self, max_records: int) -> bool:
+        """Whether a fetch of this size may get several times as many records: it is not lowered, and the jobs are instant."""
+        return (
+            max_records >= CLIENT_DEFAULT and self._record_s is not None and self._record_s * OVERSHOOT_MAX < PORTION_S
+        )
 
     def portion(self, waiting: int, members: int, lock_s: float, now_s: float) -> int | None:
         """The most that one of the `members` takes of the `waiting` records. None if there is no limit.

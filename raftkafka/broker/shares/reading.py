@@ -18,6 +18,7 @@ from raftkafka.broker.shares.share_partition import SharePartition, Surroundings
 from raftkafka.model.api.share_fetch import BATCH_OPTIMIZED, RESERVE, ShareFetch
 from raftkafka.model.frozen import mutable
 from raftkafka.model.ids import Offset
+from raftkafka.model.settings.values import ShareGroupSettings
 from raftkafka.record.header import iter_headers
 from raftkafka.share.delivery import Delivery
 from raftkafka.share.losses import Loss
@@ -101,7 +102,7 @@ class ShareReader:
         return self._request.min_bytes if planned is None or not planned.reaches_end else planned.available_bytes
 
     def read(self, share: SharePartition) -> bool:
-        """Take what the partition has. Returns False if it has nothing left. May pause.
+        """Take what the partition has. Returns False if it is known to have nothing left. May pause.
 
         Raises:
             ApiError, CorruptionError, StorageError: as `Log.read`.
@@ -112,19 +113,13 @@ class ShareReader:
             end = share.end_offset(settings)
             if deliveries is None or (wanted := deliveries.wanted(first, end, settings)) is None:
                 return deliveries is not None and first > 0 and deliveries.wanted(0, end, settings) is not None
-            if self.is_full or (taken is not None and taken.delivery.left <= 0):
+            if self.is_full:
                 break
             if deliveries.is_suspect(wanted.start, settings) and not self._takes_suspects():
                 self.has_left_suspect = True
                 break
             if taken is None and request.acquire_mode == BATCH_OPTIMIZED:
-                waiting = min(deliveries.waiting(end), settings.partition_max_record_locks)
-                lock_s = settings.record_lock_duration_ms / 1000
-                portion = share.pace.portion(waiting, share.sessions, lock_s, self._surroundings.loop_time())
-                if portion is not None and portion < request.max_records:
-                    self._left_records = min(self._left_records, portion)
-                else:
-                    spare = spare_for(request.max_records)
+                spare = self._choose_size(share, settings, deliveries.waiting(end))
             if (read := self._read(share, wanted, end)) is None:
                 break
             if not len(read.records):
@@ -142,6 +137,7 @@ class ShareReader:
                     left=self._left_records,
                     acquired=[],
                     spare=spare,
+                    is_bulk=share.pace.is_bulk(request.max_records),
                     reserves=request.acquire_mode == RESERVE,
                     has_company=bool(self.taken),
                 )
@@ -150,7 +146,18 @@ class ShareReader:
             share.record_bytes = len(read.records) / (read.next_offset - read.first_offset)
             share.batch_bytes = len(read.records) // len(batches)
             first = read.next_offset
+            if taken.delivery.left <= 0:
+                break
         return True
+
+    def _choose_size(self, share: SharePartition, settings: ShareGroupSettings, waiting: int) -> int:
+        """Limit the fetch to the member's portion. Returns how many records it may add to finish a batch."""
+        waiting, lock_s = min(waiting, settings.partition_max_record_locks), settings.record_lock_duration_ms / 1000
+        portion = share.pace.portion(waiting, share.sessions, lock_s, self._surroundings.loop_time())
+        if portion is None or portion >= self._request.max_records:
+            return spare_for(self._request.max_records)
+        self._left_records = min(self._left_records, portion)
+        return 0
 
     def _acquire(self, taken: Taken, batches: Batches) -> None:
         share, delivery = taken.share, taken.delivery

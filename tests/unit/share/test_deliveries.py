@@ -15,7 +15,7 @@ from raftkafka.share import snapshot
 from raftkafka.share.acknowledgements import check_form
 from raftkafka.share.deliveries import Deliveries
 from raftkafka.share.delivery import DELIVERY_SPANS_MAX, Delivery
-from raftkafka.share.portions import spare_for
+from raftkafka.share.portions import Pace, spare_for
 from raftkafka.share.spans import State
 from tests.example_counts import examples
 
@@ -77,6 +77,12 @@ def test_a_fetch_finishes_its_batch_unless_it_has_a_record_limit():
 )
 def test_a_fetch_does_not_finish_a_batch_that_is_far_larger_than_it_has_asked_for(batch, asked, given_):
     assert Queue(10**6, batch=batch).fetch("a", asked) == [(0, given_ - 1, 1)]
+
+
+@pytest.mark.parametrize(("seconds", "asked", "given_"), [(0.01, 500, 2_496), (1, 500, 500), (0.01, 100, 100)])
+def test_a_default_fetch_of_instant_jobs_gets_more_of_a_large_batch(seconds, asked, given_):
+    (pace := Pace()).note(500, 0, seconds)
+    assert Queue(10**6, batch=9_000).fetch("a", asked, is_bulk=pace.is_bulk(asked)) == [(0, given_ - 1, 1)]
 
 
 @pytest.mark.parametrize(
