@@ -9,6 +9,8 @@ from __future__ import annotations
 from math import ceil, exp
 from typing import Final
 
+from raftkafka.model.settings.values import ShareGroupSettings
+
 OVERSHOOT_MAX: Final = 2_000
 """How many records a delivery may add to finish a batch. This bounds the spans, and with them every step."""
 CLIENT_DEFAULT: Final = 500
@@ -52,15 +54,18 @@ class Pace:
             max_records >= CLIENT_DEFAULT and self._record_s is not None and self._record_s * OVERSHOOT_MAX < PORTION_S
         )
 
-    def portion(self, waiting: int, members: int, lock_s: float, now_s: float) -> int | None:
+    def portion(self, waiting: int, members: int, settings: ShareGroupSettings, now_s: float) -> int | None:
         """The most that one of the `members` takes of the `waiting` records. None if there is no limit.
 
         Half of an even share leaves enough for the others if the jobs differ in length. Earlier quick jobs say little
-        about the next burst, so with idle workers only a high rate justifies more.
+        about the next burst, so with idle workers only a high rate or a backlog justifies more.
         """
         if members < 2 or not (self._record_s or self.is_contested):
             return None
         if self._record_s is None:
             return 1  # the first acknowledgement tells the pace
-        least = self._rate(now_s) / FETCHES_PER_S if self.is_contested else PORTION_S / self._record_s
-        return min(max(1, waiting // (2 * members), int(least)), ceil(LOCK_PART * lock_s / self._record_s))
+        least = PORTION_S / self._record_s
+        if self.is_contested:
+            least = max(min(least, waiting / (2 * members)), self._rate(now_s) / FETCHES_PER_S)
+        part = min(waiting, settings.partition_max_record_locks) // (2 * members)
+        return min(max(1, part, int(least)), ceil(LOCK_PART * settings.record_lock_duration_ms / 1000 / self._record_s))

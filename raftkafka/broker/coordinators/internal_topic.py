@@ -9,6 +9,8 @@ from __future__ import annotations
 import asyncio
 import logging
 from collections.abc import Callable
+from functools import lru_cache
+from typing import Final
 
 from raftkafka.broker import background
 from raftkafka.broker.membership.controller_channel import ControllerChannel
@@ -21,6 +23,10 @@ from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import NodeId, TopicIdPartition
 
 _log = logging.getLogger("raftkafka.groups")
+
+_recent_partition_of: Final = lru_cache(1_024)(partition_of)
+"""Each write of a busy group asks several times, and the hash takes a step for each character."""
+_RECENT_CHARS_MAX: Final = 255
 
 
 class InternalTopic:
@@ -52,7 +58,8 @@ class InternalTopic:
         topic = self._store.image.topic_by_name(self.name)
         if topic is None:
             return None
-        return TopicIdPartition(topic.topic_id, partition_of(key, len(topic.partitions)))
+        choose = _recent_partition_of if len(key) <= _RECENT_CHARS_MAX else partition_of
+        return TopicIdPartition(topic.topic_id, choose(key, len(topic.partitions)))
 
     def count_led_by(self, node_id: NodeId) -> int:
         """How many partitions the image assigns to this leader. Each needs a loaded shard for a complete listing."""

@@ -343,7 +343,8 @@ class ShareFetching:
             if share not in self._written:
                 share.stored.demand_write()
         # A lock must not end before the member has its records: that delivery would count.
-        timer = self._loop.call_later(half_lock_s, self._take_back, reader.taken) if shares else None
+        may_outlast = shares and self._acknowledged.unstored and half_lock_s < acknowledging.TIMEOUT_S
+        timer = self._loop.call_later(half_lock_s, self._take_back, reader.taken) if may_outlast else None
         try:
             outcomes = await self._sync(shares + self._opened, min(LOAD_TIMEOUT_S, half_lock_s))
         finally:

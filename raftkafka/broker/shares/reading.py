@@ -152,8 +152,7 @@ class ShareReader:
 
     def _choose_size(self, share: SharePartition, settings: ShareGroupSettings, waiting: int) -> int:
         """Limit the fetch to the member's portion. Returns how many records it may add to finish a batch."""
-        waiting, lock_s = min(waiting, settings.partition_max_record_locks), settings.record_lock_duration_ms / 1000
-        portion = share.pace.portion(waiting, share.sessions, lock_s, self._surroundings.loop_time())
+        portion = share.pace.portion(waiting, share.sessions, settings, self._surroundings.loop_time())
         if portion is None or portion >= self._request.max_records:
             return spare_for(self._request.max_records)
         self._left_records = min(self._left_records, portion)

@@ -2,25 +2,28 @@
 
 import pytest
 
+from raftkafka.model.settings.values import ShareGroupSettings
 from raftkafka.share.delivery import TURN_MS, has_turn
 from raftkafka.share.portions import Pace
+
+USUAL = ShareGroupSettings()
 
 
 def test_without_a_pace_only_idle_workers_limit_a_fetch():
     pace = Pace()
-    assert pace.portion(24, 4, 30, 0) is None
+    assert pace.portion(24, 4, USUAL, 0) is None
     pace.is_contested = True
-    assert (pace.portion(24, 4, 30, 0), pace.portion(24, 1, 30, 0)) == (1, None)
+    assert (pace.portion(24, 4, USUAL, 0), pace.portion(24, 1, USUAL, 0)) == (1, None)
 
 
 @pytest.mark.parametrize(
     ("records", "seconds", "waiting", "portion"),
-    [(1, 2, 3, 1), (1, 2, 24, 3), (1, 2, 2_000, 12), (100, 2, 2_000, 250), (500, 0.25, 24, 2_000)],
+    [(1, 2, 3, 1), (1, 2, 24, 3), (1, 2, 2_000, 12), (100, 2, 50_000, 250), (500, 0.25, 24, 2_000)],
 )
 def test_slow_jobs_are_divided_within_their_locks_and_quick_ones_are_not(records, seconds, waiting, portion):
     pace = Pace()
     pace.note(records, 0, seconds)
-    assert pace.portion(waiting, 4, 30, seconds) == portion
+    assert pace.portion(waiting, 4, USUAL, seconds) == portion
 
 
 def test_one_slow_job_after_many_quick_ones_shrinks_the_portions():
@@ -28,7 +31,7 @@ def test_one_slow_job_after_many_quick_ones_shrinks_the_portions():
     for _ in range(100):
         pace.note(500, 0, 0.01)
     pace.note(1, 0, 4)
-    assert pace.portion(24, 4, 30, 4) == 3
+    assert pace.portion(24, 4, USUAL, 4) == 3
 
 
 def test_idle_workers_share_a_burst_unless_the_rate_is_high():
@@ -36,7 +39,8 @@ def test_idle_workers_share_a_burst_unless_the_rate_is_high():
     pace.is_contested = True
     for _ in range(20):
         pace.note(500, 0, 0.01)
-    assert [pace.portion(24, 4, 30, now_s) for now_s in (0.01, 10)] == [500, 3]
+    assert [pace.portion(24, 4, USUAL, now_s) for now_s in (0.01, 10)] == [500, 3]
+    assert pace.portion(50_000, 4, USUAL, 10) == 6_250
 
 
 def test_brokers_take_turns_with_gaps():
