@@ -39,6 +39,9 @@ from raftkafka.share.delivery import TURN_GAP_MS
 LOAD_TIMEOUT_S: Final = 5.0
 LOADS_MAX: Final = 3
 """One exchange may find a state void, the next one loads it, and the last one stores its start offset."""
+STAY_FETCHES: Final = 8
+"""A worker with instant jobs stays with a partition for so many fetches. One write then covers both its acknowledgements
+and its new records."""
 POLL_S: Final = 0.01
 """How often a fetch looks again at a partition that gives no notice: it has too few bytes, or no start offset yet."""
 
@@ -267,7 +270,8 @@ class ShareFetching:
         if not share.stored.is_open():
             self._has_news = True
         elif row in session.due and row.share is share:
-            if has_taken or not has_more:
+            stays = session.epoch % STAY_FETCHES and share.pace.is_bulk(self._request.max_records)
+            if (has_taken and not stays) or not has_more:
                 del session.due[row]
             if has_taken and has_more:
                 session.due[row] = None  # the partitions take turns
