@@ -9,7 +9,7 @@ from tests.extremes.run import STORIES, run
 STORE_NOTHING = READS | {
     *("ApiVersions", "SaslHandshake", "SaslAuthenticate", "OffsetForLeaderEpoch", "ListPartitionReassignments"),
     *("DescribeClientQuotas", "DescribeUserScramCredentials", "DescribeDelegationToken", "ListConfigResources"),
-    *("DescribePartitionHistory", "DescribeMemberSoftware"),
+    *("DescribePartitionHistory", "DescribeMemberSoftware", "CallShareMembers"),
     "Envelope",  # node 2 puts each request that it forwards into one
 }
 

@@ -29,7 +29,7 @@ PACKAGES = (
     "share",
     "transaction",
 )
-BOUNDED = ("Timers", "TopicCatalog", "FetchSession")
+BOUNDED = ("Timers", "TopicCatalog", "FetchSession", "FormerNames")
 """These keep a name for one session timeout, or in a cache of fixed size."""
 MONTH_S = 30 * 86_400
 PROPERTIES = {"offsets.topic.num.partitions": "3", "transaction.state.log.num.partitions": "3"}

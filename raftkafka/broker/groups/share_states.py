@@ -175,7 +175,7 @@ class ShareStateKeeper:
         except ApiError as error:
             return DeletedShareOffsetsTopic(topic_name=name, error_code=error.code, error_message=error.message)
         membership.states.forget(shape.topic_id)
-        membership.former_names -= {name}
+        membership.former.names -= {name}
         self._parts.changed(group)
         return DeletedShareOffsetsTopic(topic_name=name, topic_id=shape.topic_id)
 

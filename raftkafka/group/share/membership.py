@@ -64,6 +64,18 @@ class Team:
         return assignment(member_id, self.member_ids.index(member_id), len(self.member_ids), self.topics, self.crowded)
 
 
+@mutable
+class FormerNames:
+    """The subscriptions of teams that have ended, as in a deploy. A topic may be created, or created again, before the
+    next team joins. They are not stored, and a limited number of them is kept.
+    """
+
+    names: frozenset[str] = frozenset()
+
+    def add(self, names: frozenset[str]) -> None:
+        self.names = self.names | names if len(self.names) + len(names) <= FORMER_NAMES_MAX else names
+
+
 class ShareMembership:
     """The members of one share group. `generation` is the group epoch. Treat public attributes as read-only."""
 
@@ -78,8 +90,7 @@ class ShareMembership:
         self.generation = GenerationId(FIRST_EPOCH)
         self.by_id: dict[MemberId, ShareMember] = {}
         self.teams: dict[frozenset[str], Team] = {}
-        self.former_names: frozenset[str] = frozenset()
-        """The subscriptions of teams that have ended, as in a deploy. They are not stored."""
+        self.former = FormerNames()
         self.history = new_history()
         self.is_dead = False
         self.due_s = inf
@@ -171,9 +182,8 @@ class ShareMembership:
         team = self.teams[member.profile.topics]
         team.member_ids = [each for each in team.member_ids if each != member.member_id]
         if not team.member_ids:
-            del self.teams[names := member.profile.topics]
-            has_room = len(self.former_names) + len(names) <= FORMER_NAMES_MAX
-            self.former_names = self.former_names | names if has_room else names
+            del self.teams[member.profile.topics]
+            self.former.add(member.profile.topics)
 
     def set_topics(self, team: Team, topics: list[Subscribed], version: int, now: Now, *, is_new: bool) -> None:
         """`is_new`: this step has made the team, and has raised the epoch already.
@@ -184,7 +194,7 @@ class ShareMembership:
         if topics != team.topics:
             team.topics = topics
             earlier = [
-                self.former_names,
+                self.former.names,
                 *[names for names, each in self.teams.items() if each is not team or not is_new],
             ]
             for each in topics:
