@@ -93,15 +93,18 @@ def waiting_is_free(of: JobEvidence) -> Iterator[str]:
 
 
 def neighbors_are_spared(of: JobEvidence) -> Iterator[str]:
-    """J6"""
+    """J6. A handler that has failed before the kill, as in a paused worker, has lost its attempt by itself."""
     for place, holdings in of.holdings.items():
+        failed = {
+            each.number for each in of.attempts[place] if each.ended_at < each.life.ended_at and not each.has_returned
+        }
         lost = {
             each.delivery.number
             for each in holdings
             if each.life.killer not in (None, place) and each.verdict is None and each.until == each.life.ended_at
         }
         is_healthy = of.jobs[place].kind in (Kind.INSTANT, Kind.SLOW)
-        if is_healthy and place in of.endings and {of.rules.limit - 1, of.rules.limit} <= lost:
+        if is_healthy and place in of.endings and {of.rules.limit - 1, of.rules.limit} <= lost - failed:
             last = holdings[-1]
             if last.life.killer is not None and last.verdict is None and _fates(of, place) <= {LETTER, GIVEN_UP}:
                 yield f"{place} has failed, because other jobs have killed its last two workers"
