@@ -64,6 +64,7 @@ from raftkafka.metadata.znodes.commands import ChangeZnodes, CreateZkSession, En
 from raftkafka.metadata.znodes.draft import Outcome
 from raftkafka.model import topics
 from raftkafka.model.errors import ErrorCode
+from raftkafka.model.features import LINK_MEMORY
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import (
     NO_BROKER_EPOCH,
@@ -284,7 +285,8 @@ def _create_mirrored_topic(draft: Draft, index: RaftIndex, command: CreateMirror
         return ErrorCode.RESOURCE_NOT_FOUND
     error = _applied(draft, index, command.topic)
     if error is ErrorCode.NONE:
-        draft.set_mirror(command.topic.topic_id, command.mirror)
+        created_ms = draft.time_ms if draft.feature_level >= LINK_MEMORY else command.mirror.created_ms
+        draft.set_mirror(command.topic.topic_id, replace(command.mirror, created_ms=created_ms))
     return error
 
 

@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import field
 from types import MappingProxyType
-from typing import Final
+from typing import Annotated, Final
 
 from raftkafka.model.api.links import LinkSettings, LinkState, MirrorState
 from raftkafka.model.api.quotas import QuotaEntityPart
 from raftkafka.model.errors import ApiError, ErrorCode
-from raftkafka.model.fields import INT64_MAX
+from raftkafka.model.fields import INT64_MAX, LAST_UNLESS_DEFAULT
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import NO_TOPIC_ID, Offset, ProducerId, TimestampMs, TopicId
 from raftkafka.model.rights import AclBinding
@@ -22,6 +22,11 @@ PRODUCER_ID_RANGE: Final = 1 << 40
 
 NO_RANGE: Final = ProducerId(INT64_MAX)
 """Stands for the range after the last one. A client may put any id into a batch, but this one is never allocated."""
+
+MISSES_TOMBSTONES: Final = (
+    "the link was behind for longer than delete.retention.ms, so keys that the source has deleted may be alive here; "
+    "delete the topic here to copy it again"
+)
 
 QuotaSubject = tuple[QuotaEntityPart, ...]
 """The parts of a quota's entity, sorted by their types."""
@@ -47,6 +52,9 @@ class CopiedRights:
     acls: Mapping[AclBinding, None] = field(default_factory=lambda: MappingProxyType({}))
     quotas: Mapping[QuotaSubject, None] = field(default_factory=lambda: MappingProxyType({}))
 
+    topics: Mapping[str, None] = field(default_factory=lambda: MappingProxyType({}))
+    """The names of promoted topics that were deleted here. The link does not copy them again."""
+
 
 NOTHING_COPIED: Final = CopiedRights()
 
@@ -68,6 +76,10 @@ class Mirror:
     foreign_ids_below: ProducerId = ProducerId(0)
     taken_over_ms: TimestampMs = TimestampMs(0)
     """When an ordinary topic got the mark. What groups had committed until then gives way to the source's offsets."""
+    created_ms: Annotated[TimestampMs, LAST_UNLESS_DEFAULT] = TimestampMs(0)
+    """When the link created the topic, so no record here was copied earlier. 0 if that is unknown. From level 11 on."""
+    misses_tombstones: Annotated[bool, LAST_UNLESS_DEFAULT] = False
+    """Whether the source may have removed a tombstone before it was copied. From level 11 on."""
 
     @property
     def is_promoted(self) -> bool:

@@ -29,7 +29,7 @@ class FeatureRange:
         return f"{self.lowest} to {self.highest}"
 
 
-SUPPORTED: Final = FeatureRange(lowest=1, highest=10)
+SUPPORTED: Final = FeatureRange(lowest=1, highest=11)
 """The levels of this version. A new command raises `highest` and names the level in `since_level`."""
 
 TRANSACTION_VERSION: Final = "transaction.version"
@@ -61,6 +61,11 @@ WRITE_JOURNAL: Final = 9
 SHARE_CHANGES: Final = 10
 """The first level at which the state of a share-partition is sent and stored as changes, and counts its lost records. An
 older coordinator would skip the changes, and an older leader could not read the counts.
+"""
+
+LINK_MEMORY: Final = 11
+"""The first level at which the metadata has the origins of copied rights, the topics that a link has handed over, and
+the doubts about missed tombstones. An older node could not read them.
 """
 
 

@@ -5,16 +5,23 @@ from __future__ import annotations
 from raftkafka.broker.links.follower import Follower
 from raftkafka.metadata.decide.links import topics_of
 from raftkafka.metadata.image import Topic
-from raftkafka.metadata.links import NOTHING_COPIED
-from raftkafka.model.api.links import DescribedLink, LinkState, MirroredPartition, MirroredTopic, MirrorState
+from raftkafka.metadata.links import MISSES_TOMBSTONES, NOTHING_COPIED
+from raftkafka.model.api.links import (
+    DescribedLink,
+    DescribeLinks,
+    LinkState,
+    MirroredPartition,
+    MirroredTopic,
+    MirrorState,
+)
 from raftkafka.model.ids import NO_OFFSET, Offset
 from raftkafka.model.slices import sliced, sliced_rows
 
 
-def described(follower: Follower, *, include_partitions: bool = False) -> DescribedLink:
+def described(follower: Follower, request: DescribeLinks) -> DescribedLink:
     """May pause."""
     link, image = follower.link, follower.site.store.image
-    topics = [_topic(follower, each, include_partitions) for each in sliced(topics_of(image, link.name))]
+    topics = [_topic(follower, each, request.include_partitions) for each in sliced(topics_of(image, link.name))]
     copied = image.copied_rights.get(link.name, NOTHING_COPIED)
     return DescribedLink(
         name=link.name,
@@ -29,6 +36,7 @@ def described(follower: Follower, *, include_partitions: bool = False) -> Descri
         quota_count=len(copied.quotas),
         problems=tuple(dict.fromkeys([one for each in follower.problems.values() for one in each])),
         topics=tuple(sorted(topics, key=lambda each: each.name)),
+        notes=tuple(follower.notes) if request.include_notes else (),
     )
 
 
@@ -54,12 +62,13 @@ def _topic(follower: Follower, topic: Topic, include_partitions: bool) -> Mirror
     if mirror.state is MirrorState.FORCING and not follower.promoting.locked():
         problem = "its promotion by force was interrupted; repeat it"
     suspicion = follower.stops.suspicions.get(topic.topic_id, ("",))[0]
+    doubt = MISSES_TOMBSTONES if mirror.misses_tombstones else None
     return MirroredTopic(
         name=topic.name,
         state=mirror.state,
         partition_count=len(rows),
         lag=_total([each.lag for each in rows]),
-        problem=mirror.reason or suspicion or problem or follower.topics.config_problems.get(topic.name),
+        problem=mirror.reason or suspicion or problem or doubt or follower.topics.config_problems.get(topic.name),
         partitions=tuple(rows) if include_partitions else (),
     )
 

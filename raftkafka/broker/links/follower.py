@@ -8,7 +8,7 @@ from __future__ import annotations
 import asyncio
 import logging
 from asyncio.tasks import sleep
-from collections.abc import Awaitable, Callable, Iterator
+from collections.abc import Awaitable, Callable, Collection, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from functools import partial
 from typing import Final
@@ -57,7 +57,7 @@ class Follower:
         self.progress = Progress(site, self.remote)
         self.topics = Topics(site, self.remote, self.selection, self.progress)
         self.stops = Stops(site, self.remote, self.progress)
-        self.groups = Groups(site, self.remote, self.selection)
+        self.groups = Groups(site, self.remote, self.selection, self.progress)
         self.rights = Rights(site, self.remote, self.selection)
         self.problems: dict[str, list[str]] = {}
         self.promoting = asyncio.Lock()
@@ -75,6 +75,11 @@ class Follower:
             self._keep("configs", self._follow_configs, SLOW_INTERVAL_S)
             self._keep("ACLs", self.rights.follow_acls, SLOW_INTERVAL_S)
             self._keep("quotas", self.rights.follow_quotas, SLOW_INTERVAL_S)
+
+    @property
+    def notes(self) -> list[str]:
+        """What does not follow although nothing has failed, such as what the source does not offer."""
+        return [*self.topics.notes, *self.groups.notes, *self.rights.notes]
 
     def succeed(self, before: Follower) -> None:
         """Keep what the follower of the link's earlier settings has seen of the source."""
@@ -140,6 +145,26 @@ class Follower:
         async with self._changing_topics:
             await self.topics.follow(await self.remote.metadata(None), continues_logs=continues_logs)
 
+    async def finish(self, topics: Sequence[Topic], *, only: Collection[str]) -> list[str]:
+        """Before `topics` are promoted, follow all but records and offsets once more. Return what has not moved.
+
+        `only` has the names that the promotion is limited to, if any. Raises ApiError.
+        """
+        await self.follow_topics()
+        for name, refusal in self.topics.refusals.items():
+            if not only or name in only:
+                code = refusal.code if refusal.code.retriable else ErrorCode.POLICY_VIOLATION
+                raise ApiError(code, f"topic {name!r} is not copied: {refusal.message}")
+        for refusal in (await self.topics.follow_configs(topics)).values():
+            raise refusal
+        notes = await self.rights.finish()
+        try:
+            return notes + await self.groups.follow_configs()
+        except ApiError as error:
+            if error.code is not ErrorCode.CLUSTER_AUTHORIZATION_FAILED:
+                raise
+            return [*notes, str(error)]
+
     async def _watch_topics(self) -> list[str]:
         if not self.promoting.locked() and (sealed := await self.mirrors(MirrorState.PROMOTING)):
             # The promotion has failed, or the controller that began it has.
@@ -165,34 +190,9 @@ class Follower:
 
     async def follow_groups(self) -> list[str]:
         """Raises ApiError."""
-        topics = await self.mirrors(MirrorState.COPYING)
-        if not topics or not self.link.settings.groups:
-            return []
-        reading = await self.groups.read(await self.remote.metadata([]))
-        outcomes = (
-            await self.groups.copy(reading, topics, await self.progress.ask_leaders(topics)) if reading.offsets else {}
-        )
-        problems = [str(each) for each in reading.refusals.values() if not each.code.retriable]
-        refused = {name: code for name, code in outcomes.items() if code and not code.retriable}
-        return problems + [
-            why_not_stored(*each) for each in refused.items() if each[1] is not ErrorCode.NON_EMPTY_GROUP
-        ]
+        return await self.groups.follow(await self.mirrors(MirrorState.COPYING))
 
     async def _follow_configs(self) -> list[str]:
         self.remote.prefer_another_broker()
         await self.topics.follow_configs(await self.mirrors(MirrorState.COPYING))
-        return await self.follow_group_configs()
-
-    async def follow_group_configs(self) -> list[str]:
-        return [
-            f"the configs of group {name!r} do not follow: {why}"
-            for name, why in (await self.groups.follow_configs()).items()
-        ]
-
-
-def why_not_stored(group: str, code: ErrorCode) -> str:
-    reasons = {
-        ErrorCode.NON_EMPTY_GROUP: "it has members here, or has read further here",
-        ErrorCode.GROUP_ID_NOT_FOUND: "a group of another kind has its name here",
-    }
-    return f"group {group!r} does not get all offsets of the source: {reasons.get(code, code.name)}"
+        return await self.groups.follow_configs()

@@ -11,7 +11,7 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from functools import partial
 from typing import Final, NamedTuple
 
-from raftkafka.broker.links.progress import Led
+from raftkafka.broker.links.progress import Led, Progress
 from raftkafka.broker.links.remote import Remote
 from raftkafka.broker.links.selection import Selection
 from raftkafka.broker.links.site import Site
@@ -51,11 +51,13 @@ class Reading(NamedTuple):
 class Groups:
     """`moved_at` has, by topic, the loop's time at which a change of its offsets was last seen."""
 
-    def __init__(self, site: Site, remote: Remote, selection: Selection) -> None:
+    def __init__(self, site: Site, remote: Remote, selection: Selection, progress: Progress) -> None:
+        self.notes: list[str] = []
         self.moved_at: dict[str, float] = {}
         self._site = site
         self._remote = remote
         self._selection = selection
+        self._progress = progress
         self._known: dict[str, SourceGroup] = {}
         self._offsets: dict[str, GroupOffsets] = {}
         self._sent: dict[str, tuple[CopiedGroup, float]] = {}
@@ -64,6 +66,18 @@ class Groups:
     def __len__(self) -> int:
         """The groups that have offsets here through this link."""
         return len(self._sent)
+
+    async def follow(self, topics: Sequence[Topic]) -> list[str]:
+        """Copy the offsets in `topics`, and return the problems. Raises ApiError."""
+        if not topics or not self._remote.link.settings.groups:
+            return []
+        reading = await self.read(await self._remote.metadata([]))
+        outcomes = await self.copy(reading, topics, await self._progress.ask_leaders(topics)) if reading.offsets else {}
+        problems = [str(each) for each in reading.refusals.values() if not each.code.retriable]
+        refused = {name: code for name, code in outcomes.items() if code and not code.retriable}
+        return problems + [
+            why_not_stored(*each) for each in refused.items() if each[1] is not ErrorCode.NON_EMPTY_GROUP
+        ]
 
     async def read(self, cluster: SourceCluster, *, stable_in: Collection[str] = ()) -> Reading:
         """The selected groups with their offsets."""
@@ -168,7 +182,7 @@ class Groups:
                     self._sent[name] = sent, -RESEND_S  # until the new ones are confirmed
                 yield group
 
-    async def follow_configs(self) -> dict[str, str]:
+    async def follow_configs(self) -> list[str]:
         """Set the configs that groups have at the source. Return why some cannot be set. Raises ApiError."""
         names = [name for name, each in self._known.items() if each.kind != "classic"]
         found = await (await self._remote.open()).configs(ResourceType.GROUP, names)
@@ -183,7 +197,15 @@ class Groups:
 
         if await in_slices(list, plan(self._site.store.image)):
             await self._site.commit(plan)
-        return problems
+        return [f"the configs of group {name!r} do not follow: {why}" for name, why in problems.items()]
+
+
+def why_not_stored(group: str, code: ErrorCode) -> str:
+    reasons = {
+        ErrorCode.NON_EMPTY_GROUP: "it has members here, or has read further here",
+        ErrorCode.GROUP_ID_NOT_FOUND: "a group of another kind has its name here",
+    }
+    return f"group {group!r} does not get all offsets of the source: {reasons.get(code, code.name)}"
 
 
 def _copied(topic: Topic, partitions: list[CopiedOffset]) -> CopiedTopic:

@@ -1,47 +1,41 @@
 """Opens mirrored topics for writes (ADR 47).
 
 Layer 3. The topics are first sealed, so that their logs end for good, and opened only if the leaders that have reported
-those ends still lead. Invariants:
-
-- L3, L4: without force, each log then has all records of the source, and each group the source's last offsets.
-- L6, L9: no transaction of the source stays open, and new producer ids lie above all of the source's.
+those ends still lead. Invariants (L6, L9): no transaction of the source stays open, and new producer ids lie above all
+of the source's.
 """
 
 from __future__ import annotations
 
 import asyncio
 import logging
+from abc import ABC, abstractmethod
 from asyncio.tasks import sleep
 from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, Sequence
-from contextlib import asynccontextmanager, suppress
-from functools import partial
+from contextlib import asynccontextmanager
 from typing import Final
 
 from raftkafka.broker.links import verification
-from raftkafka.broker.links.follower import Follower, why_not_stored
+from raftkafka.broker.links.follower import Follower
 from raftkafka.broker.links.progress import Key, Led
 from raftkafka.broker.links.site import Plan
 from raftkafka.broker.links.verification import not_yet
 from raftkafka.broker.turns import in_slices
 from raftkafka.metadata.decide import links as decide
+from raftkafka.metadata.decide import promotions
 from raftkafka.metadata.image import Topic
 from raftkafka.model.api.links import LinkState, MirrorState, PromotedPartition, PromoteLink, PromoteLinkResponse
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.slices import sliced, sliced_rows
-from raftkafka.ports.source import AT_THE_END, SourceCluster
 
 _log = logging.getLogger("raftkafka.links")
 
 WAIT_MAX_S: Final = 10.0
 ANSWER_S: Final = 25.0
 """A request ends before the node that has forwarded it gives up. The follower unseals what an attempt has left sealed."""
-SOURCE_S: Final = 6.0
-"""The first answer of the source. A silent one must not keep a promotion by force waiting."""
 POLL_S: Final = 0.05
 SEALED_S: Final = 3.0
 """How long a step is retried while the topics are sealed."""
-LAST_OFFSETS_S: Final = 2.0
-"""How long a promotion by force tries to get offsets from a source that has answered lately."""
 NOTES_MAX: Final = 100
 _TOO_SLOW: Final = "an attempt takes too long; if this repeats, promote fewer topics at a time, or select fewer groups"
 _FINAL: Final = frozenset(
@@ -55,7 +49,7 @@ _FINAL: Final = frozenset(
 """Any other error may pass. A broker of the source that is starting even refuses logins."""
 
 
-class Promotion:
+class Promotion(ABC):
     """One request. `commit` checks the caller's rights once more."""
 
     def __init__(self, follower: Follower, request: PromoteLink, commit: Callable[[Plan], Awaitable[None]]) -> None:
@@ -75,8 +69,8 @@ class Promotion:
         while True:
             began = self._now()
             try:
-                async with _until(answer_by, _TOO_SLOW), self._follower.promoting:
-                    await (self._force() if self._request.force else self._attempt())
+                async with until(answer_by, _TOO_SLOW), self._follower.promoting:
+                    await self._attempt()
                 return await in_slices(self._report, await self._chosen())
             except ApiError as error:
                 if error.code in _FINAL or isinstance(error, _FinalError):
@@ -84,6 +78,10 @@ class Promotion:
                 if self._now() >= deadline or self._is_outdated():
                     return PromoteLinkResponse(waiting_for=error.message)
             await sleep(min(max(POLL_S, self._now() - began), 1.0))
+
+    @abstractmethod
+    async def _attempt(self) -> None:
+        """Open the chosen topics, or raise ApiError."""
 
     def _is_outdated(self) -> bool:
         link = self._follower.link
@@ -103,118 +101,6 @@ class Promotion:
         link = self._follower.site.store.image.links.get(self._request.name)
         is_over = link is not None and link.state is LinkState.PROMOTED
         return None if not topics and (self._request.topics or is_over) else topics
-
-    # With a source
-
-    async def _attempt(self) -> None:
-        follower, self._notes = self._follower, []
-        if (topics := await self._left()) is None:
-            return
-        verification.check_promotable(follower.link, topics)
-        try:
-            async with _until(self._now() + SOURCE_S, "the source does not answer"):
-                cluster = await follower.remote.metadata([each.name for each in topics])
-        except ApiError as error:
-            raise not_yet(f"{error.message}; if the source is lost, promote by force") from error
-        copying = await verification.check_quiet(follower, cluster, topics, self._request.quiet_ms)
-        with follower.resting():
-            await self._switch(topics, copying)
-
-    async def _switch(self, topics: Sequence[Topic], copying: Led) -> None:
-        follower, names = self._follower, [each.name for each in topics]
-        await self._follow_the_rest(topics)
-        if {each.topic_id for each in await self._left() or ()} != {each.topic_id for each in topics}:
-            raise not_yet("new topics of the source are being copied")
-        sealed = await self._move(topics, MirrorState.PROMOTING)
-        try:
-            await self._retried(partial(self._settle, sealed))
-            cluster = await follower.remote.agreed_metadata(names)
-            await verification.check_checksums(follower, cluster, sealed, self._led, copying=copying)
-            await self._retried(partial(self._copy_last_offsets, cluster, sealed))
-            await verification.check_same_ends(
-                follower, await follower.remote.agreed_metadata(names), sealed, self._led
-            )
-            await self._open(sealed)
-        except ApiError:
-            with suppress(ApiError):  # otherwise the follower does it
-                await follower.site.commit(partial(decide.unseal, sealed))
-            raise
-
-    async def _follow_the_rest(self, topics: Sequence[Topic]) -> None:
-        follower = self._follower
-        await follower.follow_topics()
-        for name, refusal in follower.topics.refusals.items():
-            if not self._request.topics or name in self._request.topics:
-                code = refusal.code if refusal.code.retriable else ErrorCode.POLICY_VIOLATION
-                raise ApiError(code, f"topic {name!r} is not copied: {refusal.message}")
-        for refusal in (await follower.topics.follow_configs(topics)).values():
-            raise refusal
-        for work in (follower.rights.follow_acls, follower.rights.follow_quotas, follower.follow_group_configs):
-            try:
-                self._notes += await work()
-            except ApiError as error:
-                if error.code is not ErrorCode.CLUSTER_AUTHORIZATION_FAILED:
-                    raise
-                self._notes.append(str(error))
-
-    async def _copy_last_offsets(self, cluster: SourceCluster, sealed: Sequence[Topic]) -> None:
-        groups = self._follower.groups
-        reading = await verification.read_groups(self._follower, cluster)
-        outcomes = await groups.copy(reading, sealed, self._led, is_final=True)
-        for name, code in outcomes.items():
-            if code.retriable:
-                raise not_yet(f"the coordinator of group {name!r} here answers {code.name}")
-        self._group_count = sum(not each for each in outcomes.values())
-        self._notes += map(str, reading.refusals.values())
-        self._notes += [why_not_stored(name, code) for name, code in outcomes.items() if code]
-        self._notes += [
-            f"group {name!r} still has members at the source; what they commit from now on is not copied"
-            for name in outcomes
-            if reading.groups[name].has_members
-        ]
-        names = {each.name for each in sealed}
-        self._notes += [
-            f"share group {name!r} had a lag, so it may get finished records again"
-            for name in outcomes
-            if reading.groups[name].kind == "share"
-            and any(
-                topic in names and offset != AT_THE_END for (topic, _), (offset, _) in reading.offsets[name].items()
-            )
-        ]
-
-    # Without one
-
-    async def _force(self) -> None:
-        follower = self._follower
-        if (topics := await self._left()) is None:
-            return
-        if follower.link.state is LinkState.ACTIVE and follower.remote.silent_s < LAST_OFFSETS_S:
-            with suppress(ApiError, TimeoutError):
-                async with asyncio.timeout(LAST_OFFSETS_S):
-                    await follower.measure()
-                    await follower.follow_groups()
-        await follower.progress.ask_leaders(topics)
-        for topic in topics:
-            for state in topic.partitions:
-                key = topic.topic_id, state.index
-                self._ends_before[key] = max(self._ends_before.get(key, -1), follower.progress.source_end(key))
-        sealed = await self._move(topics, MirrorState.FORCING)
-        await self._retried(partial(self._settle, sealed))
-        await self._open(sealed)
-        self._group_count = len(follower.groups)
-        silent_s = follower.remote.silent_s
-        ago = f", at least {silent_s:.0f} s ago," if silent_s >= LAST_OFFSETS_S else ""
-        self._notes = [
-            f"records that the source takes or took after its last answer{ago} are missing here",
-            "groups may read some records again, or may have read records whose results are missing here",
-            *[f"topic {t.name!r} was stopped: {t.mirror.reason}" for t in topics if t.mirror and t.mirror.reason],
-        ]
-        if any(row.final and row.final.aborted_transactions for row in self._led.values()):
-            self._notes.append(
-                "an aborted transaction may have been committed at the source, and in other partitions here"
-            )
-
-    # Both
 
     async def _move(self, topics: Sequence[Topic], state: MirrorState) -> list[Topic]:
         """Seal the topics, and return them as they are then."""
@@ -248,7 +134,7 @@ class Promotion:
 
     async def _open(self, sealed: Sequence[Topic]) -> None:
         name, ends_link = self._request.name, not self._request.topics
-        await self._commit(lambda image: decide.promote(image, name, sealed, self._led, ends_link=ends_link))
+        await self._commit(lambda image: promotions.promote(image, name, sealed, self._led, ends_link=ends_link))
         if await self._left() is not None:
             raise not_yet("a leader or a topic has changed meanwhile")
         _log.info("link %s: %d topics are promoted%s", name, len(sealed), " by force" if self._request.force else "")
@@ -286,7 +172,7 @@ class Promotion:
 
 
 @asynccontextmanager
-async def _until(deadline: float, reason: str) -> AsyncIterator[None]:
+async def until(deadline: float, reason: str) -> AsyncIterator[None]:
     try:
         async with asyncio.timeout_at(deadline):
             yield

@@ -26,6 +26,7 @@ class Rights:
     """Methods raise ApiError. Those that follow return why single ACLs or quotas cannot be set here."""
 
     def __init__(self, site: Site, remote: Remote, selection: Selection) -> None:
+        self.notes: list[str] = []
         self._site = site
         self._remote = remote
         self._selection = selection
@@ -66,6 +67,18 @@ class Rights:
         if not link.settings.copies_quotas or (quotas := await self.read_quotas()) is None:
             return []
         return await self._commit(lambda image, refusals: decide.follow_quotas(image, link.name, quotas, refusals))
+
+    async def finish(self) -> list[str]:
+        """Follow once more, and return what has not moved."""
+        notes = []
+        for work in (self.follow_acls, self.follow_quotas):
+            try:
+                notes += await work()
+            except ApiError as error:
+                if error.code is not ErrorCode.CLUSTER_AUTHORIZATION_FAILED:
+                    raise
+                notes.append(str(error))
+        return notes
 
     async def _commit(self, plan: _Plan) -> list[str]:
         refusals: list[str] = []

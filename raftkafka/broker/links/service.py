@@ -13,10 +13,11 @@ from raftkafka.broker import background
 from raftkafka.broker.controller.queue import Decide
 from raftkafka.broker.links.description import described
 from raftkafka.broker.links.follower import Follower
-from raftkafka.broker.links.promotion import Promotion
 from raftkafka.broker.links.selection import Selection
 from raftkafka.broker.links.site import Site
 from raftkafka.broker.links.survey import Survey
+from raftkafka.broker.links.switch import Switch
+from raftkafka.broker.links.takeover import Takeover
 from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.broker.turns import in_slices
 from raftkafka.metadata.changes import Changes
@@ -69,7 +70,7 @@ class Links:
 
     def described(self) -> tuple[DescribedLink, ...]:
         """From memory; empty unless this node is the controller. May pause."""
-        return tuple([described(each) for _, each in sorted(self._followers.items())])
+        return tuple([described(each, DescribeLinks()) for _, each in sorted(self._followers.items())])
 
     def _on_change(self, image: Image, changes: Changes) -> None:
         if changes.links and self._is_active:
@@ -126,7 +127,8 @@ class Links:
                 return await self._describe(request)
             case _:
                 assert isinstance(request, PromoteLink)
-                return await Promotion(self._follower(request.name), request, site.commit).run()
+                promotion = Takeover if request.force else Switch
+                return await promotion(self._follower(request.name), request, site.commit).run()
 
     def _follower(self, name: str) -> Follower:
         if name not in self._followers:
@@ -214,9 +216,7 @@ class Links:
         names = sorted(self._followers) if request.name is None else [request.name]
         followers = [self._follower(each) for each in names]
         await asyncio.gather(*[each.measure() for each in followers])
-        links = await in_slices(
-            lambda: [described(each, include_partitions=request.include_partitions) for each in followers]
-        )
+        links = await in_slices(lambda: [described(each, request) for each in followers])
         self._confirm(self._is_active)
         return DescribeLinksResponse(links=tuple(links))
 

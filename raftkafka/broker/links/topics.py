@@ -16,6 +16,7 @@ from raftkafka.broker.turns import in_slices
 from raftkafka.metadata.commands import AlterTopicConfigs, Command
 from raftkafka.metadata.decide import links as decide
 from raftkafka.metadata.image import Image, Topic
+from raftkafka.metadata.links import NOTHING_COPIED
 from raftkafka.model.api.configs import ResourceType
 from raftkafka.model.api.offsets import EARLIEST
 from raftkafka.model.errors import ApiError, ErrorCode
@@ -39,6 +40,7 @@ class Topics:
     def __init__(self, site: Site, remote: Remote, selection: Selection, progress: Progress) -> None:
         self.refusals: dict[str, ApiError] = {}
         self.config_problems: dict[str, str] = {}
+        self.notes: list[str] = []
         self.sees_offsets_topic = False
         self._site = site
         self._remote = remote
@@ -50,8 +52,11 @@ class Topics:
 
     def selected(self, cluster: SourceCluster) -> list[SourceTopic]:
         """May pause."""
-        found = sliced(cluster.topics.values())
-        return [each for each in found if each.leaders and not each.error_code and self._selection.has_topic(each)]
+        handed_over = self._site.store.image.copied_rights.get(self._name, NOTHING_COPIED).topics
+        found = [each for each in sliced(cluster.topics.values()) if each.name not in handed_over]
+        return [
+            each for each in sliced(found) if each.leaders and not each.error_code and self._selection.has_topic(each)
+        ]
 
     async def follow(self, cluster: SourceCluster, *, continues_logs: bool = False) -> None:
         """Give each selected topic a mirror with all its partitions. An empty topic here becomes that mirror. With

@@ -50,6 +50,7 @@ def described(link: DescribedLink) -> dict[str, object]:
         "acl_count": link.acl_count,
         "quota_count": link.quota_count,
         "problems": link.problems,
+        "notes": link.notes,
         "topics": [_topic(each) for each in link.topics],
     }
 

@@ -11,7 +11,9 @@ from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, Final
 
 from raftkafka.client.admin.controller_calls import ControllerCalls
+from raftkafka.model.api.cluster import DescribeCluster, DescribeClusterResponse
 from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.features import LINK_MEMORY
 
 if TYPE_CHECKING:
     from raftkafka.model.api.links import (
@@ -113,7 +115,7 @@ class LinkAdministration(ControllerCalls):
         """Return this link, or all links. Raises ApiError (RESOURCE_NOT_FOUND)."""
         from raftkafka.model.api.links import DescribeLinks, DescribeLinksResponse
 
-        request = DescribeLinks(name=name, include_partitions=include_partitions)
+        request = DescribeLinks(name=name, include_partitions=include_partitions, include_notes=await self._has_notes())
         return (await self._ask_controller(request, DescribeLinksResponse, ability=_ABILITY, right="Describe")).links
 
     async def promote_link(
@@ -157,6 +159,15 @@ class LinkAdministration(ControllerCalls):
             if on_wait is not None:
                 on_wait(response.waiting_for)
             await sleep(_PAUSE_S)
+
+    async def _has_notes(self) -> bool:
+        """A node of an earlier release would close the connection if a request had a field that it does not know."""
+        try:
+            return (await self._read(DescribeCluster(), DescribeClusterResponse)).feature_level >= LINK_MEMORY
+        except ApiError as error:
+            if error.code is not ErrorCode.UNSUPPORTED_VERSION:
+                raise
+            return False
 
     async def _alter_link(self, request: AlterLink) -> AlterLinkResponse:
         from raftkafka.model.api.links import AlterLinkResponse

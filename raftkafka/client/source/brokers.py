@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Collection, Sequence
 from functools import partial
-from typing import Any
+from typing import Any, Final
 
 from raftkafka.client.connection.address import Address
 from raftkafka.client.source.connection import BrokerConnection, Options
@@ -14,6 +14,8 @@ from raftkafka.model.ids import NO_TOPIC_ID
 from raftkafka.model.slices import sliced, sliced_rows
 from raftkafka.ports.source import Leader, SourceCluster, SourceTopic
 from raftkafka.wire.kafka import client as wire
+
+NAMES_PER_REQUEST: Final = 100
 
 
 class Brokers:
@@ -93,6 +95,17 @@ class Brokers:
             if self._is_closed:
                 self._connections[key].close()
         return self._connections[key]
+
+
+def chunks(names: Collection[str]) -> list[list[str]]:
+    every = list(names)
+    return [every[at : at + NAMES_PER_REQUEST] for at in range(0, len(every), NAMES_PER_REQUEST)]
+
+
+def checked(message: wire.Message, problem: str) -> wire.Message:
+    if message["error_code"]:
+        raise ApiError(message["error_code"], problem)
+    return message
 
 
 def _cluster(response: wire.Message, asked: Collection[str] | None) -> SourceCluster:

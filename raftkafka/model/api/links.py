@@ -10,7 +10,7 @@ from typing import Annotated, ClassVar, Final
 
 from raftkafka.model.api import Request, Response
 from raftkafka.model.errors import ErrorCode
-from raftkafka.model.fields import Size
+from raftkafka.model.fields import LAST_UNLESS_DEFAULT, Size
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import NO_OFFSET, Offset, PartitionIndex
 
@@ -201,12 +201,13 @@ class MirrorState(IntEnum):
 
 @frozen
 class DescribeLinks(Request):
-    """Without a `name`, it describes all links."""
+    """Without a `name`, it describes all links. `include_notes` needs feature level 11."""
 
     api_key: ClassVar[int] = 10_015
 
     name: str | None = None
     include_partitions: bool = False
+    include_notes: Annotated[bool, LAST_UNLESS_DEFAULT] = False
 
 
 @frozen
@@ -239,6 +240,7 @@ class MirroredTopic:
 class DescribedLink:
     """`lag` is the sum over the topics that are being copied, or -1. `silent_ms` is the time since the source last
     answered this controller, or since the controller began to ask. `problems` are those of the link as a whole.
+    `notes` say what does not follow although nothing has failed.
     """
 
     name: str
@@ -253,6 +255,7 @@ class DescribedLink:
     quota_count: int = 0
     problems: tuple[str, ...] = ()
     topics: tuple[MirroredTopic, ...] = ()
+    notes: Annotated[tuple[str, ...], LAST_UNLESS_DEFAULT] = ()
 
 
 @frozen

@@ -11,7 +11,7 @@ from raftkafka.broker.links import verification
 from raftkafka.broker.links.copy import Copy
 from raftkafka.broker.links.gaps import Sightings
 from raftkafka.broker.links.groups import Groups
-from raftkafka.broker.links.promotion import Promotion
+from raftkafka.broker.links.switch import Switch
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.model.api.links import MirrorState
 from raftkafka.record.header import iter_headers
@@ -83,7 +83,7 @@ def promote_with_a_lag() -> Bug:
 
 def skip_the_last_offsets() -> Bug:
     """A promotion relies on the group offsets of the last round."""
-    return _replaced(Promotion, "_copy_last_offsets", lambda _: _skip)
+    return _replaced(Switch, "_copy_last_offsets", lambda _: _skip)
 
 
 def copy_offsets_beyond_the_end() -> Bug:

@@ -20,7 +20,7 @@ async def sent():
     site = Mock()
     site.store.image.topic_ids, site.store.image.brokers = {OFFSETS_TOPIC}, {1}
     site.store.image.topic_by_name.return_value.partitions = [SimpleNamespace(leader=1)]
-    groups = Groups(site, Mock(), Mock())
+    groups = Groups(site, Mock(), Mock(), None)
 
     async def sent(offset, *, at=0.0, high_watermark=100, answer=ErrorCode.NONE):
         groups._now = lambda: at
