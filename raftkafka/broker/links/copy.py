@@ -57,6 +57,8 @@ class Copy:
         self._last: BatchHeader | None = None
         self._awaited_end = 0
         """The log end before the latest response. Until it is committed, nothing more is fetched."""
+        self._verified_start = 0
+        """The source's log start when it was last known to continue this log. It outlasts a failure, such as a full disk."""
         self._is_bridging = False
         self._sightings = Sightings(partition.log)
         self._search: Search | None = None
@@ -70,9 +72,14 @@ class Copy:
 
     @property
     def is_behind_start(self) -> bool:
-        return self.is_verified and self.partition.log.log_start_offset < self.source_start
+        return self.partition.log.log_start_offset < self._start_to_follow
+
+    @property
+    def _start_to_follow(self) -> int:
+        return self.source_start if self.is_verified else min(self._verified_start, self.partition.high_watermark)
 
     def failed(self, problem: str, now: float) -> None:
+        self._verified_start = self._start_to_follow
         self.problem, self.is_verified = problem, False
         self.retry_at, self._retry_s = now + self._retry_s, min(2 * self._retry_s, RETRY_MAX_S)
 
@@ -118,7 +125,8 @@ class Copy:
         if log.log_end_offset > before:
             self._awaited_end = before
             self._sightings.note(now_ms)
-        self.problem, self._retry_s = None, RETRY_MIN_S
+        if log.log_end_offset > before or before >= self.source_end or (search is not None and len(received.records)):
+            self.problem, self._retry_s = None, RETRY_MIN_S
 
     async def find_tombstones(self) -> None:
         """Raises ApiError."""
@@ -133,15 +141,17 @@ class Copy:
 
     def follow_start(self) -> bool:
         """Raise the log start towards the source's. True if it has moved. Raises as `take`."""
-        if not self.is_behind_start:
+        if not self.is_behind_start or self.is_over:
             return False
-        partition, start = self.partition, self.source_start
+        partition, start = self.partition, self._start_to_follow
+        # Before any append, which a full disk refuses.
+        has_moved = partition.raise_log_start(Offset(min(start, partition.high_watermark)))
         # If the source has records, the first of them moves the end. Its batch may begin below the start.
         log = partition.log
         is_free = log.log_end_offset < start == self.source_end and self._abort_in_deleted(start - log.log_end_offset)
         if is_free and log.log_end_offset < start and self._bridge_to(start - 1):
             self._append(filler(start - 1, self.leader_epoch))
-        return not self.is_over and partition.raise_log_start(Offset(min(start, partition.high_watermark)))
+        return partition.raise_log_start(Offset(min(start, partition.high_watermark))) or has_moved
 
     def _after_overlap(self, piece: memoryview) -> memoryview:
         """Skip the batches that the log has, and compare the last of them."""

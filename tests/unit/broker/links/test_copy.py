@@ -225,3 +225,24 @@ async def test_a_copy_of_an_earlier_mark_appends_nothing(copying):
     with pytest.raises(ApiError):
         await copying.take(batch(0, b"a"))
     assert copying.log.log_end_offset == 0
+
+
+@pytest.mark.parametrize("start", [1, 5])
+async def test_the_log_start_follows_while_the_disk_is_full(copying, monkeypatch, start):
+    def refuse(*_, **__):
+        raise ApiError(ErrorCode.KAFKA_STORAGE_ERROR)
+
+    await copying.take(batch(0, b"a"), batch(1, b"b"))
+    monkeypatch.setattr(type(copying.partition), "append_copied", refuse)
+    with pytest.raises(ApiError):
+        await copying.take(batch(5, b"c"), start=start)
+    copying.copy.failed("the disk is full", 0)
+    assert (copying.copy.follow_start(), copying.log.log_start_offset) == (True, min(start, 2))
+    assert not copying.copy.is_behind_start
+
+
+async def test_a_problem_lasts_until_the_copy_advances_or_lacks_nothing(copying):
+    for batches, end, problem in [((), 1, "away"), ((), 0, None), ((batch(0, b"a"),), 9, None)]:
+        copying.copy.problem = "away"
+        await copying.take(*batches, end=end)
+        assert copying.copy.problem == problem
