@@ -97,9 +97,16 @@ def _converted_run(records: memoryview, offset_limit: int, leader_epoch: int) ->
     return memoryview(piece), at
 
 
-def filler(offset: int, leader_epoch: int) -> bytes:
-    """A batch without records that moves the end of a log past `offset`, as those that compaction leaves do."""
-    return bytes(emptied(blank_header(offset, offset)._replace(partition_leader_epoch=leader_epoch)))
+def filler(offset: int, leader_epoch: int, *, first: int | None = None) -> bytes:
+    """A batch without records that moves the end of a log past `offset`, as those that compaction leaves do. It takes the
+    offsets from `first` on.
+    """
+    header = blank_header(offset if first is None else first, offset)
+    return bytes(emptied(header._replace(partition_leader_epoch=leader_epoch)))
+
+
+def is_filler(header: BatchHeader) -> bool:
+    return not header.records_count and header.producer_id < 0 and header.max_timestamp < 0
 
 
 def is_stand_in(header: BatchHeader) -> bool:
@@ -110,14 +117,33 @@ def is_stand_in(header: BatchHeader) -> bool:
 
 
 def is_same_batch(ours: BatchHeader, theirs: BatchHeader, *, compacts: bool) -> bool:
-    """Whether two batches are equal, or one of them is what compaction has left of the other."""
-    if ours.last_offset != theirs.last_offset:
+    """Whether two batches are equal, or can be what compaction has left of one batch. Each replica compacts on its own.
+
+    A batch shows by itself that it was rewritten, so the topic need not compact any more. Only a compressed message of
+    the older formats does not: it just begins later. That passes if the topic `compacts`.
+    """
+    if ours.last_offset != theirs.last_offset or _origin(ours) != _origin(theirs):
         return False
     if ours.crc == theirs.crc:
         return True
-    is_cleaned = ours.records_count != theirs.records_count or (ours.attributes ^ theirs.attributes) & DELETE_HORIZON
-    return compacts and bool(is_cleaned) and _producer(ours) == _producer(theirs)
+    fewer, more = sorted((ours, theirs), key=lambda each: each.records_count)
+    # Some producers leave the largest timestamp out, and a rewrite fills it in.
+    newer_ms = fewer.max_timestamp - more.max_timestamp if min(ours.max_timestamp, theirs.max_timestamp) >= 0 else 0
+    if ours.base_offset != theirs.base_offset:
+        return compacts and ours.producer_id < 0 and newer_ms <= 0
+    if _is_whole(fewer):
+        has_horizon = (ours.attributes | theirs.attributes) & DELETE_HORIZON  # it replaces the base timestamp
+        is_repacked = ours.compression != theirs.compression and ours.base_timestamp == theirs.base_timestamp
+        return bool(has_horizon or is_repacked) and not newer_ms
+    if not ours.last_offset_delta or ours.has_log_append_time:
+        return not newer_ms
+    return not _is_whole(more) or newer_ms <= 0
 
 
-def _producer(header: BatchHeader) -> tuple[int, int, int]:
-    return header.producer_id, header.producer_epoch, header.base_sequence
+def _is_whole(header: BatchHeader) -> bool:
+    return header.records_count > header.last_offset_delta
+
+
+def _origin(header: BatchHeader) -> tuple[int, int, int, bool]:
+    """What no compaction changes."""
+    return header.producer_id, header.producer_epoch, header.base_sequence, header.is_control

@@ -10,9 +10,11 @@ from collections import Counter
 from contextlib import suppress
 
 from raftkafka.broker import background
+from raftkafka.broker.links.completeness import Completeness
 from raftkafka.broker.links.copier import LinkCopier
 from raftkafka.broker.links.copy import Copy
 from raftkafka.broker.links.log_ends import LogEnd, log_ends
+from raftkafka.broker.links.quiet_copies import QuietCopies
 from raftkafka.broker.links.remote import Remote
 from raftkafka.broker.membership.metadata_store import MetadataStore
 from raftkafka.broker.partitions.partition import Partition
@@ -22,10 +24,11 @@ from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.broker.turns import in_slices
 from raftkafka.metadata.changes import Changes
 from raftkafka.metadata.image import Image
-from raftkafka.metadata.links import Link
+from raftkafka.metadata.links import MISSES_TOMBSTONES, Link, Mirror
 from raftkafka.model.api.links import LinkState, MirrorState
 from raftkafka.model.api.mirrors import DescribeMirrors, DescribeMirrorsResponse, FinalState, LedMirror
 from raftkafka.model.errors import ApiError, StorageError
+from raftkafka.model.features import LINK_MEMORY
 from raftkafka.model.ids import NO_OFFSET, Offset, ProducerId, TopicIdPartition
 from raftkafka.model.slices import sliced
 from raftkafka.ports.clock import Clock
@@ -44,14 +47,22 @@ class Copiers:
         self._copiers: dict[str, LinkCopier] = {}
         self._copies: dict[TopicIdPartition, Copy] = {}
         """Also those of paused links, which have no copier."""
+        self._watches: dict[str, QuietCopies] = {}
+        """One for each copier."""
+        self._completeness: dict[Partition, Completeness] = {}
+        """It lasts as long as this node leads the mirrored partition."""
         self._aborted: Counter[TopicIdPartition] = Counter()
         self._is_stopped = False
         store.subscribe(self._on_change)
 
     def stop(self) -> None:
         self._is_stopped = True
-        while self._copiers:
-            self._copiers.popitem()[1].stop()
+        for name in list(self._copiers):
+            self._stop_copier(name)
+
+    def _stop_copier(self, name: str) -> None:
+        self._watches.pop(name).stop()
+        self._copiers.pop(name).stop()
 
     def role_changed(self, partition: Partition) -> None:
         """Called when the role or the mark of `partition` may have changed."""
@@ -60,6 +71,8 @@ class Copiers:
         if mirror is None and self._aborted:
             self._aborted.pop(key, None)
         is_held = self._replicas.get(key) is partition and partition.leader is not None
+        if mirror is None or not is_held:
+            self._completeness.pop(partition, None)
         if copy is not None:
             if is_held and copy.mirror is mirror and copy.leader_epoch == partition.leader_epoch:
                 return
@@ -67,9 +80,16 @@ class Copiers:
             if (copier := self._copiers.get(copy.mirror.link)) is not None:
                 copier.remove(copy)
                 if not copier.copies:
-                    self._copiers.pop(copy.mirror.link).stop()
+                    self._stop_copier(copy.mirror.link)
         if is_held and mirror is not None and mirror.state is MirrorState.COPYING:
-            self._start(Copy(partition, mirror, self._clock.now_ms))
+            self._start(self._new_copy(partition, mirror))
+
+    def _new_copy(self, partition: Partition, mirror: Mirror) -> Copy:
+        completeness = self._completeness.setdefault(partition, Completeness(partition.log))
+        return Copy(partition, mirror, self._clock.now_ms, completeness=completeness, can_mark=self._can_mark)
+
+    def _can_mark(self) -> bool:
+        return self._store.image.feature_level >= LINK_MEMORY
 
     def _start(self, copy: Copy) -> None:
         self._copies[copy.partition.topic_partition] = copy
@@ -79,6 +99,7 @@ class Copiers:
             return
         if link.name not in self._copiers:
             copier = self._copiers[link.name] = LinkCopier(Remote(link, self._sources), save_starts=self._save_starts)
+            self._watches[link.name] = QuietCopies(copier.remote, copier.copies, self._clock.now_ms)
             copier.set_rate(_even_share(image, link))
         self._copiers[link.name].add(copy)
 
@@ -87,7 +108,7 @@ class Copiers:
             return
         for name in [name for name, each in self._copiers.items() if image.links.get(name) != each.remote.link]:
             with background.contained(TaskKind.LINK_COPIER, of=name):
-                self._copiers.pop(name).stop()
+                self._stop_copier(name)
         if self._copies:
             in_slices(self._renew_idle_copies).add_done_callback(asyncio.Future.result)
 
@@ -98,7 +119,7 @@ class Copiers:
             copier = self._copiers.get(copy.mirror.link)
             if copier is None or copier.copies.get(copy.place) is not copy:
                 with background.contained(TaskKind.LINK_COPY, of=copy.partition):
-                    again = Copy(copy.partition, copy.mirror, self._clock.now_ms)
+                    again = self._new_copy(copy.partition, copy.mirror)
                     again.source_end = copy.source_end
                     self._start(again)
 
@@ -155,10 +176,16 @@ class Copiers:
                 rows.append(self._row(partition, final))
         return rows
 
+    def _problem(self, copy: Copy) -> str | None:
+        watch = self._watches.get(copy.mirror.link)
+        return (None if watch is None else watch.problem(copy)) or copy.problem
+
     def _row(self, partition: Partition, final: FinalState | None = None) -> LedMirror:
         key = partition.topic_partition
         copy = self._copies.get(key)
-        problem = None if copy is None else copy.problem
+        known, mirror = self._completeness.get(partition), partition.mirror
+        is_doubted = known is not None and known.is_doubted and mirror is not None and not mirror.misses_tombstones
+        problem = (None if copy is None else self._problem(copy)) or (MISSES_TOMBSTONES if is_doubted else None)
         leader, start = partition.leader, partition.log.log_start_offset
         if leader is not None and not leader.can_commit:
             problem = "it has too few in-sync replicas here"
@@ -176,6 +203,7 @@ class Copiers:
             divergence=None if copy is None else copy.divergence,
             problem=problem,
             final=final,
+            misses_tombstones=is_doubted and self._can_mark(),
         )
 
 

@@ -4,18 +4,25 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
-from typing import NamedTuple
+from typing import Final, NamedTuple
 
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.errors import ApiError, CorruptionError, StorageError
 from raftkafka.model.ids import Offset
 from raftkafka.model.slices import sliced
-from raftkafka.record.header import HEADER_BYTES
+from raftkafka.record.copying import is_filler
+from raftkafka.record.header import HEADER_BYTES, Buffer, read_header
+from raftkafka.storage.log import Log
+
+FILLERS_MAX: Final = 16
 
 
 class LogEnd(NamedTuple):
-    """The end of a partition's log. `header` is that of the batch before `offset`, or empty if the log has none."""
+    """The end of a partition's log. `header` is that of its last batch, or empty if it has none.
+
+    Fillers are passed over if a batch lies directly before them, because only that one can be compared with a source's.
+    """
 
     offset: Offset
     header: bytes
@@ -34,18 +41,31 @@ async def log_ends(partitions: Sequence[Partition]) -> dict[Partition, LogEnd]:
             with _reading(partition):
                 if log.log_start_offset == end:
                     found[partition] = LogEnd(end, b"")
-                elif (read := log.reads.read(Offset(end - 1), max_bytes=1, end=end)) is not None:
-                    found[partition] = LogEnd(end, bytes(read.records[:HEADER_BYTES]))
-                else:
+                elif (read := log.reads.read(Offset(end - 1), max_bytes=1, end=end)) is None or _is_filler(read.records):
                     uncached.append(partition)
+                else:
+                    found[partition] = LogEnd(end, bytes(read.records[:HEADER_BYTES]))
 
     await in_slices(read_cached)
     for partition in uncached:
         end = partition.log.log_end_offset
         with _reading(partition):
-            cold = await partition.log.reads.read_cold(Offset(end - 1), max_bytes=1, end=end)
-            found[partition] = LogEnd(end, bytes(cold.records[:HEADER_BYTES]))
+            found[partition] = LogEnd(end, await _last_header(partition.log, end))
     return found
+
+
+async def _last_header(log: Log, end: Offset) -> bytes:
+    offset = end - 1
+    for _ in range(FILLERS_MAX):
+        header = bytes((await log.reads.read_cold(Offset(offset), max_bytes=1, end=end)).records[:HEADER_BYTES])
+        if not _is_filler(header) or not log.log_start_offset < read_header(header).base_offset <= offset:
+            break
+        offset = read_header(header).base_offset - 1
+    return header
+
+
+def _is_filler(records: Buffer) -> bool:
+    return bool(records) and is_filler(read_header(records))
 
 
 @contextmanager

@@ -1,4 +1,4 @@
-"""Stops the topics whose source no longer continues the copy.
+"""Stops the topics whose source no longer continues the copy, and marks those that may miss tombstones.
 
 Layer 3. Invariant (L7): a healthy topic is never stopped. Other records at a copied offset are proof. A missing topic,
 another topic id or a shorter log may also come from a broker that is starting or cut off, so they must last for a while,
@@ -9,15 +9,18 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
 from typing import Final
 
 from raftkafka.broker.links.progress import Key, Led, Progress
 from raftkafka.broker.links.remote import Remote
 from raftkafka.broker.links.site import Site
 from raftkafka.broker.turns import in_slices
+from raftkafka.metadata.commands import SetMirror
 from raftkafka.metadata.decide import links as decide
 from raftkafka.metadata.image import Topic
+from raftkafka.metadata.links import MISSES_TOMBSTONES
 from raftkafka.model.api.links import MirrorState
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.ids import TopicId
@@ -67,6 +70,16 @@ class Stops:
             if row.divergence and (topic := by_id[row.topic_id]).mirror and topic.mirror.epoch == row.mirror_epoch
         }
         await self.stop(list(found.values()))
+        doubted = {row.topic_id for row in led.values() if row.misses_tombstones}
+        if doubted:
+            await self._site.commit(lambda image: self._marks([image.topics.get(each) for each in sorted(doubted)]))
+
+    def _marks(self, doubted: Sequence[Topic | None]) -> Iterator[SetMirror]:
+        for topic in sliced(doubted):
+            if topic is not None and topic.mirror and decide.is_copying(topic) and not topic.mirror.misses_tombstones:
+                _log.warning("link %s: topic %s: %s", self._remote.link.name, topic.name, MISSES_TOMBSTONES)
+                mirror = replace(topic.mirror, misses_tombstones=True, epoch=topic.mirror.epoch + 1)
+                yield SetMirror(topic_id=topic.topic_id, mirror=mirror)
 
     async def stop(self, reasons: Sequence[tuple[Topic, str]]) -> None:
         if not reasons:

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from typing import ClassVar
+from typing import Annotated, ClassVar
 
 from raftkafka.model.api import Request, Response
 from raftkafka.model.errors import ErrorCode
-from raftkafka.model.fields import BrokerId, OrNone, Size
+from raftkafka.model.fields import LAST_UNLESS_DEFAULT, BrokerId, OrNone, Size
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import NO_OFFSET, GroupId, LeaderEpoch, Offset, PartitionIndex, ProducerId, TopicId
 
@@ -30,7 +30,7 @@ class DescribeMirrors(Request):
 @frozen
 class FinalState:
     """A partition `is_settled` if all its records are committed and no eligible replica has others. `last_batch` is the
-    header of the last batch, or empty. `aborted_transactions` counts those that this leader has aborted by force.
+    header of the last batch before any fillers, or empty. `aborted_transactions` counts those that this leader has aborted by force.
     """
 
     is_settled: bool
@@ -45,6 +45,7 @@ class LedMirror:
     """A leader's report on a mirrored partition. `mirror_epoch` is the version of the topic's mark that the leader acts
     on. `is_verified` means that the source is known to continue this log, and `divergence` says why it does not.
     `problem` is the last passing failure. Without `final`, `log_start_offset` is the lowest among the in-sync replicas.
+    With `misses_tombstones`, from feature level 11 on, the leader waits until the topic's mark says so too.
     """
 
     topic_id: TopicId
@@ -58,6 +59,7 @@ class LedMirror:
     divergence: str | None = None
     problem: str | None = None
     final: FinalState | None = None
+    misses_tombstones: Annotated[bool, LAST_UNLESS_DEFAULT] = False
 
 
 @frozen
