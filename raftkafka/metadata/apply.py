@@ -34,11 +34,13 @@ from raftkafka.metadata.commands import (
     ElectUncleanLeader,
     FenceBroker,
     ForgetBroker,
+    ForgetInherited,
     InitializeCluster,
     LeaveOffice,
     LoseReplica,
     NameMachine,
     NoteCopiedRights,
+    NoteOrigin,
     NoteTime,
     ReassignPartition,
     RecoverReplica,
@@ -293,6 +295,7 @@ def _create_mirrored_topic(draft: Draft, index: RaftIndex, command: CreateMirror
 def _delete_topic(draft: Draft, _: RaftIndex, command: DeleteTopic) -> ErrorCode:
     if command.topic_id not in draft.topics:
         return ErrorCode.UNKNOWN_TOPIC_ID
+    mirroring.remember_handed_over(draft, draft.topics[command.topic_id])
     draft.remove_topic(command.topic_id)
     return ErrorCode.NONE
 
@@ -477,6 +480,8 @@ _APPLIERS: Final[Mapping[type[Command], Callable[[Draft, RaftIndex, Any], ErrorC
     CreateMirroredTopic: _create_mirrored_topic,
     SetMirror: mirroring.set_mirror,
     NoteCopiedRights: mirroring.note_rights,
+    NoteOrigin: mirroring.note_origin,
+    ForgetInherited: mirroring.forget_inherited,
     SkipProducerIds: mirroring.skip_producer_ids,
     TakeOffice: kafka_znodes.take_office,
     LeaveOffice: kafka_znodes.leave_office,

@@ -121,7 +121,8 @@ class Changes:
             credentials=changed_users(old.credentials, new.credentials),
             ip_rates=old.ip_rates != new.ip_rates,
             upkeep=old.upkeep != new.upkeep,
-            links=old.links != new.links or old.copied_rights != new.copied_rights,
+            links=(old.links, old.copied_rights, old.inherited_rights, old.origins)
+            != (new.links, new.copied_rights, new.inherited_rights, new.origins),
             producer_ids=old.next_producer_id != new.next_producer_id,
             cluster=(old.cluster_id, old.feature_level, old.defaults, old.configured_defaults)
             != (new.cluster_id, new.feature_level, new.defaults, new.configured_defaults),

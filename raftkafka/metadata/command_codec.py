@@ -27,11 +27,13 @@ from raftkafka.metadata.commands import (
     ElectUncleanLeader,
     FenceBroker,
     ForgetBroker,
+    ForgetInherited,
     InitializeCluster,
     LeaveOffice,
     LoseReplica,
     NameMachine,
     NoteCopiedRights,
+    NoteOrigin,
     NoteTime,
     ReassignPartition,
     RecoverReplica,
@@ -286,6 +288,8 @@ COMMANDS: Final[Mapping[int, Any]] = {
     53: _shape_of(SetMirror),
     54: _shape_of(NoteCopiedRights),
     55: _shape_of(SkipProducerIds),
+    56: _shape_of(NoteOrigin),
+    57: _shape_of(ForgetInherited),
 }
 """The codec of each type of command."""
 

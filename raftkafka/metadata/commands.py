@@ -14,13 +14,14 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import ClassVar
 
-from raftkafka.metadata.links import Link, Mirror, QuotaSubject
+from raftkafka.metadata.links import Link, Mirror
 from raftkafka.metadata.upkeep import Upkeep
 from raftkafka.metadata.znodes.commands import (
     ChangeZnodes,
     ZnodeCommand,
 )
 from raftkafka.model.api.broker_lifecycle import HeldLogs, IsrMember, ListenerEndpoint
+from raftkafka.model.api.quotas import QuotaSubject
 from raftkafka.model.features import SUPPORTED, FeatureRange
 from raftkafka.model.fields import Size
 from raftkafka.model.frozen import frozen
@@ -321,7 +322,9 @@ class SetLink:
 
 @frozen
 class RemoveLink:
-    """Refused while the link has a topic that is not promoted."""
+    """Refused while the link has a topic that is not promoted. From level 11 on, a link that has handed over topics leaves
+    its copied rights as inherited ones.
+    """
 
     since_level: ClassVar[int] = 8
 
@@ -359,6 +362,28 @@ class NoteCopiedRights:
 
     link: str
     are_copied: bool
+    acls: tuple[AclBinding, ...] = ()
+    quotas: tuple[QuotaSubject, ...] = ()
+
+
+@frozen
+class NoteOrigin:
+    """Records that these ACLs and quotas belong to a link, and are or are about to be as its source has them."""
+
+    since_level: ClassVar[int] = 11
+
+    link: str
+    acls: tuple[AclBinding, ...] = ()
+    quotas: tuple[QuotaSubject, ...] = ()
+
+
+@frozen
+class ForgetInherited:
+    """These ACLs and quotas no longer count as inherited from that cluster. It does not change them."""
+
+    since_level: ClassVar[int] = 11
+
+    cluster_id: str
     acls: tuple[AclBinding, ...] = ()
     quotas: tuple[QuotaSubject, ...] = ()
 
@@ -461,6 +486,8 @@ Command = (
     | CreateMirroredTopic
     | SetMirror
     | NoteCopiedRights
+    | NoteOrigin
+    | ForgetInherited
     | SkipProducerIds
     | TakeOffice
     | LeaveOffice

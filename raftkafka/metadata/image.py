@@ -19,7 +19,7 @@ from dataclasses import field
 from types import MappingProxyType
 from typing import Final, NamedTuple
 
-from raftkafka.metadata.links import CopiedRights, Link, Mirror
+from raftkafka.metadata.links import CopiedRights, Link, Mirror, Right
 from raftkafka.metadata.topic_index import NO_TOPICS, TopicIndex
 from raftkafka.metadata.upkeep import NO_UPKEEP, Upkeep
 from raftkafka.metadata.znodes.tree import INITIAL, Znodes
@@ -70,6 +70,7 @@ _NO_QUOTAS: Final[Mapping[QuotaEntity, Mapping[str, float]]] = MappingProxyType(
 _NO_ACLS: Final = AclTable()
 _NO_GROUP_CONFIGS: Final[Mapping[str, Mapping[str, str]]] = MappingProxyType({})
 _NO_LINKS: Final[Mapping[str, Link]] = MappingProxyType({})
+_NO_ORIGINS: Final[Mapping[Right, str]] = MappingProxyType({})
 _NOTHING_COPIED: Final[Mapping[str, CopiedRights]] = MappingProxyType({})
 _NO_RATES: Final[Mapping[str, float]] = MappingProxyType({})
 _NO_CREDENTIALS: Final[Mapping[CredentialKey, ScramCredential]] = MappingProxyType({})
@@ -272,6 +273,10 @@ class Image(_Derived):
     links: Mapping[str, Link] = field(default_factory=lambda: _NO_LINKS)
     copied_rights: Mapping[str, CopiedRights] = field(default_factory=lambda: _NOTHING_COPIED)
     """By the name of the link."""
+    inherited_rights: Mapping[str, CopiedRights] = field(default_factory=lambda: _NOTHING_COPIED)
+    """What deleted links had copied when they handed over topics, by the id of their source."""
+    origins: Mapping[Right, str] = field(default_factory=lambda: _NO_ORIGINS)
+    """The id of the cluster that a right was copied from. The entry goes when the right is changed or removed."""
 
     @staticmethod
     def empty() -> Image:

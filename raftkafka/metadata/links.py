@@ -8,7 +8,7 @@ from types import MappingProxyType
 from typing import Annotated, Final
 
 from raftkafka.model.api.links import LinkSettings, LinkState, MirrorState
-from raftkafka.model.api.quotas import QuotaEntityPart
+from raftkafka.model.api.quotas import CLIENT_ID, IP, USER, QuotaEntityPart, QuotaSubject
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.fields import INT64_MAX, LAST_UNLESS_DEFAULT
 from raftkafka.model.frozen import frozen
@@ -28,8 +28,7 @@ MISSES_TOMBSTONES: Final = (
     "delete the topic here to copy it again"
 )
 
-QuotaSubject = tuple[QuotaEntityPart, ...]
-"""The parts of a quota's entity, sorted by their types."""
+Right = AclBinding | QuotaSubject
 
 
 @frozen
@@ -84,6 +83,16 @@ class Mirror:
     @property
     def is_promoted(self) -> bool:
         return self.state is MirrorState.PROMOTED
+
+
+def client_subject(user: str | None, client_id: str | None) -> QuotaSubject:
+    """The arguments are those of a `QuotaEntity`."""
+    named = [(kind, name) for kind, name in ((CLIENT_ID, client_id), (USER, user)) if name is not None]
+    return tuple([QuotaEntityPart(entity_type=kind, entity_name=name or None) for kind, name in named])
+
+
+def address_subject(address: str) -> QuotaSubject:
+    return (QuotaEntityPart(entity_type=IP, entity_name=address or None),)
 
 
 def read_only(topic: str, mirror: Mirror) -> ApiError:

@@ -3,9 +3,13 @@
 Layer 1, pure. The round trip is exact. `[version, cluster id, feature level, defaults, configured defaults, broker
 configs, client quotas, time, [broker...], next producer id, controller epoch, znodes, [topic...]]` in CBOR; a version
 that is not known stops the node, as an unknown command does. `[[acl...], [credential...]]`, the upkeep, the group
-configs and `[[link, [acl...], [quota entity...]]...]` follow, up to the last of them that is not empty. A broker ends with
-its machine if it has named one, and a topic with its mirror if it has one. The feature levels that allow these keep older
-nodes out.
+configs, the links and the origins of rights follow, up to the last of them that is not empty. A broker
+ends with its machine if it has named one, and a topic with its mirror if it has one. The feature levels that allow these
+keep older nodes out.
+
+A link is `[link, [acl...], [quota entity...]]`, and ends with `[topic name...]` if it remembers any. The origins are
+`[[[cluster id, [acl...], [quota entity...]]...], [[cluster id, acl or null, quota entity or null]...]]`: what was inherited
+from each cluster, and where each copy came from.
 """
 
 from __future__ import annotations
@@ -18,12 +22,13 @@ from typing import Any, Final
 
 from raftkafka.metadata.command_codec import UnknownCommandError
 from raftkafka.metadata.image import Broker, Defaults, Event, Growth, Image, PartitionState, QuotaEntity, Stamp, Topic
-from raftkafka.metadata.links import NOTHING_COPIED, CopiedRights, Link, Mirror, QuotaSubject
+from raftkafka.metadata.links import NOTHING_COPIED, CopiedRights, Link, Mirror, Right
 from raftkafka.metadata.upkeep import NO_UPKEEP, Upkeep
 from raftkafka.metadata.znodes import snapshot as znodes
 from raftkafka.model import cbor
 from raftkafka.model.acl_table import AclTable
 from raftkafka.model.api.broker_lifecycle import ListenerEndpoint
+from raftkafka.model.api.quotas import QuotaSubject
 from raftkafka.model.cbor_stream import Stream, array_head
 from raftkafka.model.errors import CorruptionError, ProtocolError
 from raftkafka.model.features import FeatureRange
@@ -34,7 +39,7 @@ from raftkafka.model.shape import Shape, field_of
 VERSION: Final = 1
 SNAPSHOT_BYTES_MAX: Final = 256 << 20
 _FIELDS: Final = 13
-"""Without the rights, the upkeep, the group configs and the links."""
+"""Without the rights, the upkeep, the group configs, the links and the origins."""
 _UPKEEP: Final = Shape(Upkeep, any_number=True)
 _LINK: Final = Shape(Link, any_number=True)
 _MIRROR: Final = Shape(Mirror, any_number=True)
@@ -60,11 +65,12 @@ def encode(image: Image) -> bytes:
 
 def pieces(image: Image) -> Iterator[bytes]:
     """The bytes of `encode` in pieces, so that the caller can yield to the event loop in between."""
-    with_links = bool(image.links)
+    with_origins = bool(image.inherited_rights or image.origins)
+    with_links = with_origins or bool(image.links)
     with_groups = with_links or bool(image.group_configs)
     with_upkeep = with_groups or image.upkeep != NO_UPKEEP
     with_rights = with_upkeep or bool(image.acls or image.credentials or image.ip_rates)
-    yield _array_header(_FIELDS + with_rights + with_upkeep + with_groups + with_links) + b"".join(
+    yield _array_header(_FIELDS + with_rights + with_upkeep + with_groups + with_links + with_origins) + b"".join(
         map(
             cbor.encode,
             (
@@ -115,9 +121,26 @@ def pieces(image: Image) -> Iterator[bytes]:
         yield array_head(len(image.links))
         for name, link in image.links.items():
             copied = image.copied_rights.get(name, NOTHING_COPIED)
-            yield array_head(3) + cbor.encode(_LINK.encode(link))
-            yield from _rows(len(copied.acls), map(_packed_acl, copied.acls))
-            yield from _rows(len(copied.quotas), map(_SUBJECT.encode, copied.quotas))
+            yield from _copied_pieces(_LINK.encode(link), copied)
+    if with_origins:
+        yield array_head(2) + array_head(len(image.inherited_rights))
+        for cluster_id, inherited in image.inherited_rights.items():
+            yield from _copied_pieces(cluster_id, inherited)
+        yield from _rows(len(image.origins), (_packed_origin(*each) for each in image.origins.items()))
+
+
+def _copied_pieces(owner: object, copied: CopiedRights) -> Iterator[bytes]:
+    yield array_head(3 + bool(copied.topics)) + cbor.encode(owner)
+    yield from _rows(len(copied.acls), map(_packed_acl, copied.acls))
+    yield from _rows(len(copied.quotas), map(_SUBJECT.encode, copied.quotas))
+    if copied.topics:
+        yield from _rows(len(copied.topics), copied.topics)
+
+
+def _packed_origin(right: Right, cluster_id: str) -> tuple[object, ...]:
+    if isinstance(right, AclBinding):
+        return cluster_id, _packed_acl(right), None
+    return cluster_id, None, _SUBJECT.encode(right)
 
 
 def _packed_acl(acl: AclBinding) -> list[object]:
@@ -159,7 +182,7 @@ def decode(data: bytes | memoryview) -> Image:
         fields = stream.length()
         if fields and (version := stream.item()) != VERSION:
             raise UnknownCommandError(f"metadata snapshot version {version} is unknown here: upgrade this node")
-        if fields > _FIELDS + 4:
+        if fields > _FIELDS + 5:
             raise UnknownCommandError("the metadata snapshot has parts of a later feature level: upgrade this node")
         if fields < _FIELDS:
             raise ValueError(f"it has {fields} fields")
@@ -173,6 +196,8 @@ def decode(data: bytes | memoryview) -> Image:
             image = replace(image, group_configs=MappingProxyType(groups))
         if fields > _FIELDS + 3:
             image = _with_links(image, stream)
+        if fields > _FIELDS + 4:
+            image = _with_origins(image, stream)
         image.topic_index()
     except (ProtocolError, ValueError, TypeError, LookupError, AttributeError) as error:
         raise CorruptionError(f"a metadata snapshot of {len(data)} bytes is malformed: {error}") from error
@@ -221,14 +246,32 @@ def _with_rights(image: Image, stream: Stream) -> Image:
 def _with_links(image: Image, stream: Stream) -> Image:
     links, copied = {}, {}
     for _ in stream.places():
-        stream.enter(3)
-        link = _LINK.decode(stream.item())
+        packed, rights = _copied(stream)
+        link = _LINK.decode(packed)
         links[link.name] = link
-        acls = dict.fromkeys(map(_acl, stream.items()))
-        quotas = dict.fromkeys(map(_SUBJECT.decode, stream.items()))
-        if acls or quotas:
-            copied[link.name] = CopiedRights(acls=MappingProxyType(acls), quotas=MappingProxyType(quotas))
+        if rights != NOTHING_COPIED:
+            copied[link.name] = rights
     return replace(image, links=MappingProxyType(links), copied_rights=MappingProxyType(copied))
+
+
+def _with_origins(image: Image, stream: Stream) -> Image:
+    stream.enter(2)
+    inherited = dict([_copied(stream) for _ in stream.places()])
+    origins: dict[Right, str] = {
+        _SUBJECT.decode(subject) if acl is None else _acl(acl): str(cluster_id)
+        for cluster_id, acl, subject in stream.items()
+    }
+    return replace(image, inherited_rights=MappingProxyType(inherited), origins=MappingProxyType(origins))
+
+
+def _copied(stream: Stream) -> tuple[Any, CopiedRights]:
+    if (fields := stream.length()) not in (3, 4):
+        raise ValueError(f"copied rights have {fields} fields")
+    return stream.item(), CopiedRights(
+        acls=MappingProxyType(dict.fromkeys(map(_acl, stream.items()))),
+        quotas=MappingProxyType(dict.fromkeys(map(_SUBJECT.decode, stream.items()))),
+        topics=MappingProxyType(dict.fromkeys(map(str, stream.items() if fields == 4 else ()))),
+    )
 
 
 def _credential(salt: Any, stored_key: Any, server_key: Any, iterations: Any) -> ScramCredential:

@@ -10,11 +10,10 @@ from collections.abc import Collection, Mapping
 from typing import Final, NamedTuple, Protocol
 
 from raftkafka.model.api.links import SourceAccess
-from raftkafka.model.api.quotas import DescribedQuota
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import NO_TOPIC_ID, TopicId
-from raftkafka.model.rights import AclBinding
+from raftkafka.model.source_rights import SourceAcls, SourceQuotas
 
 Place = tuple[str, int]
 """A topic and one of its partitions."""
@@ -151,9 +150,11 @@ class Source(Protocol):
         """
         ...
 
-    async def acls(self) -> list[AclBinding]: ...
+    async def acls(self, follower: str, *, node_id: int | None = None) -> SourceAcls:
+        """As this broker or any broker has them. `follower` is the id of the asking cluster."""
+        ...
 
-    async def quotas(self) -> list[DescribedQuota]: ...
+    async def quotas(self, follower: str, *, node_id: int | None = None) -> SourceQuotas: ...
 
     async def scram_users(self) -> list[str]: ...
 

@@ -7,16 +7,18 @@ from __future__ import annotations
 
 from collections.abc import Collection
 from functools import partial
+from operator import itemgetter
 from typing import Final
 
 from raftkafka.client.source.brokers import checked, chunks
 from raftkafka.client.source.groups import Groups
 from raftkafka.client.source.logs import Logs
 from raftkafka.model.api.configs import ConfigSource
-from raftkafka.model.api.quotas import DescribedQuota, QuotaEntityPart, QuotaValue
+from raftkafka.model.api.quotas import DescribedQuota, QuotaEntityPart, QuotaSubject, QuotaValue, subject_of
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.rights import AclBinding, AclOperation, AclPermission, AclResourceType, PatternType
 from raftkafka.model.slices import sliced
+from raftkafka.model.source_rights import SourceAcls, SourceQuotas
 from raftkafka.ports.source import SourceConfig
 from raftkafka.wire.kafka import client as wire
 
@@ -37,27 +39,22 @@ class OtherCluster(Logs, Groups):
             found |= await self._options.run(partial(_configs, response))
         return {name: found[name] for name in names}
 
-    async def acls(self) -> list[AclBinding]:
-        response = await self._ask_any(
+    async def acls(self, follower: str, *, node_id: int | None = None) -> SourceAcls:
+        ask = self._ask_any if node_id is None else self._of(node_id).request
+        response = await ask(
             wire.DESCRIBE_ACLS,
             resource_type=AclResourceType.ANY,
             pattern_type=PatternType.ANY,
             operation=AclOperation.ANY,
             permission_type=AclPermission.ANY,
+            follower=follower,
         )
         return await self._options.run(partial(_acls, checked(response, "cannot read the ACLs")))
 
-    async def quotas(self) -> list[DescribedQuota]:
-        response = checked(await self._ask_any(wire.DESCRIBE_CLIENT_QUOTAS), "cannot read the quotas")
-        return await self._options.run(
-            lambda: [
-                DescribedQuota(
-                    entity=tuple([QuotaEntityPart(**part) for part in each["entity"]]),
-                    values=tuple([QuotaValue(**value) for value in each["values"]]),
-                )
-                for each in sliced(response["entries"] or ())
-            ]
-        )
+    async def quotas(self, follower: str, *, node_id: int | None = None) -> SourceQuotas:
+        ask = self._ask_any if node_id is None else self._of(node_id).request
+        response = await ask(wire.DESCRIBE_CLIENT_QUOTAS, follower=follower)
+        return await self._options.run(partial(_quotas, checked(response, "cannot read the quotas")))
 
     async def scram_users(self) -> list[str]:
         # Null also means all users, but Kafka never answers if it has to refuse that.
@@ -82,8 +79,8 @@ def _configs(response: wire.Message) -> dict[str, dict[str, SourceConfig] | ApiE
     return found
 
 
-def _acls(response: wire.Message) -> list[AclBinding]:
-    return [
+def _acls(response: wire.Message) -> SourceAcls:
+    acls = [
         AclBinding(
             resource_type=resource["resource_type"],
             resource_name=resource["resource_name"],
@@ -93,3 +90,25 @@ def _acls(response: wire.Message) -> list[AclBinding]:
         for resource in sliced(response["resources"])
         for each in sliced(resource["acls"])
     ]
+    return SourceAcls(
+        acls=dict.fromkeys(sliced(acls)),
+        copies={AclBinding(**each): None for each in sliced(response["copies"])},
+        inherited={AclBinding(**each): None for each in sliced(response["inherited"])},
+    )
+
+
+def _quotas(response: wire.Message) -> SourceQuotas:
+    def subject(parts: list[wire.Message]) -> QuotaSubject:
+        return subject_of([QuotaEntityPart(**each) for each in parts])
+
+    return SourceQuotas(
+        quotas={
+            DescribedQuota(
+                entity=subject(each["entity"]),
+                values=tuple([QuotaValue(**one) for one in sorted(each["values"], key=itemgetter("key"))]),
+            ): None
+            for each in sliced(response["entries"] or ())
+        },
+        copies={subject(each): None for each in sliced(response["copies"])},
+        inherited={subject(each): None for each in sliced(response["inherited"])},
+    )

@@ -15,7 +15,7 @@ from raftkafka.metadata.changes import Changes
 from raftkafka.metadata.commands import Command
 from raftkafka.metadata.history import room_for
 from raftkafka.metadata.image import Broker, Event, Growth, Image, PartitionState, QuotaEntity, Stamp, Topic
-from raftkafka.metadata.links import Mirror
+from raftkafka.metadata.links import Mirror, Right, address_subject, client_subject
 from raftkafka.metadata.znodes.draft import Noted, TreeDraft
 from raftkafka.metadata.znodes.tree import Znodes
 from raftkafka.model.acl_table import AclTable
@@ -51,6 +51,9 @@ class Draft:
         self.upkeep = base.upkeep
         self.links = base.links
         self.copied_rights = base.copied_rights
+        self.inherited_rights = base.inherited_rights
+        self.origins = base.origins
+        self._origins: dict[Right, str] | None = None
         self.time_ms = base.time_ms
         self.controller_epoch = base.controller_epoch
         self.command: Command | None = None
@@ -199,6 +202,7 @@ class Draft:
             self._client_quotas = _copy(self.client_quotas)
             self.client_quotas = MappingProxyType(self._client_quotas)
         _put_last(self._client_quotas, entity, MappingProxyType(dict(quotas)) if quotas else None)
+        self.set_origin(client_subject(*entity), None)
 
     def change_acl(self, acl: AclBinding, *, there: bool) -> None:
         """Add an ACL, or remove an existing one."""
@@ -208,6 +212,16 @@ class Draft:
             self._acls.add(acl)
         else:
             self._acls.remove(acl)
+            self.set_origin(acl, None)
+
+    def set_origin(self, right: Right, cluster_id: str | None) -> None:
+        """Note where a right was copied from, or forget that with None."""
+        if self.origins.get(right) == cluster_id:
+            return
+        if self._origins is None:
+            self._origins = _copy(self.origins)
+            self.origins = MappingProxyType(self._origins)
+        _put_last(self._origins, right, cluster_id)
 
     def set_credential(self, key: CredentialKey, credential: ScramCredential | None) -> None:
         """Set the credential, or remove it with None."""
@@ -223,6 +237,7 @@ class Draft:
             self._ip_rates = _copy(self.ip_rates)
             self.ip_rates = MappingProxyType(self._ip_rates)
         _put_last(self._ip_rates, address, rate)
+        self.set_origin(address_subject(address), None)
 
     def freeze(self) -> tuple[Image, Changes]:
         """The new image, and what differs from the base."""
@@ -249,7 +264,10 @@ class Draft:
             credentials=frozenset(self._touched_users),
             ip_rates=self.ip_rates is not self._base.ip_rates,
             upkeep=self.upkeep != self._base.upkeep,
-            links=self.links is not self._base.links or self.copied_rights is not self._base.copied_rights,
+            links=self.links is not self._base.links
+            or self.copied_rights is not self._base.copied_rights
+            or self.inherited_rights is not self._base.inherited_rights
+            or self.origins is not self._base.origins,
             producer_ids=self.next_producer_id != self._base.next_producer_id,
             controller=self.controller_epoch != self._base.controller_epoch,
             cluster=(self.cluster_id, self.feature_level, self.defaults, self.configured_defaults)
@@ -296,6 +314,8 @@ class Draft:
             group_configs=self.group_configs,
             links=self.links,
             copied_rights=self.copied_rights,
+            inherited_rights=self.inherited_rights,
+            origins=self.origins,
         )
 
     def _count_children(self) -> None:

@@ -11,12 +11,23 @@ from types import MappingProxyType
 from typing import TypeVar
 
 from raftkafka.metadata.applying.draft import Draft
-from raftkafka.metadata.commands import NoteCopiedRights, RemoveLink, SetLink, SetMirror, SkipProducerIds
+from raftkafka.metadata.commands import (
+    ForgetInherited,
+    NoteCopiedRights,
+    NoteOrigin,
+    RemoveLink,
+    SetLink,
+    SetMirror,
+    SkipProducerIds,
+)
 from raftkafka.metadata.image import Topic
-from raftkafka.metadata.links import NO_RANGE, NOTHING_COPIED, CopiedRights, Mirror
+from raftkafka.metadata.links import LINKS_MAX, NO_RANGE, NOTHING_COPIED, CopiedRights, Mirror, Right
 from raftkafka.model.api.links import LinkState
+from raftkafka.model.api.quotas import QuotaSubject
 from raftkafka.model.errors import ErrorCode
+from raftkafka.model.features import LINK_MEMORY
 from raftkafka.model.ids import RaftIndex
+from raftkafka.model.rights import AclBinding
 from raftkafka.model.slices import sliced
 
 _K = TypeVar("_K")
@@ -43,6 +54,11 @@ def remove_link(draft: Draft, _: RaftIndex, command: RemoveLink) -> ErrorCode:
     for topic in sliced(topics):
         assert topic.mirror is not None
         draft.set_mirror(topic.topic_id, replace(topic.mirror, link="", epoch=topic.mirror.epoch + 1))
+    link, copied = draft.links[command.name], draft.copied_rights.get(command.name, NOTHING_COPIED)
+    if draft.feature_level >= LINK_MEMORY and (link.state is LinkState.PROMOTED or topics or copied.topics):
+        _inherit(draft, link.source_cluster_id, copied)
+    else:
+        _forget_origins(draft, link.name, (*copied.acls, *copied.quotas))
     draft.links = _changed(draft.links, {}, [command.name])
     draft.copied_rights = _changed(draft.copied_rights, {}, [command.name])
     return ErrorCode.NONE
@@ -74,13 +90,69 @@ def note_rights(draft: Draft, _: RaftIndex, command: NoteCopiedRights) -> ErrorC
         return ErrorCode.RESOURCE_NOT_FOUND
     before = draft.copied_rights.get(command.link, NOTHING_COPIED)
     if command.are_copied:
-        acls = _changed(before.acls, dict.fromkeys(command.acls), ())
-        quotas = _changed(before.quotas, dict.fromkeys(command.quotas), ())
+        after = _with(before, command.acls, command.quotas)
     else:
-        acls, quotas = _changed(before.acls, {}, command.acls), _changed(before.quotas, {}, command.quotas)
-    after = {command.link: CopiedRights(acls=acls, quotas=quotas)}
-    draft.copied_rights = _changed(draft.copied_rights, after, () if acls or quotas else after)
+        after = _without(before, command.acls, command.quotas)
+        _forget_origins(draft, command.link, (*command.acls, *command.quotas))
+    draft.copied_rights = _stored(draft.copied_rights, command.link, after)
     return ErrorCode.NONE
+
+
+def note_origin(draft: Draft, _: RaftIndex, command: NoteOrigin) -> ErrorCode:
+    if (link := draft.links.get(command.link)) is None:
+        return ErrorCode.RESOURCE_NOT_FOUND
+    after = _with(draft.copied_rights.get(link.name, NOTHING_COPIED), command.acls, command.quotas)
+    draft.copied_rights = _stored(draft.copied_rights, link.name, after)
+    rights: list[Right] = [*command.acls, *command.quotas]
+    for each in sliced(rights):
+        draft.set_origin(each, link.source_cluster_id)
+    return ErrorCode.NONE
+
+
+def forget_inherited(draft: Draft, _: RaftIndex, command: ForgetInherited) -> ErrorCode:
+    after = _without(draft.inherited_rights.get(command.cluster_id, NOTHING_COPIED), command.acls, command.quotas)
+    draft.inherited_rights = _stored(draft.inherited_rights, command.cluster_id, after)
+    return ErrorCode.NONE
+
+
+def remember_handed_over(draft: Draft, deleted: Topic) -> None:
+    """The mark of a promoted topic goes with it, so its link has to keep the name."""
+    mirror = deleted.mirror
+    if mirror is not None and mirror.is_promoted and has_link(draft, mirror) and draft.feature_level >= LINK_MEMORY:
+        before = draft.copied_rights.get(mirror.link, NOTHING_COPIED)
+        after = replace(before, topics=_changed(before.topics, {deleted.name: None}, ()))
+        draft.copied_rights = _stored(draft.copied_rights, mirror.link, after)
+
+
+def _inherit(draft: Draft, source: str, copied: CopiedRights) -> None:
+    """The sources that were inherited from longest ago are forgotten."""
+    merged = _with(draft.inherited_rights.get(source, NOTHING_COPIED), copied.acls, copied.quotas)
+    others = [each for each in draft.inherited_rights if each != source]
+    kept = _changed(draft.inherited_rights, {}, [source, *others[: 1 - LINKS_MAX]])
+    draft.inherited_rights = _stored(kept, source, merged)
+
+
+def _forget_origins(draft: Draft, link: str, rights: Iterable[Right]) -> None:
+    source = draft.links[link].source_cluster_id
+    for each in sliced(rights):
+        if draft.origins.get(each) == source:
+            draft.set_origin(each, None)
+
+
+def _with(rights: CopiedRights, acls: Iterable[AclBinding], quotas: Iterable[QuotaSubject]) -> CopiedRights:
+    return replace(
+        rights,
+        acls=_changed(rights.acls, dict.fromkeys(sliced(acls)), ()),
+        quotas=_changed(rights.quotas, dict.fromkeys(sliced(quotas)), ()),
+    )
+
+
+def _without(rights: CopiedRights, acls: Iterable[AclBinding], quotas: Iterable[QuotaSubject]) -> CopiedRights:
+    return replace(rights, acls=_changed(rights.acls, {}, acls), quotas=_changed(rights.quotas, {}, quotas))
+
+
+def _stored(table: Mapping[str, CopiedRights], key: str, rights: CopiedRights) -> Mapping[str, CopiedRights]:
+    return _changed(table, {key: rights}, () if rights.acls or rights.quotas or rights.topics else [key])
 
 
 def skip_producer_ids(draft: Draft, _: RaftIndex, command: SkipProducerIds) -> ErrorCode:

@@ -11,6 +11,7 @@ from raftkafka.metadata.commands import AddAcl, RemoveAcl
 from raftkafka.metadata.decide import Decision
 from raftkafka.metadata.idle_acls import why_idle
 from raftkafka.metadata.image import Image
+from raftkafka.metadata.origins import copies_of, inherited_acls
 from raftkafka.metadata.rights import ACLS_MAX, why_not_acl
 from raftkafka.model.acl_table import AclTable
 from raftkafka.model.api.acls import (
@@ -24,6 +25,7 @@ from raftkafka.model.api.acls import (
     DescribeAclsResponse,
 )
 from raftkafka.model.errors import ErrorCode
+from raftkafka.model.features import LINK_MEMORY
 from raftkafka.model.rights import (
     AclBinding,
     AclFilter,
@@ -81,7 +83,13 @@ def describe_acls(image: Image, request: DescribeAcls) -> DescribeAclsResponse:
     wrong = why_not_filter(request.filter)
     if wrong is not None:
         return DescribeAclsResponse(error_code=ErrorCode.INVALID_REQUEST, error_message=wrong)
-    return DescribeAclsResponse(acls=AclTable.of(image.acls).matching([request.filter])[request.filter])
+    acls = AclTable.of(image.acls).matching([request.filter])[request.filter]
+    if not request.follower or image.feature_level < LINK_MEMORY:
+        return DescribeAclsResponse(acls=acls)
+    copies = [each for each in copies_of(image, request.follower) if isinstance(each, AclBinding)]
+    return DescribeAclsResponse(
+        acls=acls, copies=tuple(copies), inherited=tuple(inherited_acls(image, request.follower))
+    )
 
 
 def why_not_filter(wanted: AclFilter) -> str | None:

@@ -13,7 +13,7 @@ from raftkafka.metadata.commands import AddAcl, Command, NoteCopiedRights, Remov
 from raftkafka.metadata.decide.quotas import decide_alter_quotas, entity_of
 from raftkafka.metadata.image import Image
 from raftkafka.metadata.ip_rates import EVERY_ADDRESS, KEY
-from raftkafka.metadata.links import NOTHING_COPIED, QuotaSubject
+from raftkafka.metadata.links import NOTHING_COPIED
 from raftkafka.metadata.rights import ACLS_MAX, why_not_acl
 from raftkafka.model.api.quotas import (
     IP,
@@ -22,6 +22,7 @@ from raftkafka.model.api.quotas import (
     DescribedQuota,
     QuotaAlteration,
     QuotaOperation,
+    QuotaSubject,
 )
 from raftkafka.model.errors import ApiError
 from raftkafka.model.rights import AclBinding, AclPermission, AclResourceType, PatternType

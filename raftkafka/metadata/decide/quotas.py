@@ -14,6 +14,7 @@ from raftkafka.metadata.commands import SetIpRate
 from raftkafka.metadata.decide import Decision
 from raftkafka.metadata.image import ANY_NAME, NO_NAME, Image, QuotaEntity
 from raftkafka.metadata.ip_rates import ADDRESSES_MAX, EVERY_ADDRESS, KEY, why_not_rate
+from raftkafka.metadata.origins import copies_of, inherited_quotas
 from raftkafka.metadata.quotas import ENTITIES_MAX, KEYS, NAME_CHARS_MAX, why_not_entity, why_not_value
 from raftkafka.model.api.quotas import (
     CLIENT_ID,
@@ -32,6 +33,7 @@ from raftkafka.model.api.quotas import (
     QuotaValue,
 )
 from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.features import LINK_MEMORY
 from raftkafka.model.shape import STRING_MAX_CHARS
 from raftkafka.model.slices import sliced
 
@@ -190,7 +192,13 @@ def describe_quotas(image: Image, request: DescribeClientQuotas) -> DescribeClie
         DescribedQuota(entity=parts_of(found[each]), values=_values(image.client_quotas[found[each]]))
         for each in sliced(sorted(found))
     ]
-    return DescribeClientQuotasResponse(entries=(*entries, *rates))
+    if not request.follower or image.feature_level < LINK_MEMORY:
+        return DescribeClientQuotasResponse(entries=(*entries, *rates))
+    return DescribeClientQuotasResponse(
+        entries=(*entries, *rates),
+        copies=tuple([each for each in copies_of(image, request.follower) if isinstance(each, tuple)]),
+        inherited=tuple(inherited_quotas(image, request.follower)),
+    )
 
 
 def _candidates(image: Image, filters: Mapping[str, QuotaFilter], *, strict: bool) -> Iterable[QuotaEntity]:

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from typing import ClassVar
+from typing import Annotated, ClassVar
 
 from raftkafka.model.api import Request, Response
 from raftkafka.model.errors import ErrorCode
+from raftkafka.model.fields import KAFKA_ONLY
 from raftkafka.model.frozen import frozen
 from raftkafka.model.rights import AclBinding, AclFilter
 
@@ -15,6 +16,8 @@ class DescribeAcls(Request):
     api_key: ClassVar[int] = 29
 
     filter: AclFilter
+    follower: Annotated[str, KAFKA_ONLY] = ""
+    """The cluster id of a link that asks for the origins too (`model/source_rights.py`)."""
 
 
 @frozen
@@ -25,6 +28,8 @@ class DescribeAclsResponse(Response):
     error_message: str | None = None
     acls: tuple[AclBinding, ...] = ()
     throttle_time_ms: int = 0
+    copies: Annotated[tuple[AclBinding, ...], KAFKA_ONLY] = ()
+    inherited: Annotated[tuple[AclBinding, ...], KAFKA_ONLY] = ()
 
 
 @frozen

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from enum import IntEnum
 from typing import Annotated, ClassVar, Final
 
 from raftkafka.model.api import Request, Response
 from raftkafka.model.errors import ErrorCode
-from raftkafka.model.fields import Int8
+from raftkafka.model.fields import KAFKA_ONLY, Int8
 from raftkafka.model.frozen import frozen
 
 USER: Final = "user"
@@ -29,6 +30,14 @@ class QuotaEntityPart:
 
     entity_type: str
     entity_name: str | None = None
+
+
+QuotaSubject = tuple[QuotaEntityPart, ...]
+"""The parts of a quota's entity, sorted by their types."""
+
+
+def subject_of(parts: Iterable[QuotaEntityPart]) -> QuotaSubject:
+    return tuple(sorted(parts, key=lambda each: each.entity_type))
 
 
 @frozen
@@ -89,6 +98,8 @@ class DescribeClientQuotas(Request):
 
     components: tuple[QuotaFilter, ...] = ()
     strict: bool = False
+    follower: Annotated[str, KAFKA_ONLY] = ""
+    """The cluster id of a link that asks for the origins too (`model/source_rights.py`)."""
 
 
 @frozen
@@ -109,3 +120,5 @@ class DescribeClientQuotasResponse(Response):
     error_message: str | None = None
     entries: tuple[DescribedQuota, ...] = ()
     throttle_time_ms: int = 0
+    copies: Annotated[tuple[QuotaSubject, ...], KAFKA_ONLY] = ()
+    inherited: Annotated[tuple[QuotaSubject, ...], KAFKA_ONLY] = ()

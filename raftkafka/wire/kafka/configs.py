@@ -46,6 +46,7 @@ from raftkafka.wire.kafka.layout import (
     INT8,
     INT32,
     INT64,
+    OWN_TAG,
     STRING,
     Field,
     Structure,
@@ -212,6 +213,7 @@ DESCRIBE_CLIENT_QUOTAS: Final = Api(
             ),
         ),
         Field("strict", BOOL),
+        Field("follower", STRING, since=1, tag=OWN_TAG, default=""),
     ),
     response=Structure(
         DescribeClientQuotasResponse,
@@ -229,6 +231,8 @@ DESCRIBE_CLIENT_QUOTAS: Final = Api(
             ),
             nullable=0,
         ),
+        Field("copies", array(_ENTITY.kind), since=1, tag=OWN_TAG, default=()),
+        Field("inherited", array(_ENTITY.kind), since=1, tag=OWN_TAG + 1, default=()),
     ),
 )
 ALTER_CLIENT_QUOTAS: Final = Api(

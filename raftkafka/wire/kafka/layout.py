@@ -119,6 +119,10 @@ class Field(NamedTuple):
         return self.since <= version <= self.until
 
 
+OWN_TAG: Final = 10_000
+"""Our own tagged fields begin here, far from Kafka's. A broker skips a tag that it does not know."""
+
+
 class Structure:
     """`of` is the class of the values: a value class, `dict`, or `tuple` for positional fields."""
 

@@ -30,7 +30,7 @@ from raftkafka.model.errors import ErrorCode
 from raftkafka.model.rights import AclBinding, AclFilter, PatternType
 from raftkafka.model.slices import sliced
 from raftkafka.wire.kafka.api import Api, TopicNames, With
-from raftkafka.wire.kafka.layout import BYTES, ERROR, INT8, INT32, STRING, Field, Structure, array
+from raftkafka.wire.kafka.layout import BYTES, ERROR, INT8, INT32, OWN_TAG, STRING, Field, Structure, array
 
 _PATTERN: Final = Field("pattern_type", INT8, since=1, default=PatternType.LITERAL)
 _FILTER: Final = (
@@ -67,7 +67,7 @@ DESCRIBE_ACLS: Final = Api(
     low=0,
     high=3,
     flexible=2,
-    request=Structure(AclFilter, *_FILTER),
+    request=Structure(dict, *_FILTER, Field("follower", STRING, since=2, tag=OWN_TAG, default="")),
     response=Structure(
         DescribeAclsResponse,
         Field("throttle_time_ms", INT32),
@@ -86,8 +86,10 @@ DESCRIBE_ACLS: Final = Api(
             ),
             default=(),
         ),
+        Field("copies", array(Structure(AclBinding, *_ACL).kind), since=2, tag=OWN_TAG, default=()),
+        Field("inherited", array(Structure(AclBinding, *_ACL).kind), since=2, tag=OWN_TAG + 1, default=()),
     ),
-    asks=lambda asked, names, version: DescribeAcls(filter=asked),
+    asks=lambda asked, names, version: DescribeAcls(follower=asked.pop("follower"), filter=AclFilter(**asked)),
     answers=_described,
 )
 

@@ -1,4 +1,4 @@
-"""Which ACLs follow a source, and which stay."""
+"""Which ACLs and quotas follow a source, and which stay."""
 
 from __future__ import annotations
 
@@ -6,13 +6,29 @@ from dataclasses import replace
 
 import pytest
 
+from raftkafka.broker.links import right_words
+from raftkafka.metadata import snapshot
 from raftkafka.metadata.apply import apply_all
-from raftkafka.metadata.commands import AddAcl, SetLink
-from raftkafka.metadata.decide.copied_rights import follow_acls
-from raftkafka.metadata.image import Image, Topic
-from raftkafka.metadata.links import Link, Mirror
-from raftkafka.model.api.links import LinkSettings, MirrorState
-from raftkafka.model.rights import AclBinding, AclOperation, AclPermission, AclResourceType
+from raftkafka.metadata.commands import (
+    AddAcl,
+    AlterClientQuotas,
+    DeleteTopic,
+    RemoveAcl,
+    RemoveLink,
+    SetIpRate,
+    SetLink,
+)
+from raftkafka.metadata.decide.acls import describe_acls
+from raftkafka.metadata.decide.link_rights import Differences, follow_acls, follow_quotas
+from raftkafka.metadata.decide.quotas import describe_quotas
+from raftkafka.metadata.image import Image, QuotaEntity, Topic
+from raftkafka.metadata.links import LINKS_MAX, Link, Mirror
+from raftkafka.model.api.acls import DescribeAcls
+from raftkafka.model.api.links import LinkSettings, LinkState, MirrorState
+from raftkafka.model.api.quotas import DescribeClientQuotas, subject_of
+from raftkafka.model.features import LINK_MEMORY, LINKS
+from raftkafka.model.rights import AclBinding, AclFilter, AclOperation, AclPermission, AclResourceType
+from raftkafka.model.source_rights import SourceAcls, SourceQuotas
 
 OWN, SHARED, THEIRS = [
     AclBinding(
@@ -20,39 +36,252 @@ OWN, SHARED, THEIRS = [
     )
     for name in ("own", "shared", "theirs")
 ]
+DENIAL = replace(THEIRS, permission_type=AclPermission.DENY)
+RATE = "producer_byte_rate"
+
+
+class Site:
+    """A link has the name of its source."""
+
+    def __init__(self, name, *acls, level=LINK_MEMORY):
+        self.name = name
+        self.image = replace(Image.empty(), cluster_id=name, feature_level=level)
+        self.grant(*acls)
+
+    @property
+    def acls(self):
+        return set(self.image.acls)
+
+    @property
+    def quota(self):
+        return self.image.client_quotas.get(QuotaEntity("ann", None), {}).get(RATE)
+
+    def apply(self, *commands):
+        self.image = apply_all(self.image, 1, commands).image
+        stored = snapshot.decode(snapshot.encode(self.image))
+        for name in ("copied_rights", "inherited_rights", "origins"):
+            assert getattr(stored, name) == getattr(self.image, name)
+
+    def grant(self, *acls):
+        self.apply(*[AddAcl(acl=each) for each in acls])
+
+    def revoke(self, *acls):
+        self.apply(*[RemoveAcl(acl=each) for each in acls])
+
+    def limit(self, rate):
+        self.apply(AlterClientQuotas(user="ann", client_id=None, quotas={RATE: rate}))
+
+    def plan(self, source, selects=lambda _: True):
+        if source.name not in self.image.links:
+            details = {"settings": LinkSettings(bootstrap_servers=""), "sealed_access": b"", "security_protocol": ""}
+            self.apply(SetLink(link=Link(name=source.name, source_cluster_id=source.name, **details)))
+        acls = describe_acls(source.image, DescribeAcls(filter=AclFilter(), follower=self.name))
+        quotas = describe_quotas(source.image, DescribeClientQuotas(follower=self.name))
+        entries = [replace(each, entity=subject_of(each.entity)) for each in quotas.entries]
+
+        def told(answer):
+            return {
+                "cluster_id": source.name,
+                **{n: dict.fromkeys(getattr(answer, n)) for n in ("copies", "inherited")},
+            }
+
+        self.told, self.told_quotas = Differences(), Differences()
+        their_acls = SourceAcls(acls=dict.fromkeys(acls.acls), **told(acls))
+        their_quotas = SourceQuotas(quotas=dict.fromkeys(entries), **told(quotas))
+        return [
+            *follow_acls(self.image, source.name, their_acls, selects, self.told),
+            *follow_quotas(self.image, source.name, their_quotas, self.told_quotas),
+        ]
+
+    def follow(self, source, selects=lambda _: True):
+        self.apply(*self.plan(source, selects))
+        assert not self.plan(source, selects), "one round is enough"
+
+    def take_over(self, source, *, deletes_link=True):
+        link = self.image.links[source.name]
+        self.apply(SetLink(link=replace(link, state=LinkState.PROMOTED, epoch=link.epoch + 1)))
+        if deletes_link:
+            self.apply(RemoveLink(name=source.name))
+
+    def promote_topic(self, source):
+        mirror = Mirror(link=source.name, state=MirrorState.PROMOTED)
+        topic = Topic(name="t", topic_id=b"t" * 16, configs={}, partitions=(), mirror=mirror)
+        self.image = replace(self.image, topics={topic.topic_id: topic}, topic_ids={"t": topic.topic_id})
 
 
 @pytest.fixture
-def image():
-    settings = LinkSettings(bootstrap_servers="")
-    links = [
-        Link(name=each, settings=settings, sealed_access=b"", security_protocol="", source_cluster_id="")
-        for each in "ab"
-    ]
-    return apply_all(
-        Image.empty(), 1, [*[SetLink(link=each) for each in links], AddAcl(acl=OWN), AddAcl(acl=SHARED)]
-    ).image
+def east():
+    site = Site("east", THEIRS, DENIAL)
+    site.limit(100.0)
+    return site
 
 
-def followed(image, link, *theirs):
-    return apply_all(image, 2, list(follow_acls(image, link, theirs, []))).image
+@pytest.fixture
+def west(east):
+    site = Site("west")
+    site.follow(east)
+    assert (site.acls, site.quota) == (east.acls, 100)
+    return site
 
 
-def test_what_the_source_revokes_goes_even_if_it_was_here_before(image):
-    image = followed(image, "a", SHARED, THEIRS)
-    assert set(image.acls) == {OWN, SHARED, THEIRS}
-    assert set(followed(image, "a").acls) == {OWN}
+@pytest.mark.parametrize("level", [LINKS, LINK_MEMORY])
+def test_what_the_source_revokes_goes_even_if_it_was_here_before(level):
+    here, source = Site("here", OWN, SHARED, level=level), Site("source", SHARED, THEIRS)
+    here.follow(source)
+    assert (here.acls, here.told.extra) == ({OWN, SHARED, THEIRS}, [OWN])
+    source.revoke(SHARED, THEIRS)
+    here.follow(source)
+    assert here.acls == {OWN}
+    assert not here.image.origins
 
 
-def test_an_acl_stays_while_another_source_has_it(image):
-    image = followed(followed(followed(image, "a", THEIRS), "b", THEIRS), "a")
-    assert THEIRS in image.acls
-    assert THEIRS not in followed(image, "b").acls
+def test_an_acl_stays_while_another_source_has_it():
+    here, sources = Site("here"), [Site(each, THEIRS) for each in "ab"]
+    for each in sources:
+        here.follow(each)
+    for each, left in zip(sources, [{THEIRS}, set()], strict=True):
+        each.revoke(THEIRS)
+        here.follow(each)
+        assert here.acls == left
 
 
-def test_locking_writers_out_at_the_source_leaves_a_promoted_topic_alone(image):
-    mirror = Mirror(link="a", state=MirrorState.PROMOTED)
-    topic = Topic(name="t", topic_id=b"t" * 16, configs={}, partitions=(), mirror=mirror)
-    image = replace(followed(image, "a", THEIRS), topics={topic.topic_id: topic}, topic_ids={"t": topic.topic_id})
-    denial = replace(THEIRS, permission_type=AclPermission.DENY)
-    assert set(followed(image, "a", denial).acls) == {OWN, SHARED, THEIRS}
+@pytest.mark.parametrize("is_deleted", [False, True])
+def test_locking_writers_out_at_the_source_leaves_a_promoted_topic_alone(is_deleted):
+    here, source = Site("here"), Site("source", THEIRS)
+    here.follow(source)
+    here.promote_topic(source)
+    if is_deleted:
+        here.apply(DeleteTopic(topic_id=b"t" * 16))
+        assert list(here.image.copied_rights["source"].topics) == ["t"]
+    source.revoke(THEIRS)
+    source.grant(DENIAL)
+    here.follow(source)
+    assert here.acls == {THEIRS}
+
+
+def test_a_right_that_is_removed_at_the_standby_stays_away_but_a_denial_returns(east, west):
+    west.revoke(THEIRS, DENIAL)
+    west.follow(east)
+    assert west.acls == {DENIAL}
+    assert "removed here; do the same there" in right_words.problems("ACL", west.told)[0]
+    assert right_words.problems("ACL", west.told)[0].endswith("allow 'User:theirs' write on topic 't'")
+    for change in (east.revoke, east.grant):
+        change(THEIRS)
+        west.follow(east)
+    assert THEIRS in west.acls
+
+
+@pytest.mark.parametrize("committed", range(6))
+def test_a_plan_that_is_committed_in_part_is_completed(east, committed):
+    west = Site("west")
+    west.apply(*west.plan(east)[:committed])
+    west.follow(east)
+    assert (west.acls, west.quota, len(west.image.origins)) == (east.acls, 100, 3)
+
+
+@pytest.mark.parametrize("deletes_link", [False, True])
+def test_a_site_that_returns_loses_what_was_revoked_meanwhile(east, west, deletes_link):
+    east.grant(OWN)
+    west.take_over(east, deletes_link=deletes_link)
+    for change in (west.revoke, west.grant, west.revoke):
+        change(THEIRS)
+    west.limit(None)
+    east.plan(west)
+    assert (east.told.removed, east.told.extra) == ([THEIRS], [OWN])
+    east.follow(west)
+    assert (east.acls, east.quota) == ({OWN, DENIAL}, None)
+    west.grant(THEIRS)
+    west.limit(100.0)
+    east.follow(west)
+    assert (east.acls, east.quota) == ({OWN, THEIRS, DENIAL}, 100)
+
+
+def test_the_acls_of_a_topic_that_was_promoted_alone_are_inherited(east, west):
+    west.promote_topic(east)
+    west.follow(east)
+    west.revoke(THEIRS)
+    east.follow(west)
+    assert east.acls == {DENIAL}
+
+
+def test_a_revocation_that_the_failover_has_lost_holds_and_reaches_the_other_site(east, west):
+    east.revoke(THEIRS)
+    east.limit(50.0)
+    west.take_over(east)
+    east.follow(west)
+    assert (east.acls, east.told.withheld) == ({DENIAL}, [THEIRS])
+    assert (east.quota, len(east.told_quotas.withheld)) == (50, 1)
+    east.take_over(west)
+    west.follow(east)
+    assert (west.acls, west.quota) == ({DENIAL}, 50)
+    assert not west.image.inherited_rights
+
+
+def test_following_the_old_site_again_brings_no_revoked_right_back(east, west):
+    west.take_over(east)
+    west.revoke(THEIRS)
+    west.follow(east)
+    assert (west.acls, west.told.withheld) == ({DENIAL}, [THEIRS])
+
+
+def test_a_link_that_was_never_promoted_gives_no_say_over_its_source(east, west):
+    west.apply(RemoveLink(name="east"))
+    west.revoke(THEIRS)
+    east.follow(west)
+    assert (east.acls, east.told.extra) == ({THEIRS, DENIAL}, [THEIRS])
+
+
+def test_inherited_rights_outside_the_patterns_stay(east, west):
+    west.take_over(east)
+    west.revoke(THEIRS)
+    east.follow(west, lambda _: False)
+    assert THEIRS in east.acls
+
+
+@pytest.mark.parametrize("has_looked", [False, True])
+def test_two_links_do_not_undo_a_change(east, west, has_looked):
+    if has_looked:
+        east.follow(west)
+    east.revoke(THEIRS, DENIAL)
+    east.limit(200.0)
+    for here, source in [(east, west), (west, east), (east, west)]:
+        here.follow(source)
+        assert (east.acls, east.quota) == (set(), 200)
+    assert (west.acls, west.quota, east.told, east.told_quotas) == (set(), 200, Differences(), Differences())
+
+
+def test_narrower_patterns_at_the_other_site_take_nothing_away(east, west):
+    east.follow(west)
+    west.follow(east, lambda _: False)
+    east.follow(west)
+    assert (west.acls, east.acls) == (set(), {THEIRS, DENIAL})
+
+
+@pytest.mark.parametrize("first", [0, 1])
+def test_two_links_from_before_the_upgrade_learn_their_origins(first):
+    sites = east, west = Site("east", THEIRS, level=LINKS), Site("west", level=LINKS)
+    west.follow(east)
+    east.follow(west)
+    for at in (first, 1 - first):
+        sites[at].image = replace(sites[at].image, feature_level=LINK_MEMORY)
+        sites[at].follow(sites[1 - at])
+    east.revoke(THEIRS)
+    east.follow(west)
+    west.follow(east)
+    assert east.acls == west.acls == set()
+
+
+def test_the_rate_of_an_address_has_an_origin_too(east, west):
+    for rate in (5.0, 7.0, None):
+        east.apply(SetIpRate(address="", rate=rate))
+        east.follow(west)
+        west.follow(east)
+        assert east.image.ip_rates.get("") == west.image.ip_rates.get("") == rate
+
+
+def test_only_so_many_sources_are_remembered():
+    here = Site("here")
+    for number in range(LINKS_MAX + 1):
+        here.follow(source := Site(str(number), THEIRS))
+        here.take_over(source)
+    assert list(here.image.inherited_rights) == [str(each + 1) for each in range(LINKS_MAX)]

@@ -1,0 +1,191 @@
+"""Decides how the ACLs and quotas of this cluster follow those of a link's source (ADR 52).
+
+Layer 1, pure. A right is noted as the link's before it is added and until it is removed, so a failover between two
+entries leaves none behind. Invariant (L10): a link never brings back an ACL that allows and was removed here.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Container, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+from functools import partial
+from typing import Any, Final, Generic, TypeVar
+
+from raftkafka.metadata.commands import AddAcl, Command, ForgetInherited, NoteCopiedRights, NoteOrigin, RemoveAcl
+from raftkafka.metadata.decide.quotas import decide_alter_quotas, entity_of
+from raftkafka.metadata.image import Image
+from raftkafka.metadata.ip_rates import EVERY_ADDRESS, KEY
+from raftkafka.metadata.links import NOTHING_COPIED, Right, address_subject, client_subject
+from raftkafka.metadata.origins import is_handed_over
+from raftkafka.metadata.rights import ACLS_MAX, why_not_acl
+from raftkafka.model.api.quotas import (
+    IP,
+    AlterClientQuotas,
+    AlterClientQuotasResponse,
+    QuotaAlteration,
+    QuotaOperation,
+    QuotaSubject,
+)
+from raftkafka.model.errors import ApiError
+from raftkafka.model.features import LINK_MEMORY
+from raftkafka.model.rights import AclBinding, AclPermission
+from raftkafka.model.slices import sliced
+from raftkafka.model.source_rights import SourceAcls, SourceQuotas
+
+NOTED_PER_COMMAND: Final = 50
+"""With the longest names, these fit in a Raft entry."""
+
+_R = TypeVar("_R", AclBinding, QuotaSubject)
+_Theirs = SourceAcls | SourceQuotas
+
+
+@dataclass
+class Differences(Generic[_R]):
+    """Receives what an operator should know about a plan."""
+
+    refused: list[tuple[_R, str]] = field(default_factory=list)
+    """This cluster does not take them."""
+    withheld: list[_R] = field(default_factory=list)
+    """They were removed or changed here, and the source still has them as they were."""
+    removed: list[_R] = field(default_factory=list)
+    extra: list[_R] = field(default_factory=list)
+    """They stay here, although the source lacks them."""
+
+
+def follow_acls(
+    image: Image, link: str, theirs: SourceAcls, selects: Callable[[AclBinding], bool], told: Differences[AclBinding]
+) -> Iterator[Command]:
+    """An ACL of the source is the link's, even if it was here before: a standby must lose a revoked right. Denials are
+    added first and removed last.
+    """
+
+    def follows(acl: AclBinding) -> bool:
+        return selects(acl) and not is_handed_over(image, link, acl)
+
+    noted = image.copied_rights.get(link, NOTHING_COPIED).acls
+    former = image.inherited_rights.get(theirs.cluster_id, NOTHING_COPIED).acls
+    wanted, new = dict[AclBinding, None](), list[AclBinding]()
+    for acl in filter(follows, sliced(theirs.acls)):
+        if (why := why_not_acl(acl)) is not None:
+            told.refused.append((acl, why))
+            continue
+        wanted[acl] = None
+        # What this cluster has inherited is out of date if the source has taken over again since.
+        was_here = acl in noted or (acl in former and not theirs.inherited)
+        if acl not in image.acls:
+            is_withheld = acl in theirs.copies or (was_here and _is_revoked(image, acl))
+            (told.withheld if is_withheld else new).append(acl)
+    if len(image.acls) + len(new) > ACLS_MAX:
+        told.refused += [(each, f"this cluster takes at most {ACLS_MAX} ACLs") for each in sliced(new)]
+        for each in sliced(new):
+            del wanted[each]
+        new = []
+    gone = [each for each in sliced(noted) if each not in wanted and not is_handed_over(image, link, each)]
+    revoked = [each for each in sliced(theirs.inherited) if each not in wanted and follows(each)]
+    others = [each.acls for name, each in image.copied_rights.items() if name != link]
+    dropped = dict.fromkeys(gone + revoked)
+    for acl in sliced(image.acls):
+        if acl not in wanted and not any(acl in each for each in others):
+            if acl in dropped:
+                told.removed.append(acl)
+            elif follows(acl):
+                told.extra.append(acl)
+    held = new + [each for each in sliced(wanted) if each in image.acls]
+    copied = _originals(image, [each for each in sliced(held) if each not in image.origins], theirs)
+    yield from _commands(partial(NoteOrigin, link=link), "acls", list(copied))
+    yield from _noted(link, "acls", _unnoted(wanted, [noted, copied], theirs), are_copied=True)
+    for permission in (AclPermission.DENY, AclPermission.ALLOW):
+        yield from [AddAcl(acl=each) for each in sliced(new) if each.permission_type == permission]
+    for permission in (AclPermission.ALLOW, AclPermission.DENY):
+        yield from [RemoveAcl(acl=each) for each in sliced(told.removed) if each.permission_type == permission]
+    yield from _noted(link, "acls", gone, are_copied=False)
+    stays = dict.fromkeys(sliced(told.extra))
+    settled = [each for each in sliced(former) if follows(each) and each not in stays]
+    yield from _commands(partial(ForgetInherited, cluster_id=theirs.cluster_id), "acls", settled)
+
+
+def _is_revoked(image: Image, absent: AclBinding) -> bool:
+    """Its origin is noted before an ACL is added, and goes with it. A denial is always brought back."""
+    remembers = image.feature_level >= LINK_MEMORY
+    return remembers and absent.permission_type == AclPermission.ALLOW and absent not in image.origins
+
+
+def follow_quotas(image: Image, link: str, theirs: SourceQuotas, told: Differences[QuotaSubject]) -> Iterator[Command]:
+    """The source's quotas of an entity replace those that it has here, unless the source has copied them from here."""
+    noted = image.copied_rights.get(link, NOTHING_COPIED).quotas
+    wanted = {each.entity: {one.key: one.value for one in each.values} for each in sliced(theirs.quotas)}
+    gone = [each for each in sliced(noted) if each not in wanted]
+    dropped = dict.fromkeys([*gone, *[each for each in sliced(theirs.inherited) if each not in wanted]])
+    commands: list[Command] = []
+    held, copied = list[QuotaSubject](), list[QuotaSubject]()
+    for subject, values in sliced([*wanted.items(), *[(each, {}) for each in dropped]]):
+        before, count = _quotas_of(image, subject), len(commands)
+        if values and subject in theirs.copies:
+            told.withheld += [subject] * (before != values)
+        else:
+            changes = [
+                QuotaOperation(key=key, value=value) for key, value in values.items() if before.get(key) != value
+            ]
+            changes += [QuotaOperation(key=key, remove=True) for key in before if key not in values]
+            for change in changes:  # one by one, so that a quota that this cluster lacks does not hold back the others
+                commands += _altered(image, subject, change, told)
+        if not values:
+            told.removed += [subject] * bool(before)
+        elif before or len(commands) > count or subject in theirs.copies:
+            held.append(subject)
+            copied += [subject] * (len(commands) > count or subject not in image.origins)
+    here = [*[client_subject(*each) for each in sliced(image.client_quotas)], *map(address_subject, image.ip_rates)]
+    others: list[Collection[QuotaSubject]] = [wanted, dropped, *[each.quotas for each in image.copied_rights.values()]]
+    told.extra += [each for each in sliced(here) if not any(each in one for one in others)]
+    yield from _noted(link, "quotas", _unnoted(held, [noted], theirs), are_copied=True)
+    yield from commands
+    # Afterwards, because any change of a quota ends its origin.
+    yield from _commands(partial(NoteOrigin, link=link), "quotas", list(_originals(image, copied, theirs)))
+    yield from _noted(link, "quotas", gone, are_copied=False)
+    former = image.inherited_rights.get(theirs.cluster_id, NOTHING_COPIED).quotas
+    settled = [each for each in sliced(former) if each in wanted or each in dropped or not _quotas_of(image, each)]
+    yield from _commands(partial(ForgetInherited, cluster_id=theirs.cluster_id), "quotas", settled)
+
+
+def _quotas_of(image: Image, subject: QuotaSubject) -> Mapping[str, float]:
+    if len(subject) == 1 and subject[0].entity_type == IP:
+        rate = image.ip_rates.get(subject[0].entity_name or EVERY_ADDRESS)
+        return {} if rate is None else {KEY: rate}
+    try:
+        return image.client_quotas.get(entity_of(subject), {})
+    except ApiError:
+        return {}
+
+
+def _altered(
+    image: Image, subject: QuotaSubject, change: QuotaOperation, told: Differences[QuotaSubject]
+) -> tuple[Command, ...]:
+    entry = QuotaAlteration(entity=subject, operations=(change,))
+    decision = decide_alter_quotas(image, AlterClientQuotas(entries=(entry,)))
+    response = decision.respond(image)
+    assert isinstance(response, AlterClientQuotasResponse)
+    if response.entries[0].error_code:
+        told.refused.append((subject, response.entries[0].error_message or ""))
+    return decision.commands
+
+
+def _unnoted(rights: Collection[Right], noted: Sequence[Container[Any]], theirs: _Theirs) -> list[Right]:
+    """What the source has copied from here stays this cluster's own, until the source has inherited it."""
+    unnoted = [each for each in sliced(rights) if not any(each in one for one in noted)]
+    return [each for each in sliced(unnoted) if each not in theirs.copies or each in theirs.inherited]
+
+
+def _originals(image: Image, rights: Sequence[Right], theirs: _Theirs) -> dict[Right, None]:
+    """Those whose origin can be noted as the source."""
+    if image.feature_level < LINK_MEMORY:
+        return {}
+    return {each: None for each in sliced(rights) if each not in theirs.copies}
+
+
+def _noted(link: str, kind: str, rights: Sequence[Right], *, are_copied: bool) -> Iterator[Command]:
+    return _commands(partial(NoteCopiedRights, link=link, are_copied=are_copied), kind, rights)
+
+
+def _commands(make: Callable[..., Command], kind: str, rights: Sequence[Right]) -> Iterator[Command]:
+    for at in range(0, len(rights), NOTED_PER_COMMAND):
+        yield make(**{kind: tuple(rights[at : at + NOTED_PER_COMMAND])})

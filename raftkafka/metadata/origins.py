@@ -1,0 +1,50 @@
+"""Where the ACLs and quotas of this cluster came from, as it tells a link that follows it (ADR 52). Layer 1, pure."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from raftkafka.metadata.image import Image
+from raftkafka.metadata.links import NOTHING_COPIED, CopiedRights, Right
+from raftkafka.model.api.links import LinkState
+from raftkafka.model.api.quotas import QuotaSubject
+from raftkafka.model.rights import AclBinding, AclResourceType, PatternType
+from raftkafka.model.slices import sliced
+
+
+def copies_of(image: Image, cluster_id: str) -> Iterator[Right]:
+    """The rights that are here as that cluster had them, and that no client has changed since."""
+    return (each for each, origin in sliced(image.origins.items()) if origin == cluster_id)
+
+
+def inherited_acls(image: Image, cluster_id: str) -> Iterator[AclBinding]:
+    """The ACLs of that cluster that a promotion has made this cluster's, including those that were removed since."""
+    for rights in _inheritances(image, cluster_id):
+        # One that has an origin but is not here was about to be added.
+        yield from [each for each in sliced(rights.acls) if each in image.acls or each not in image.origins]
+    for name, link in image.links.items():
+        if link.source_cluster_id == cluster_id and link.state is not LinkState.PROMOTED:
+            acls = image.copied_rights.get(name, NOTHING_COPIED).acls
+            yield from [each for each in sliced(acls) if is_handed_over(image, name, each)]
+
+
+def inherited_quotas(image: Image, cluster_id: str) -> Iterator[QuotaSubject]:
+    """As `inherited_acls`."""
+    for rights in _inheritances(image, cluster_id):
+        yield from sliced(rights.quotas)
+
+
+def _inheritances(image: Image, cluster_id: str) -> Iterator[CopiedRights]:
+    yield image.inherited_rights.get(cluster_id, NOTHING_COPIED)
+    for name, link in image.links.items():
+        if link.source_cluster_id == cluster_id and link.state is LinkState.PROMOTED:
+            yield image.copied_rights.get(name, NOTHING_COPIED)
+
+
+def is_handed_over(image: Image, link: str, acl: AclBinding) -> bool:
+    """The ACLs that name a promoted topic are this cluster's. Its writers may then be locked out at the source."""
+    if (acl.resource_type, acl.pattern_type) != (AclResourceType.TOPIC, PatternType.LITERAL):
+        return False
+    topic = image.topic_by_name(acl.resource_name)
+    is_promoted = topic is not None and topic.mirror is not None and topic.mirror.is_promoted
+    return is_promoted or acl.resource_name in image.copied_rights.get(link, NOTHING_COPIED).topics
