@@ -225,7 +225,7 @@ groups:
           severity: warning
         annotations:
           summary: "link {{ $labels.link }} of cluster {{ $labels.cluster }} cannot copy everything"
-          description: "Link {{ $labels.link }} has had problems for 15 minutes, such as a topic or a group that it may not read. rk link status lists them."
+          description: "Link {{ $labels.link }} has had problems for 15 minutes, such as a partition or a group that does not advance. rk link status lists them."
           runbook_url: ops/runbooks/link-lagging.md
 
       - alert: RaftKafkaHangingTransaction

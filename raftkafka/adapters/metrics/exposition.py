@@ -244,7 +244,7 @@ def _link_lags(links: tuple[DescribedLink, ...]) -> Iterator[str]:
             continue
         mirrored = [each for each in sliced(link.topics) if each.state is not MirrorState.PROMOTED]
         known = [((link.name, each.name), each.lag) for each in sliced(mirrored) if each.lag >= 0]
-        if known or not mirrored:
+        if known or (not mirrored and link.lag >= 0):
             sums.append(((link.name,), sum([lag for _, lag in known])))
         unknown.append(((link.name,), len(mirrored) - len(known)))
         lags += known

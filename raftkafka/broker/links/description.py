@@ -1,10 +1,16 @@
-"""Describes a link from the image and from what its follower has seen last. Layer 3."""
+"""Describes a link from the image and from what its follower has seen last.
+
+Layer 3. Invariants (L12): a lag of 0 means that nothing is missing, and a partition that stands still has a problem.
+"""
 
 from __future__ import annotations
 
+from typing import Final
+
 from raftkafka.broker.links.follower import Follower
+from raftkafka.broker.links.progress import CURRENT_S
 from raftkafka.metadata.decide.links import topics_of
-from raftkafka.metadata.image import Topic
+from raftkafka.metadata.image import PartitionState, Topic
 from raftkafka.metadata.links import MISSES_TOMBSTONES, NOTHING_COPIED
 from raftkafka.model.api.links import (
     DescribedLink,
@@ -14,64 +20,101 @@ from raftkafka.model.api.links import (
     MirroredTopic,
     MirrorState,
 )
-from raftkafka.model.ids import NO_OFFSET, Offset
+from raftkafka.model.ids import NO_NODE, NO_OFFSET, Offset
 from raftkafka.model.slices import sliced, sliced_rows
+
+STANDSTILL_S: Final = 20.0
+NAMES_SHOWN: Final = 20
+PROBLEM_CHARS: Final = 200
+"""Of a single partition. Its topic has the first problem in full."""
 
 
 def described(follower: Follower, request: DescribeLinks) -> DescribedLink:
     """May pause."""
     link, image = follower.link, follower.site.store.image
-    topics = [_topic(follower, each, request.include_partitions) for each in sliced(topics_of(image, link.name))]
+    topics = [_topic(follower, each, request) for each in sliced(topics_of(image, link.name))]
     copied = image.copied_rights.get(link.name, NOTHING_COPIED)
+    silent_s = 0.0 if link.state is LinkState.PROMOTED else follower.remote.silent_s
+    lags = [each.lag for each in topics if each.state is not MirrorState.STOPPED]
     return DescribedLink(
         name=link.name,
         state=link.state,
         settings=link.settings,
         source_cluster_id=link.source_cluster_id,
         security_protocol=link.security_protocol,
-        lag=_total([each.lag for each in topics if each.state is not MirrorState.STOPPED]),
-        silent_ms=0 if link.state is LinkState.PROMOTED else int(follower.remote.silent_s * 1000),
+        lag=_total(lags, is_whole=silent_s < CURRENT_S),
+        silent_ms=int(silent_s * 1000),
         group_count=len(follower.groups),
         acl_count=len(copied.acls),
         quota_count=len(copied.quotas),
         problems=tuple(dict.fromkeys([one for each in follower.problems.values() for one in each])),
         topics=tuple(sorted(topics, key=lambda each: each.name)),
-        notes=tuple(follower.notes) if request.include_notes else (),
+        notes=(*follower.notes, *_handed_over(list(copied.topics))) if request.include_notes else (),
     )
 
 
-def _topic(follower: Follower, topic: Topic, include_partitions: bool) -> MirroredTopic:
+def _handed_over(names: list[str]) -> list[str]:
+    shown = ", ".join(map(repr, names[:NAMES_SHOWN]))
+    more = f" and {len(names) - NAMES_SHOWN} more" if len(names) > NAMES_SHOWN else ""
+    return [f"these topics were promoted and then deleted, and are not copied again: {shown}{more}"] if names else []
+
+
+def _topic(follower: Follower, topic: Topic, request: DescribeLinks) -> MirroredTopic:
     mirror, progress = topic.mirror, follower.progress
     assert mirror is not None
     if mirror.is_promoted:
         return MirroredTopic(name=topic.name, state=mirror.state, partition_count=len(topic.partitions), lag=0)
-    rows, problem = [], None
+    rows, troubles = [], []
     for state in sliced_rows(topic.partitions):
         key = topic.topic_id, state.index
-        led, failure = progress.led.get(key), progress.failures.get((topic.name, state.index))
-        why = "its leader here has not reported" if led is None else led.problem or (failure and str(failure))
-        problem = problem or (why and f"partition {state.index}: {why}")
+        led = progress.led.get(key)
+        why = None if mirror.state is MirrorState.STOPPED else _why_not_advancing(follower, topic, state)
+        if why:
+            troubles.append(f"partition {state.index}: {why}")
         rows.append(
             MirroredPartition(
                 partition=state.index,
                 end_offset=NO_OFFSET if led is None else led.high_watermark,
                 source_end_offset=Offset(progress.source_end(key)),
                 lag=-1 if mirror.state is MirrorState.STOPPED else progress.lag(key),
+                problem=why[:PROBLEM_CHARS] if why and request.include_notes else None,
             )
         )
-    if mirror.state is MirrorState.FORCING and not follower.promoting.locked():
-        problem = "its promotion by force was interrupted; repeat it"
-    suspicion = follower.stops.suspicions.get(topic.topic_id, ("",))[0]
-    doubt = MISSES_TOMBSTONES if mirror.misses_tombstones else None
+    is_interrupted = mirror.state is MirrorState.FORCING and not follower.promoting.locked()
+    problems = [
+        mirror.reason or follower.stops.suspicions.get(topic.topic_id, ("",))[0],
+        is_interrupted and "its promotion by force is not finished; repeat it",
+        troubles and troubles[0] + (f" (one of {len(troubles)} partitions with a problem)" * (len(troubles) > 1)),
+        mirror.misses_tombstones and MISSES_TOMBSTONES,
+        mirror.state is MirrorState.COPYING and follower.topics.config_problems.get(topic.name),
+    ]
     return MirroredTopic(
         name=topic.name,
         state=mirror.state,
         partition_count=len(rows),
-        lag=_total([each.lag for each in rows]),
-        problem=mirror.reason or suspicion or problem or doubt or follower.topics.config_problems.get(topic.name),
-        partitions=tuple(rows) if include_partitions else (),
+        lag=_total([each.lag for each in rows], is_whole=True),
+        problem="; ".join([each for each in problems if isinstance(each, str) and each]) or None,
+        partitions=tuple(rows) if request.include_partitions else (),
     )
 
 
-def _total(lags: list[int]) -> int:
-    return -1 if -1 in lags else sum(lags)
+def _why_not_advancing(follower: Follower, topic: Topic, state: PartitionState) -> str | None:
+    """The leader knows best, then the source. A standstill that neither explains is a problem all the same."""
+    progress, link, key = follower.progress, follower.link, (topic.topic_id, state.index)
+    if (led := progress.led.get(key)) is None:
+        return "it has no leader here" if state.leader == NO_NODE else "its leader here has not reported"
+    if why := led.divergence or led.problem or progress.failures.get((topic.name, state.index)):
+        return str(why)
+    if progress.standstill_s(key) < STANDSTILL_S:
+        return None
+    if link.state is LinkState.PAUSED:
+        return "the link is paused; resume it"
+    still = f"the copy stands still at offset {led.high_watermark}"
+    if rate := link.settings.throttled_rate:
+        return f"{still}; the link is throttled to {rate} bytes/s, which may be too little"
+    return f"{still}, and node {state.leader} reports no error; see its log and its replicas, and the source's leader"
+
+
+def _total(lags: list[int], *, is_whole: bool) -> int:
+    """Unless the lags are those of the whole source, their sum cannot show that nothing is missing."""
+    return sum(lags) if -1 not in lags and (is_whole or any(lags)) else -1

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable, Container, Mapping, Sequence
+from math import inf
 from typing import Final, NamedTuple
 
 from raftkafka.broker.links.remote import Remote
@@ -26,6 +27,8 @@ FINAL_TIMEOUT_S: Final = 10.0
 """For a leader that has to read its last batches."""
 IDLE_WEIGHT: Final = 0.05
 """The share of the throttled rate that a node without lag gets, against 1 for a node with lag."""
+CURRENT_S: Final = 15.0
+"""An older end offset of the source does not prove that nothing is missing."""
 
 Key = tuple[TopicId, int]
 Led = dict[Key, LedMirror]
@@ -34,10 +37,13 @@ _Answers = Mapping[NodeId, Sequence[LedMirror]]
 
 
 class SourceEnd(NamedTuple):
-    """The end offset of a partition at the source. `since` is the loop's time at which this offset was first seen."""
+    """The end offset of a partition at the source. `since` is the loop's time at which this offset was first seen,
+    and `seen_at` the latest.
+    """
 
     offset: int
     since: float
+    seen_at: float
 
 
 def places_of(topics: Sequence[Topic]) -> dict[Place, Key]:
@@ -54,6 +60,8 @@ class Progress:
         self._site = site
         self._remote = remote
         self._lagging: set[NodeId] = set()
+        self._stood: dict[Key, tuple[int, float]] = {}
+        """The high watermark of each partition that has a lag, and the loop's time since which it has had both."""
         self._now = asyncio.get_running_loop().time
 
     def source_end(self, key: Key) -> int:
@@ -61,14 +69,27 @@ class Progress:
         seen, led = self.source_ends.get(key), self.led.get(key)
         return max(-1 if seen is None else seen.offset, -1 if led is None else led.source_end_offset)
 
+    def succeed(self, before: Progress) -> None:
+        """Keep what was seen under the link's earlier settings."""
+        self.source_ends, self._stood = before.source_ends, before._stood
+
     def lag(self, key: Key) -> int:
-        end, led = self.source_end(key), self.led.get(key)
-        return -1 if led is None or end < 0 else max(0, end - led.high_watermark)
+        """-1 if it is unknown."""
+        end, led, seen = self.source_end(key), self.led.get(key), self.source_ends.get(key)
+        if led is None or seen is None:
+            return -1
+        if end > led.high_watermark:
+            return end - led.high_watermark
+        return 0 if self._now() - seen.seen_at < CURRENT_S else -1
+
+    def standstill_s(self, key: Key) -> float:
+        """How long the partition has had a lag without advancing."""
+        return self._now() - self._stood[key][1] if key in self._stood else 0.0
 
     def keep_only(self, topics: Sequence[Topic]) -> None:
         """May pause."""
         ids = {each.topic_id for each in sliced_sparsely(topics)}
-        for table in (self.led, self.source_ends):
+        for table in (self.led, self.source_ends, self._stood):
             for key in sliced_sparsely(list(table)):
                 if key[0] not in ids:
                     table.pop(key, None)
@@ -87,8 +108,8 @@ class Progress:
                 continue
             self.failures.pop(place, None)
             ends[key] = end
-            if key not in self.source_ends or self.source_ends[key].offset != end:
-                self.source_ends[key] = SourceEnd(end, now)
+            before = self.source_ends.get(key)
+            self.source_ends[key] = SourceEnd(end, before.since if before and before.offset == end else now, now)
         return ends
 
     async def ask_leaders(self, topics: Sequence[Topic], *, is_final: bool = False) -> Led:
@@ -138,9 +159,14 @@ class Progress:
                 key, state = (row.topic_id, row.partition), by_id[row.topic_id].partition(row.partition)
                 if state is not None and (state.leader, state.leader_epoch) == (node_id, row.leader_epoch):
                     if row.source_end_offset >= 0 and key not in self.source_ends:
-                        self.source_ends[key] = SourceEnd(row.source_end_offset, self._now())
+                        self.source_ends[key] = SourceEnd(row.source_end_offset, self._now(), -inf)
                     found[key] = self.led[key] = row
-                    has_lag = has_lag or self.lag(key) > 0
+                    if self.lag(key) <= 0:
+                        self._stood.pop(key, None)
+                        continue
+                    has_lag = True
+                    if key not in self._stood or self._stood[key][0] < row.high_watermark:
+                        self._stood[key] = row.high_watermark, self._now()
             (self._lagging.add if has_lag else self._lagging.discard)(node_id)
         for topic in sliced(topics):
             for state in topic.partitions:

@@ -85,6 +85,7 @@ def _topic(topic: MirroredTopic) -> dict[str, object]:
                 "end_offset": _known(each.end_offset),
                 "source_end_offset": _known(each.source_end_offset),
                 "lag": _known(each.lag),
+                "problem": each.problem,
             }
             for each in topic.partitions
         ],

@@ -45,6 +45,12 @@ def show_links(links: Sequence[DescribedLink], *, with_topics: bool, with_partit
         # A table would cut these sentences at the edge of the terminal.
         problems = [f"problem of link {link.name}: {each}" for each in link.problems]
         problems += [f"problem of topic {each.name}: {each.problem}" for each in link.topics if each.problem]
+        problems += [
+            f"problem of partition {topic.name}-{each.partition}: {each.problem}"
+            for topic in link.topics
+            for each in topic.partitions
+            if each.problem and each.problem not in (topic.problem or "")
+        ]
         problems += [f"note on link {link.name}: {each}" for each in link.notes]
         if problems:
             line("")

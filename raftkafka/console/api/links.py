@@ -37,6 +37,7 @@ class LinkSummary:
     acl_count: int
     quota_count: int
     problems: Annotated[tuple[str, ...], Says("those of the link as a whole")]
+    notes: Annotated[tuple[str, ...], Says("what does not follow although nothing has failed")]
 
 
 @frozen
@@ -117,6 +118,7 @@ def summary(link: DescribedLink) -> LinkSummary:
         acl_count=link.acl_count,
         quota_count=link.quota_count,
         problems=link.problems,
+        notes=link.notes,
     )
 
 

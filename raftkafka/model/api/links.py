@@ -213,13 +213,14 @@ class DescribeLinks(Request):
 @frozen
 class MirroredPartition:
     """The progress of one partition of a link. `end_offset` is the high watermark here, and `source_end_offset` the
-    last one seen at the source. Any of the numbers is -1 if it is unknown.
+    last one seen at the source. Any of the numbers is -1 if it is unknown. `problem` comes with the notes.
     """
 
     partition: PartitionIndex
     end_offset: Offset = NO_OFFSET
     source_end_offset: Offset = NO_OFFSET
     lag: Size = -1
+    problem: Annotated[str | None, LAST_UNLESS_DEFAULT] = None
 
 
 @frozen

@@ -1,4 +1,4 @@
-// One link: its problems, the state and lag of its topics, and what it copies. Pause and resume.
+// One link: its problems and notes, the state and lag of its topics, and what it copies. Pause and resume.
 
 import { WATCH_MS, statePill, verdict } from "../components/link_state.js";
 import { button, card, countTile, head, searchField, topicLink } from "../components/parts.js";
@@ -29,7 +29,7 @@ export async function open({ root, params, signal, title }) {
     resume.hidden = link.state !== "paused" && !(link.state === "active" && link.stopped_topic_count);
     resume.textContent = link.state === "paused" ? t("links.resume") : t("links.retry");
     renew(state, h("p.verdict", { class: kind }, text));
-    renew(problems, ...problemsOf(found).map((each) => h("div.problem", {}, each)));
+    renew(problems, ...problemsOf(found).map((each) => h("div.problem", {}, each)), ...link.notes.map((each) => h("p.muted", {}, each)));
     renew(tiles, ...tilesOf(link));
     renew(facts, ...factsOf(found).flatMap(([term, value]) => [h("dt", {}, term), h("dd", {}, value)]));
     put(note, found.total > found.topics.length ? t("links.topics.some", { shown: number(found.topics.length), total: number(found.total) }) : null);
