@@ -49,7 +49,7 @@ class Eligibility(RuleBasedStateMachine):
         self.empty = set()
         """Nodes whose disk has no log of the partition: without a leader to copy it from, none is created."""
         self.outdated = set()
-        """Nodes whose log the operator has replaced with an older one, which has not caught up since."""
+        """Nodes whose log was replaced with an older one or has lost its unsynced end, and has not caught up since."""
         self.learn()
 
     @property
@@ -142,6 +142,8 @@ class Eligibility(RuleBasedStateMachine):
         if self.eligible == {node}:
             # No other eligible replica has the records, so they are lost: the cost of the weaker flush policies.
             self.truncate(self.has[node])
+        elif lost and self.has[node] < self.committed:
+            self.outdated.add(node)
         self.register(node, synced=False)
 
     @rule(node=NODES)
