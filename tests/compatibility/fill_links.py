@@ -2,6 +2,7 @@
 
 One has its link in a Raft snapshot, and the other in its journal. The source is archived too, because only a login there
 shows that the stored credentials are readable. A link stores the address of its source, so the source returns to its port.
+From level 11 on, each also remembers a right that it has inherited and revoked, and a topic that a link has handed over.
 
 `freeze` runs it with the code of a release: `python -m tests.compatibility.fill_links DIRECTORY`.
 """
@@ -10,13 +11,14 @@ import asyncio
 import random
 import sys
 from contextlib import ExitStack
+from dataclasses import replace
 from pathlib import Path
 
 from raftkafka.cli.up.layout import HOST
 from raftkafka.client import Admin, Producer, TopicPartition
 from raftkafka.model.api.links import LinkSettings, MirrorState, SourceAccess
 from raftkafka.model.api.quotas import QuotaAlteration, QuotaEntityPart, QuotaOperation
-from raftkafka.model.rights import AclBinding, AclOperation, AclResourceType
+from raftkafka.model.rights import AclBinding, AclFilter, AclOperation, AclResourceType
 from tests.clusters import Cluster, eventually
 
 SOURCE, FOLLOWERS = "source", ("snapshot", "journal")
@@ -43,6 +45,9 @@ COPIED_ACL, OWN_ACL = [
 ]
 QUOTA_ENTITY = (QuotaEntityPart(entity_type="user", entity_name="theirs"),)
 QUOTA = QuotaOperation(key="producer_byte_rate", value=1_000_000.0)
+MEMORY_LEVEL = 11
+FORMER_LINK, HANDED_OVER = "former", "handed-over"
+INHERITED_ACL = replace(COPIED_ACL, resource_name="inherited")
 
 
 def settings(port: int) -> LinkSettings:
@@ -95,11 +100,26 @@ async def follow(cluster: Cluster, port: int) -> None:
         await producer.send_and_wait("promoted", AFTER_PROMOTION)
 
 
+async def remember(cluster: Cluster, source: Cluster) -> None:
+    def only(topic: str) -> LinkSettings:
+        return LinkSettings(bootstrap_servers=source.bootstrap, topics=(topic,), groups=(), copies_quotas=False)
+
+    async with Admin(cluster.bootstrap) as admin:
+        await admin.create_link("deleted", only(INHERITED_ACL.resource_name))
+        await admin.promote_link("deleted", quiet_ms=0)
+        await admin.delete_link("deleted")
+        await admin.delete_acls([AclFilter(resource_name=INHERITED_ACL.resource_name)])
+        await admin.create_link(FORMER_LINK, only(HANDED_OVER))
+        await admin.promote_link(FORMER_LINK, [HANDED_OVER], quiet_ms=0)
+        await admin.delete_topics([HANDED_OVER])
+        await admin.promote_link(FORMER_LINK, quiet_ms=0)
+
+
 async def settle(cluster: Cluster) -> None:
     async with Admin(cluster.bootstrap) as admin:
 
         async def has_stopped() -> bool:
-            [link] = await admin.describe_links()
+            [link] = await admin.describe_links(LINK)
             return {each.name: each.state for each in link.topics} == STATES
 
         await eventually(has_stopped, "the topic is stopped")
@@ -123,6 +143,11 @@ async def main(directory: Path) -> None:
         async with Admin(source.bootstrap) as admin:
             await admin.delete_topics(["stopped"])
             await admin.create_topic("stopped", num_partitions=1)
+            if (await admin.describe_cluster()).feature_level >= MEMORY_LEVEL:
+                await admin.create_acls([INHERITED_ACL])
+                for topic in (INHERITED_ACL.resource_name, HANDED_OVER):
+                    await admin.create_topic(topic, num_partitions=1)
+                await asyncio.gather(*[remember(each, source) for each in followers])
         await asyncio.gather(*map(settle, followers))
         for each in followers:
             each.kill(1)

@@ -5,10 +5,11 @@ from contextlib import closing
 import pytest
 
 from raftkafka.adapters.disk.os_disk import OsDisk
+from raftkafka.adapters.peers.sources import KafkaSources
 from raftkafka.adapters.raft.snapshot import SnapshotStore
 from raftkafka.client import Admin, ApiError, Producer
 from raftkafka.metadata import snapshot
-from raftkafka.model.api.links import LinkState
+from raftkafka.model.api.links import LinkState, SourceAccess
 from raftkafka.model.api.quotas import QuotaAlteration, QuotaOperation
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.rights import AclFilter
@@ -40,6 +41,7 @@ async def test_credentials_topics_and_copied_rights_survive(archive, new_cluster
     source, *followers = clusters
     for each in followers:
         await check_stored(each, port)
+        await check_memory(each)
 
     async with Admin(source.bootstrap) as admin, Producer(source.bootstrap) as producer:
         for topic in fill.STATES:
@@ -55,7 +57,7 @@ async def test_credentials_topics_and_copied_rights_survive(archive, new_cluster
 
 async def check_stored(cluster, port):
     async with Admin(cluster.bootstrap) as admin:
-        [link] = await admin.describe_links()
+        [link] = await admin.describe_links(fill.LINK)
         assert (link.name, link.state, link.settings) == (fill.LINK, LinkState.ACTIVE, fill.settings(port))
         assert (link.security_protocol, link.acl_count, link.quota_count) == ("SASL_PLAINTEXT", 1, 1)
         assert {each.name: each.state for each in link.topics} == fill.STATES
@@ -63,6 +65,19 @@ async def check_stored(cluster, port):
         assert set(await admin.describe_acls(AclFilter())) == {fill.COPIED_ACL, fill.OWN_ACL}
         assert [each.entity for each in await admin.describe_client_quotas()] == [fill.QUOTA_ENTITY]
         assert await fill.committed(admin) == {fill.READ: fill.OFFSET}
+
+
+async def check_memory(cluster):
+    async with Admin(cluster.bootstrap) as admin:
+        if (await admin.describe_cluster()).feature_level < fill.MEMORY_LEVEL:
+            return
+        [former] = await admin.describe_links(fill.FORMER_LINK)
+    assert any(repr(fill.HANDED_OVER) in each for each in former.notes)
+    sources = KafkaSources(b"")
+    with closing(await sources.open(cluster.bootstrap, sources.seal(SourceAccess()))) as reader:
+        acls, quotas = await reader.acls(former.source_cluster_id), await reader.quotas(former.source_cluster_id)
+    assert (list(acls.copies), list(acls.inherited)) == ([fill.COPIED_ACL], [fill.INHERITED_ACL])
+    assert list(quotas.copies) == [fill.QUOTA_ENTITY]
 
 
 async def check_follows(cluster):
