@@ -13,7 +13,7 @@ from collections.abc import Callable
 from typing import Final
 
 from raftkafka.broker.links.completeness import Completeness
-from raftkafka.broker.links.gaps import before_gap, first_offsets, is_emptied_marker
+from raftkafka.broker.links.extension import Extension
 from raftkafka.broker.links.lost_markers import LostMarkers, UnknownOutcomeError
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.metadata.links import Mirror
@@ -21,10 +21,9 @@ from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode
 from raftkafka.model.ids import NO_OFFSET, Offset, TimestampMs
 from raftkafka.model.slices import pause
 from raftkafka.ports.source import Place, Received, Wanted
-from raftkafka.record.copying import SPAN_MAX, filler, is_same_batch, is_stand_in, pieces
+from raftkafka.record.copying import filler, is_same_batch, is_stand_in, pieces
 from raftkafka.record.header import BatchHeader, read_header
 
-FILLERS_AT_ONCE: Final = 16
 RETRY_MIN_S: Final = 0.05
 RETRY_MAX_S: Final = 3.0
 
@@ -56,7 +55,7 @@ class Copy:
         self.problem: str | None = None
         self.retry_at = 0.0
         self.completeness = completeness or Completeness(partition.log)
-        self.markers = LostMarkers(partition.log, self._abort)
+        self._extension = self._new_extension()
         self._can_mark = can_mark
         self._retry_s = RETRY_MIN_S
         self._now_ms = now_ms
@@ -67,7 +66,13 @@ class Copy:
         """The log end before the latest response. Until it is committed, nothing more is fetched."""
         self._verified_start = 0
         """The source's log start when it was last known to continue this log. It outlasts a failure, such as a full disk."""
-        self._is_bridging = False
+
+    def _new_extension(self) -> Extension:
+        return Extension(self.partition.log, self.leader_epoch, append=self._append, abort=self._abort)
+
+    @property
+    def markers(self) -> LostMarkers:
+        return self._extension.markers
 
     @property
     def is_ready(self) -> bool:
@@ -114,14 +119,15 @@ class Copy:
         """Prepare to fetch from a leader of the source. `last` is as `log_ends` tells it."""
         self.source_epoch, self.source_start, self._last, self.is_fetching = source_epoch, source_start, last, True
         self.is_verified = last is None or is_stand_in(last) or last.last_offset < source_start
-        self.markers = LostMarkers(self.partition.log, self._abort)
+        self._extension = self._new_extension()
         self.completeness.begin(self.mirror, last)
         self._asked_ms = self._now_ms()
 
     def wanted(self, max_bytes: int) -> Wanted:
         search = self.markers.running_search
         offset = self.next_offset if search is None else search.next_offset
-        return Wanted(self.mirror.source_topic_id, self.source_epoch, offset, 1 if self._is_bridging else max_bytes)
+        max_bytes = 1 if self._extension.is_bridging else max_bytes
+        return Wanted(self.mirror.source_topic_id, self.source_epoch, offset, max_bytes)
 
     def take(self, received: Received) -> None:
         """Append what the source has returned, or set `divergence`. May pause.
@@ -152,31 +158,27 @@ class Copy:
         except UnknownOutcomeError as error:
             self.divergence = _compacted(self.place, error)
         if log.log_end_offset > before:
-            self._awaited_end = before
+            self._awaited_end = log.log_end_offset if self._extension.is_bridging else before
             self.markers.sightings.note(now_ms)
             self.completeness.note(self.source_start, self.source_end, asked_ms)
         has_advanced = log.log_end_offset > before or (search is not None and len(received.records))
         if has_advanced or self.next_offset >= self.source_end:
             self.problem, self._retry_s = None, RETRY_MIN_S
 
-    def skip_to_end(self) -> None:
-        """The source has no batch from `next_offset` to its end, and none of a transaction that is open here. Fill that
-        gap, as far as nothing has to happen first. Raises as `take`, and must not pause.
+    def skip_to_end(self, seen_ms: int) -> None:
+        """Fill the gap that `EndGap` has proved, and that the source has had since `seen_ms`. Raises as `take`.
+
+        It must not pause, because a fetch may be under way.
         """
-        log, end, now_ms = self.partition.log, self.source_end, self._now_ms()
-        self.is_verified, self.problem = True, None
-        if (size := end - log.log_end_offset) <= 0 or not self._may_add(memoryview(filler(end - 1, 0)), now_ms):
-            return
-        try:
-            if log.log_end_offset <= self.source_start:
-                is_free = self.markers.abort_in_deleted(size)
-            else:
-                is_free = self.markers.abort_compacted(set(first_offsets(log)), size)
-        except UnknownOutcomeError as error:
-            self.divergence = _compacted(self.place, error)
-            return
-        if is_free and log.log_end_offset < end and self._bridge_to(end - 1):
-            self._append(filler(end - 1, self.leader_epoch, first=log.log_end_offset))
+        log, end = self.partition.log, self.source_end
+        self.is_verified = True
+        if log.log_end_offset < end and self._may_add(memoryview(filler(end - 1, 0)), seen_ms):
+            try:
+                self._extension.fill(end, source_start=self.source_start)
+            except UnknownOutcomeError as error:
+                self.divergence = _compacted(self.place, error)
+        if log.log_end_offset == end:
+            self.problem = None
 
     def follow_start(self) -> bool:
         """Raise the log start towards the source's. True if it has moved. Raises as `take`."""
@@ -186,10 +188,9 @@ class Copy:
         # Before any append, which a full disk refuses.
         has_moved = partition.raise_log_start(Offset(min(start, partition.high_watermark)))
         # If the source has records, the first of them moves the end. Its batch may begin below the start.
-        is_empty = log.log_end_offset < start == self.source_end
-        is_free = is_empty and self.markers.abort_in_deleted(start - log.log_end_offset)
-        if is_free and log.log_end_offset < start and self._bridge_to(start - 1):
-            self._append(filler(start - 1, self.leader_epoch))
+        if log.log_end_offset < start == self.source_end:
+            self._extension.fill(start, source_start=start)
+            self._awaited_end = log.log_end_offset if self._extension.is_bridging else self._awaited_end
         return partition.raise_log_start(Offset(min(start, partition.high_watermark))) or has_moved
 
     def _after_overlap(self, piece: memoryview) -> memoryview:
@@ -214,45 +215,7 @@ class Copy:
         return not self._awaits_mark
 
     def _add(self, new: memoryview, now_ms: int) -> bool:
-        """Append batches that the log lacks. False if the rest of the response has to be fetched again."""
-        log, markers = self.partition.log, self.markers
-        if not self._may_add(new, now_ms):
-            return False
-        deleted = min(read_header(new).base_offset, self.source_start) - log.log_end_offset
-        if deleted > 0 and not markers.abort_in_deleted(deleted):
-            markers.search_survivors(self.source_start, deleted)
-            return False
-        while new:
-            head, overdue = read_header(new), markers.sightings.overdue(now_ms)
-            gap_size = head.base_offset - log.log_end_offset
-            if is_emptied_marker(head) and not gap_size and head.producer_id in first_offsets(log):
-                if not markers.abort_emptied(head):
-                    return False
-                new = new[head.batch_size :]
-                continue
-            if overdue and gap_size > 0 and self.source_start <= log.log_end_offset:
-                if not markers.abort_overdue(overdue, gap_size, source_start=self.source_start, now_ms=now_ms):
-                    return False
-                overdue.clear()
-            if not self._bridge_to(head.base_offset):
-                return False
-            run = before_gap(new) if overdue else new
-            self._append(run)
-            new = new[len(run) :]
-            pause()
-        return True
-
-    def _bridge_to(self, offset: int) -> bool:
-        """Bring the log end near enough to `offset` for an append there. False if that takes more rounds."""
-        log = self.partition.log
-        for _ in range(FILLERS_AT_ONCE):
-            if offset - log.log_end_offset <= SPAN_MAX:
-                self._is_bridging = False
-                return True
-            self._append(filler(log.log_end_offset + SPAN_MAX // 2, self.leader_epoch))
-            pause()
-        self._is_bridging, self._awaited_end = True, log.log_end_offset
-        return False
+        return self._may_add(new, now_ms) and self._extension.add(new, source_start=self.source_start, now_ms=now_ms)
 
     def _abort(self, producer_id: int, least_epoch: int) -> None:
         self._before_append()

@@ -27,7 +27,7 @@ from raftkafka.model.fields import INT64_MAX
 from raftkafka.ports.source import FetchStream, Received, Source, SourceCluster, Wanted
 from raftkafka.record.copying import is_stand_in, pieces
 from raftkafka.record.fetched import first_header
-from raftkafka.record.header import BatchHeader, read_header
+from raftkafka.record.header import LENGTH_OVERHEAD, BatchHeader, read_header
 from raftkafka.storage.read.log_reads import LogChangedError
 
 ROOM_BYTES: Final = 8 << 20
@@ -77,7 +77,8 @@ class EndGap:
                 return False
         if await self._offset_at(LATEST, read_committed=True) < self._end:
             raise NoProofError("a transaction is open there")
-        if self._first > self._copy.source_start and self._copy.partition.log.producers.open_producers():
+        log = self._copy.partition.log
+        if log.log_end_offset > self._copy.source_start and log.producers.open_producers():
             await self._check_transactions(stream)
         return True
 
@@ -86,8 +87,8 @@ class EndGap:
         if last is not None and last.last_offset >= self._copy.source_start:
             records = (await self._fetch(stream, last.last_offset, ROOM_BYTES)).records
             if (found := first_header(records)) is not None and not is_stand_in(last):
-                # After the 12 bytes of offset and length, in all formats.
-                return read_header(found[0]).last_offset < self._first and len(records) == 12 + int.from_bytes(records[8:12])
+                size = LENGTH_OVERHEAD + int.from_bytes(records[8:LENGTH_OVERHEAD])  # in all formats
+                return read_header(found[0]).last_offset == last.last_offset and len(records) == size
             if await self._offset_at(max(last.max_timestamp, 0)) >= last.base_offset:
                 raise NoProofError("it does not return the records before them either")
         if not partition.log.config.compacts:
@@ -111,6 +112,7 @@ class EndGap:
         copy = self._copy
         stream.want(copy.place, Wanted(copy.mirror.source_topic_id, copy.source_epoch, offset, max_bytes))
         found = (await stream.fetch(max_wait_ms=WAIT_MS, max_bytes=ROOM_BYTES)).get(copy.place)
+        stream.forget(copy.place)  # a session would leave an empty answer out
         if found is None or (stream.is_throttled and not len(found.records)):
             raise ApiError(ErrorCode.THROTTLING_QUOTA_EXCEEDED, "the source has not answered in full")
         if found.error_code or found.high_watermark != self._end:

@@ -36,6 +36,8 @@ PROOFS: Final = 2
 """A gap is filled after this many examinations in a row, at least INTERVAL_S apart."""
 EXAMINATIONS_MAX: Final = 16
 """At once. Each may have a connection of its own."""
+PROOF_MS: Final = 10_000
+"""The examinations take no longer as a rule. A copy does not count as behind for that time."""
 
 _Position = tuple[int, int, int]
 
@@ -43,6 +45,7 @@ _Position = tuple[int, int, int]
 @dataclass(slots=True)
 class _Standstill:
     position: _Position
+    since_ms: int
     due_at: float
     retry_s: float = INTERVAL_S
     proofs: int = 0
@@ -92,8 +95,9 @@ class QuietCopies:
             copy.completeness.review(now_ms)
             if (position := _position(copy)) is not None:
                 known = self._standing.get(copy)
-                is_same = known is not None and known.position == position
-                standing[copy] = known if known and is_same else _Standstill(position, self._now() + INTERVAL_S)
+                if known is None or known.position != position:
+                    known = _Standstill(position, now_ms, self._now() + INTERVAL_S)
+                standing[copy] = known
             elif copy.is_verified and copy.next_offset >= copy.source_end and copy.completeness.is_stale(now_ms):
                 idle[copy.place] = copy
         self._standing = standing
@@ -155,7 +159,7 @@ class QuietCopies:
             if copy.partition.log.producers.open_producers():
                 await copy.find_tombstones()
             if _position(copy) == standstill.position:
-                copy.skip_to_end()
+                copy.skip_to_end(max(standstill.since_ms, self._now_ms() - PROOF_MS))
         except ApiError as error:
             standstill.problem = error.message
 
