@@ -45,6 +45,8 @@ class LogConfig:
     min_compaction_lag_ms: int = 0
     max_compaction_lag_ms: int = INT64_MAX
     preallocate_bytes: int = 16 << 20
+    is_mirror: bool = False
+    """A link writes the log. Its start follows the source's, whose segments may end at other offsets."""
 
     # Derived values, stored as attributes because every append reads them.
 

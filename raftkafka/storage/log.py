@@ -21,6 +21,7 @@ from raftkafka.storage.append.compiled_appender import appender_class
 from raftkafka.storage.append.truncation import LogTruncation
 from raftkafka.storage.cleanup.compaction import Compactor
 from raftkafka.storage.cleanup.log_cleanup import LogCleanup
+from raftkafka.storage.cleanup.trimming import LogTrimming
 from raftkafka.storage.config import LogConfig
 from raftkafka.storage.epoch_file import EpochFile
 from raftkafka.storage.journal.layout import ENTRY_KEY
@@ -40,7 +41,7 @@ __all__ = ["Appended", "Log", "LogChangedError", "ReadResult"]
 
 
 class Log:
-    """A partition's records on this node. Its parts `appender`, `reads`, `truncation` and `cleanup` do the work.
+    """A partition's records on this node. Its parts `appender`, `reads`, `truncation`, `cleanup` and `trimming` do the work.
 
     All methods run on the event loop; only the asynchronous ones wait for a device. Attributes are read-only.
     """
@@ -96,6 +97,7 @@ class Log:
         self.cleanup = LogCleanup(
             state, segments=segments, reads=reads, epoch_file=epoch_file, producers=producers, compactor=compactor
         )
+        self.trimming = LogTrimming(state, segments=segments, reads=reads, producers=producers, compactor=compactor)
         self.truncation = LogTruncation(
             state,
             disk=disk,

@@ -1,4 +1,4 @@
-"""Compaction of this broker's logs, one at a time, the dirtiest first.
+"""Compaction of this broker's logs, one at a time, the dirtiest first, and the trimming of mirrors.
 
 Layer 3. Every replica compacts its own log. The cleaner does not rest while a log is dirty enough, so that it keeps up
 with the producers. It shares the event loop like any other long work, and uses at most one thread.
@@ -9,14 +9,16 @@ from __future__ import annotations
 import asyncio
 import logging
 import posixpath
-from collections.abc import Awaitable, Callable, Iterable
+from asyncio.tasks import sleep
+from collections.abc import Awaitable, Callable, Iterable, Iterator
+from contextlib import contextmanager, suppress
 from typing import Final, Protocol, TypeVar
 
 from raftkafka.broker import background
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.broker.turns import in_slices
-from raftkafka.model.errors import CorruptionError, DiskFullError, StorageError
+from raftkafka.model.errors import ApiError, CorruptionError, DiskFullError, StorageError
 from raftkafka.model.settings.values import LogSettings
 from raftkafka.model.slices import sliced
 from raftkafka.ports.clock import Clock
@@ -54,6 +56,8 @@ class HoldsLogs(Protocol):
     async def save_cleaner_offset(self, partition: Partition) -> None: ...
 
     async def catch_up_retention(self, partition: Partition) -> None: ...
+
+    async def sync_files(self, partition: Partition) -> None: ...
 
     def device_failed(self, partition: Partition, error: StorageError) -> None: ...
 
@@ -111,27 +115,51 @@ class LogCleaner:
             return None
         return part
 
-    async def _clean(self, partition: Partition) -> bool:
+    async def trim_mirrors(self) -> None:
+        """Remove the records that the source has deleted from the segments that also have later ones."""
+        for partition in await in_slices(self._mirrors):
+            trimming, now_ms = partition.log.trimming, self._clock.now_ms()
+            # The log may be closed or truncated during a read.
+            with self._contained(partition, "trimmed"), suppress(ApiError):
+                if trimming.roll_if_overdue():
+                    await self._logs.sync_files(partition)
+                size_bytes = await trimming.due_bytes(now_ms)
+                if size_bytes and partition.space.fits_twice(size_bytes):
+                    trimming.close_first()
+                    await self._logs.sync_files(partition)
+                    committed = partition.high_watermark
+                    if freed := await trimming.trim(high_watermark=committed, now_ms=now_ms, workers=LoopWorkers()):
+                        _log.info("%s: %d bytes below the log start deleted", partition, freed)
+            if partition.log.cleanup.is_retention_put_off:
+                await self._logs.catch_up_retention(partition)
+            await sleep(0)
+
+    def _mirrors(self) -> list[Partition]:
+        return [each for each in sliced(list(self._logs.online_partitions())) if each.log.config.is_mirror]
+
+    @contextmanager
+    def _contained(self, partition: Partition, verb: str) -> Iterator[None]:
         try:
+            yield
+        except DiskFullError as error:
+            # Nothing is lost; the next check retries.
+            _log.warning("%s: cannot be %s: %s", partition, verb, error)
+        except CorruptionError as error:
+            partition.take_offline(error)
+        except StorageError as error:
+            self._logs.device_failed(partition, error)
+        except Exception as error:  # noqa: BLE001 - the other logs are still cleaned
+            background.report(TaskKind.COMPACTION, error, of=partition)
+
+    async def _clean(self, partition: Partition) -> bool:
+        cleaned = None
+        with self._contained(partition, "compacted"):
             cleaned = await partition.log.cleanup.clean(
                 high_watermark=partition.high_watermark,
                 now_ms=self._clock.now_ms(),
                 workers=LoopWorkers(),
                 key_map_bytes=self._settings().cleaner_dedupe_buffer_bytes,
             )
-        except DiskFullError as error:
-            # Nothing is lost; the next check retries.
-            _log.warning("%s: cannot be compacted: %s", partition, error)
-            return False
-        except CorruptionError as error:
-            partition.take_offline(error)
-            return False
-        except StorageError as error:
-            self._logs.device_failed(partition, error)
-            return False
-        except Exception as error:  # noqa: BLE001 - the other logs are still compacted
-            background.report(TaskKind.COMPACTION, error, of=partition)
-            return False
         if cleaned is None:
             return False
         _log.info(

@@ -69,6 +69,10 @@ class DiskSpace:
             _log.warning("the log directory %s %s: replicas that move here wait for disk space", self._directory, why)
         return False
 
+    def fits_twice(self, size_bytes: int) -> bool:
+        """Whether a temporary file of this size leaves as much again for appends. Raises StorageError."""
+        return self._disk.free_bytes(self._directory) >= 2 * size_bytes
+
     def holds_up_copies(self) -> bool:
         """Whether the records that `takes_copy` last refused would be refused again."""
         if self._awaited_bytes and self._leaves_margin(self._awaited_bytes):

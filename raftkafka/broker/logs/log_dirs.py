@@ -333,12 +333,16 @@ class LogDirs:
     def _config_of(self, topic: Topic) -> LogConfig:
         """The partitions of a topic come in a row, and share one value."""
         last, settings = self._last_config, self._live.log
-        # The log start of a mirrored topic follows the source's, whose segments differ from these.
-        configs = (
-            {**topic.configs, "retention.ms": "-1", "retention.bytes": "-1"} if topic.is_mirrored else topic.configs
-        )
-        if last is None or last[0] is not settings or last[1] != configs:
-            last = self._last_config = (settings, configs, log_config(settings, configs))
+        if (
+            last is None
+            or last[0] is not settings
+            or last[1] != topic.configs
+            or last[2].is_mirror != topic.is_mirrored
+        ):
+            config = log_config(settings, topic.configs)
+            if topic.is_mirrored:
+                config = replace(config, retention_ms=-1, retention_bytes=-1, is_mirror=True)
+            last = self._last_config = (settings, topic.configs, config)
         return last[2]
 
     def _forget_displaced(self, opened: OpenLogDir, key: TopicIdPartition, name: str) -> None:
@@ -524,6 +528,13 @@ class LogDirs:
         opened = self._dir_of.get(partition.topic_partition)
         if opened is not None and opened.failed is None:
             await opened.write_checkpoint(checkpoint.CLEANER_FILE)
+
+    async def sync_files(self, partition: Partition) -> None:
+        """Sync the segments of one log, even if the journal has their records."""
+        opened = self._dir_of.get(partition.topic_partition)
+        if opened is not None and opened.failed is None and opened.holds(partition) and partition.offline is None:
+            opened.flusher.request(partition)
+            await opened.flusher.next_sync([partition])
 
     async def flush_all(self) -> None:
         def request_in(opened: OpenLogDir) -> None:

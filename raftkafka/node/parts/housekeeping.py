@@ -27,6 +27,10 @@ def build_housekeeping(given: Given, member: Member, services: Services, isr: Is
     async def sweep_isr() -> None:
         await in_slices(isr.sweep, services.replicas)
 
+    async def apply_retention() -> None:
+        await log_dirs.delete_old_segments()
+        await cleaner.trim_mirrors()
+
     duties = [
         Duty(
             name=TaskKind.WATERMARK_CHECKPOINT,
@@ -46,7 +50,7 @@ def build_housekeeping(given: Given, member: Member, services: Services, isr: Is
         Duty(
             name=TaskKind.RETENTION,
             interval_s=settings.log.retention_check_interval_ms / 1000,
-            work=log_dirs.delete_old_segments,
+            work=apply_retention,
         ),
         Duty(
             name=TaskKind.PRODUCER_EXPIRY,

@@ -16,7 +16,7 @@ Invariants (I14):
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from functools import partial
 from typing import Final
 
@@ -50,6 +50,7 @@ from raftkafka.storage.segment.segments import Segments
 PRODUCER_BYTES: Final = 192
 """Memory for the last offset of a producer. A cleaning tracks as many producers as would fit into its key map."""
 DISCARDED_AT_ONCE: Final = 500
+_UNUSED_MAP_BYTES: Final = 4096
 
 
 @frozen
@@ -117,9 +118,26 @@ class Compactor:
         part = self.cleanable(limit=limit, now_ms=now_ms)
         if part is None:
             return None
-        run = self._run = _Run(self, part, now_ms=now_ms, workers=workers, key_map_bytes=key_map_bytes)
+        run = _Run(self, part, now_ms=now_ms, workers=workers, key_map_bytes=key_map_bytes)
+        if (cleaned := await self._alone(run, run.clean)) is not None:
+            self.cleaned_until = Offset(cleaned.end)
+        return cleaned
+
+    async def trim(self, *, below: Offset, now_ms: int, workers: Workers) -> Cleaned | None:
+        """Remove the records below the log start `below` from the first segment, which is closed and synced.
+
+        Return None if a cleaning runs. Otherwise it returns and raises as `clean`.
+        """
+        if self._run is not None:
+            return None
+        nothing = Cleanable(first_dirty=0, end=0, clean_bytes=0, dirty_bytes=0, overdue=False)
+        run = _Run(self, nothing, now_ms=now_ms, workers=workers, key_map_bytes=_UNUSED_MAP_BYTES)
+        return await self._alone(run, partial(run.trim, below))
+
+    async def _alone(self, run: _Run, work: Callable[[], Awaitable[Cleaned]]) -> Cleaned | None:
+        self._run = run
         try:
-            cleaned = await run.clean()
+            return await work()
         except StoppedError:
             return None
         except (CorruptionError, StorageError):
@@ -130,8 +148,6 @@ class Compactor:
         finally:
             if self._run is run:
                 self.stop()
-        self.cleaned_until = Offset(cleaned.end)
-        return cleaned
 
     def stop(self) -> None:
         """Abort the running cleaning and remove its files."""
@@ -168,7 +184,7 @@ class _Run:
         """The latest batch of the group, if it was omitted."""
         self._rewritten = False
         self._end: int = part.end
-        self._unread = 0
+        self._unread = self._deleted_below = 0
 
     def stop(self) -> None:
         self._reader.is_stopped = True
@@ -195,6 +211,12 @@ class _Run:
             bytes_after=after,
             unread_batches=self._unread,
         )
+
+    async def trim(self, below: int) -> Cleaned:
+        self._deleted_below, first = below, self._log._segments.first
+        before = first.size
+        after = await self._clean_group([first])
+        return Cleaned(first_dirty=0, end=0, bytes_before=before, bytes_after=after, unread_batches=0)
 
     # First pass
 
@@ -294,6 +316,8 @@ class _Run:
             kept: Buffer | None
             if header.attributes & CONTROL:
                 kept = self._marker(header, batch)
+            elif header.last_offset < self._deleted_below:
+                kept = None
             else:
                 self._transactions.meet(header)
                 # If the key map was full before this batch, the values that its tombstones delete may still exist.

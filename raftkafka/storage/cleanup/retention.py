@@ -1,7 +1,8 @@
 """Decides which of the oldest segments may be deleted.
 
 Layer 2. Only whole segments below the high watermark are deleted, oldest first. A segment qualifies by age, by
-the size of the log, or because the log start has passed it (DeleteRecords).
+the size of the log, or because the log start has passed it (DeleteRecords). As in Kafka, the log start does not remove
+the active segment, except in a mirror.
 """
 
 from __future__ import annotations
@@ -39,7 +40,8 @@ def removable(
         count += 1
     active = segments.active
     if active.size and active.next_offset <= high_watermark and count != most:
-        count += _exceeds_size(config, 0) or _is_too_old(segments, active, config, now_ms)
+        passed = config.is_mirror and active.next_offset <= log_start_offset
+        count += passed or _exceeds_size(config, 0) or _is_too_old(segments, active, config, now_ms)
     return count
 
 

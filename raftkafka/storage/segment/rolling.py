@@ -22,6 +22,11 @@ def is_due(active: Segment, config: LogConfig, batches: Appended, now_ms: int) -
     )
 
 
+def is_overdue(active: Segment, config: LogConfig) -> bool:
+    """Whether `active` would have rolled by time if its batches had been appended one by one."""
+    return bool(active.size) and 0 <= lookup.first_timestamp(active) < active.max_timestamp - config.roll_ms
+
+
 def has_room(active: Segment, batches: Appended) -> bool:
     return (
         active.size + batches.bytes <= active.room_size
