@@ -17,14 +17,15 @@ from raftkafka.broker import background
 from raftkafka.broker.background import Tasks
 from raftkafka.broker.links.copy import Copy
 from raftkafka.broker.links.fetcher import SourceFetcher
+from raftkafka.broker.links.intake import Pace
 from raftkafka.broker.links.log_ends import LogEnd, log_ends
 from raftkafka.broker.links.remote import Remote
-from raftkafka.broker.partitions.partition import Partition
-from raftkafka.broker.replication.log_starts import SaveStarts
+from raftkafka.broker.links.standstill import NAMED_AFTER_S, Standstill, reason
+from raftkafka.broker.replication.log_starts import LogStarts, SaveStarts
 from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.api.offsets import EARLIEST
-from raftkafka.model.errors import ApiError, StorageError
+from raftkafka.model.errors import ApiError
 from raftkafka.model.ids import NO_TOPIC_ID
 from raftkafka.model.slices import sliced
 from raftkafka.ports.source import Place, SourceCluster
@@ -35,7 +36,9 @@ _log = logging.getLogger("raftkafka.links")
 
 ROUTE_INTERVAL_S: Final = 0.05
 """The least time between two requests for metadata."""
-IDLE_S: Final = 1.0
+LOOK_S: Final = 1.0
+HELD_LOOK_S: Final = 2.0
+"""How often the source is asked for the log starts of copies that wait for their replicas."""
 METADATA_MAX_AGE_S: Final = 15.0
 """A leader that is cut off from the source answers fetches without an error, so newer leaders must be looked for."""
 
@@ -46,23 +49,27 @@ class LinkCopier:
     def __init__(self, remote: Remote, *, save_starts: SaveStarts) -> None:
         self.remote = remote
         self.copies: dict[Place, Copy] = {}
-        self._save_starts = save_starts
+        self._log_starts = LogStarts(save_starts, on_saved=lambda _: None)
         self._throttle: Throttle | None = None
         self._waiting: dict[Copy, None] = {}
         self._fetchers: dict[int, SourceFetcher] = {}
-        self._moved_starts: dict[Partition, None] = {}
+        self._watched: dict[Copy, tuple[Pace, Standstill]] = {}
+        self._held: list[Copy] = []
+        """The copies that have waited for their replicas since the look before the last."""
         self._work = asyncio.Event()
         self._now = asyncio.get_running_loop().time
         self._tasks = Tasks()
         self._tasks.start(
             TaskKind.LINK_COPIER, self._route_forever, of=remote.link.name, on_failure=self._routing_failed
         )
-        self._tasks.start(TaskKind.LINK_COPIER, self._save_forever, of=remote.link.name)
+        self._tasks.start(TaskKind.LINK_COPIER, self._watch_forever, of=remote.link.name)
+        self._tasks.start(TaskKind.LINK_COPIER, self._follow_held_forever, of=remote.link.name)
 
     def stop(self) -> None:
         for copy in self.copies.values():
             copy.is_over = True
         self._tasks.cancel()
+        self._log_starts.stop()
         self.remote.close()
 
     def set_rate(self, bytes_per_s: int) -> None:
@@ -77,6 +84,7 @@ class LinkCopier:
 
     def add(self, copy: Copy) -> None:
         self.copies[copy.place] = copy
+        self._watched[copy] = Pace(), Standstill()
         self._waiting[copy] = None
         self._work.set()
 
@@ -85,6 +93,7 @@ class LinkCopier:
         if self.copies.get(copy.place) is copy:
             del self.copies[copy.place]
         self._waiting.pop(copy, None)
+        self._watched.pop(copy, None)
         for fetcher in self._fetchers.values():
             fetcher.remove(copy)
 
@@ -160,14 +169,14 @@ class LinkCopier:
         fetcher = self._fetchers.get(leader.node_id) or self._new_fetcher(leader.node_id)
         del self._waiting[copy]
         copy.begin(read_header(end.header) if end.header else None, source_epoch=leader.epoch, source_start=start)
-        fetcher.add(copy)
+        fetcher.add(copy, self._watched[copy][0])
 
     def _new_fetcher(self, node_id: int) -> SourceFetcher:
         fetcher = self._fetchers[node_id] = SourceFetcher(
-            self.remote.source.stream(node_id),
+            partial(self.remote.source.stream, node_id),
             throttle=lambda: self._throttle,
             give_back=self._give_back,
-            start_moved=lambda copy: self._moved_starts.setdefault(copy.partition),
+            start_moved=lambda copy: self._log_starts.durable(copy.partition),
         )
         fetch, ended = partial(self._fetch, node_id, fetcher), partial(self._fetcher_ended, node_id)
         self._tasks.start(TaskKind.LINK_FETCHER, fetch, of=self.remote.link.name, on_failure=ended)
@@ -194,9 +203,42 @@ class LinkCopier:
                 if leader is not None and leader.epoch > copy.source_epoch and fetcher.remove(copy):
                     self._give_back(copy, "the source has a new leader")
 
-    async def _save_forever(self) -> None:
+    async def _watch_forever(self) -> None:
         while True:
-            await sleep(IDLE_S)
-            moved, self._moved_starts = self._moved_starts, {}
-            with suppress(StorageError):  # the directory has reported it, and the next checkpoint repeats this
-                await self._save_starts(moved)
+            await sleep(LOOK_S)
+            self._held = await in_slices(self._name_standstills)
+
+    def _name_standstills(self) -> list[Copy]:
+        """Returns the copies that wait for their replicas."""
+        now, held = self._now(), []
+        by_throttle = self._throttle is not None and self._throttle.is_exceeded(now)
+        for fetcher in list(self._fetchers.values()):
+            for copy in sliced(list(fetcher.copies.values())):
+                if copy.is_over:
+                    continue
+                pace, standstill = self._watched[copy]
+                still_s = standstill.look(copy, now)
+                if still_s and not copy.is_ready:
+                    held.append(copy)
+                if still_s >= NAMED_AFTER_S:
+                    why = reason(copy, pace, by_throttle=by_throttle, by_quota=fetcher.is_throttled)
+                    copy.problem = why or copy.problem
+        return held
+
+    async def _follow_held_forever(self) -> None:
+        """A copy that waits for its replicas gets no answers. They may be waiting for the space that a deletion frees."""
+        while True:
+            await sleep(HELD_LOOK_S)
+            if held := self._held:
+                with suppress(ApiError):  # the controller reports a source that is away
+                    cluster = await self.remote.metadata(list(dict.fromkeys([each.place[0] for each in held])))
+                    starts = await self.remote.source.offsets(cluster, [each.place for each in held], EARLIEST)
+                    await in_slices(self._route_again, held, starts)
+
+    def _route_again(self, held: list[Copy], starts: dict[Place, int | ApiError]) -> None:
+        """The new log start counts only once the copy has been verified again (L7)."""
+        for copy in sliced(held):
+            has_risen = isinstance(start := starts[copy.place], int) and start > copy.source_start
+            if has_risen and not copy.is_ready and any(each.remove(copy) for each in self._fetchers.values()):
+                self._waiting[copy] = None
+                self._work.set()

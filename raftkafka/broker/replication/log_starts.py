@@ -28,7 +28,7 @@ SaveStarts = Callable[[Iterable[Partition]], Awaitable[None]]
 
 
 class LogStarts:
-    """The log starts of all followers on this node. One write saves all that have moved in a log directory."""
+    """The log starts of the followers on this node, or of the mirrors that it leads. One write saves all that have moved in a log directory."""
 
     def __init__(self, save: SaveStarts, *, on_saved: Callable[[Partition], None]) -> None:
         self._save = save
@@ -72,7 +72,7 @@ class LogStarts:
         except StorageError as error:
             if directory not in self._failing:
                 self._failing.add(directory)
-                _log.warning("the log starts of %d followers cannot be saved yet: %s", len(starts), error)
+                _log.warning("the log starts of %d replicas cannot be saved yet: %s", len(starts), error)
             return False
         self._failing.discard(directory)
         await in_slices(self._note_saved, starts)

@@ -49,6 +49,8 @@ class SessionStream:
             self._without_id -= before.topic_id == NO_TOPIC_ID
             self._changed.pop(place, None)
             self._forgotten.setdefault(place, before)
+            if not self._rows:
+                self._epoch = self._fetches = 0  # the next request is a full one, which the broker serves in its order
 
     async def fetch(self, *, max_wait_ms: int, max_bytes: int) -> dict[Place, Received]:
         # With ids, a topic that was created again cannot pass for the old one.

@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import asyncio
+from asyncio.tasks import sleep
 from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping
-from functools import partial
+from functools import cached_property, partial
 from typing import Final, TypeVar
 
 from raftkafka.client.source.brokers import Brokers
@@ -15,16 +16,27 @@ from raftkafka.model.ids import NO_TOPIC_ID
 from raftkafka.model.slices import sliced, sliced_rows
 from raftkafka.ports.source import FirstBatch, Place, Received, SourceCluster, Wanted
 from raftkafka.record.fetched import first_header
+from raftkafka.replica.read_size import ReadSize
 from raftkafka.wire.kafka import client as wire
 
 RESPONSE_BYTES: Final = 8 << 20
+WAIT_MS: Final = 500
+"""A consumer's default. Kafka before 3.8 ends a read from tiered storage after this time."""
+EMPTY_PATIENCE_S: Final = 2.0
+"""How long `first_batches` goes on while a broker has records and returns none."""
+EMPTY_PAUSE_S: Final = 0.05
 
 _T = TypeVar("_T")
 _Epochs = dict[Place, int]
+_Firsts = dict[Place, FirstBatch | ApiError | None]
 
 
 class Logs(Brokers):
     """See `ports.source.Source` for the methods."""
+
+    @cached_property
+    def _read_size(self) -> ReadSize:
+        return ReadSize(RESPONSE_BYTES, most=RESPONSE_BYTES)
 
     def stream(self, node_id: int) -> SessionStream:
         connection = BrokerConnection(self._address_of(node_id), self._options, keeps_buffer=True)
@@ -45,31 +57,56 @@ class Logs(Brokers):
     async def fetch(
         self, cluster: SourceCluster, place: Place, offset: int, *, max_bytes: int, read_committed: bool
     ) -> Received | ApiError:
-        """One fetch of one partition, which waits briefly for records."""
+        """One fetch of one partition, which waits briefly for records. If it gets none of those that exist, the next
+        ones ask for less.
+        """
+        size, now = self._read_size, asyncio.get_running_loop().time
+        max_bytes = min(max_bytes, size.bytes)
 
         async def ask(leader: BrokerConnection, epochs: _Epochs) -> dict[Place, Received | ApiError]:
             rows = {place: Wanted(NO_TOPIC_ID, epochs[place], offset, max_bytes)}
-            return await self._fetch(leader, rows, max_wait_ms=500, isolation_level=int(read_committed))
+            return await self._fetch(leader, rows, max_wait_ms=WAIT_MS, isolation_level=int(read_committed))
 
-        return (await self._of_leaders(cluster, [place], ask, for_records=True))[place]
+        found = (await self._of_leaders(cluster, [place], ask, for_records=True))[place]
+        if isinstance(found, Received) and len(found.records):
+            size.grow(now())
+        elif isinstance(found, Received) and offset < found.high_watermark:
+            size.lower(max_bytes // 4, now())
+        return found
 
     async def first_batches(
         self, cluster: SourceCluster, offsets: Mapping[Place, tuple[int, int]]
     ) -> dict[Place, FirstBatch | ApiError | None]:
-        async def ask(leader: BrokerConnection, epochs: _Epochs) -> dict[Place, FirstBatch | ApiError | None]:
-            found: dict[Place, FirstBatch | ApiError | None] = {}
+        async def ask(leader: BrokerConnection, epochs: _Epochs) -> _Firsts:
+            found: _Firsts = {}
             left = await self._options.run(partial(_wanted, epochs, offsets))
-            while left:
-                # Only the first partition with records gets a batch that exceeds its limit.
-                answers = await self._fetch(leader, left, max_wait_ms=0)
-                if not answers:
-                    continue  # throttled
-                first = await self._options.run(partial(_first_batches, answers))
-                found |= first or dict.fromkeys(left)
-                left = {place: each for place, each in left.items() if place not in found}
-            return found
+            # Only the first partition with records gets a batch that exceeds its limit.
+            while left and (first := await self._first_of(leader, left, max_wait_ms=0)):
+                found |= first
+                left = {place: each for place, each in left.items() if place not in first}
+            return found | await self._first_singly(leader, left)
 
         return await self._of_leaders(cluster, offsets, ask, for_records=True)
+
+    async def _first_singly(self, leader: BrokerConnection, left: dict[Place, Wanted]) -> _Firsts:
+        """Read the partitions that have records but have returned none. A slow store delivers small reads best."""
+        found: _Firsts = {}
+        now = asyncio.get_running_loop().time
+        deadline = now() + EMPTY_PATIENCE_S
+        while left and now() < deadline:
+            wanted = left.pop(place := next(iter(left)))
+            if first := await self._first_of(leader, {place: wanted._replace(max_bytes=1)}, max_wait_ms=WAIT_MS):
+                found |= first
+                deadline = now() + EMPTY_PATIENCE_S
+            else:
+                left[place] = wanted
+                await sleep(EMPTY_PAUSE_S)
+        return found | {place: _unread(place, each.offset) for place, each in left.items()}
+
+    async def _first_of(self, leader: BrokerConnection, rows: Mapping[Place, Wanted], *, max_wait_ms: int) -> _Firsts:
+        while not (answers := await self._fetch(leader, rows, max_wait_ms=max_wait_ms)):
+            pass  # throttled: the connection waits
+        return await self._options.run(partial(_first_batches, answers, rows))
 
     async def _fetch(
         self, leader: BrokerConnection, rows: Mapping[Place, Wanted], **fields: int
@@ -147,14 +184,22 @@ def _fetched(response: wire.Message, asked: Collection[Place]) -> dict[Place, Re
     }
 
 
-def _first_batches(answers: Mapping[Place, Received | ApiError]) -> dict[Place, FirstBatch | ApiError]:
-    found: dict[Place, FirstBatch | ApiError] = {}
+def _unread(place: Place, offset: int) -> ApiError:
+    text = f"{place[0]}-{place[1]} returns no records at offset {offset}; if it has tiered storage, check that store"
+    return ApiError(ErrorCode.OFFSET_NOT_AVAILABLE, text)
+
+
+def _first_batches(answers: Mapping[Place, Received | ApiError], asked: Mapping[Place, Wanted]) -> _Firsts:
+    """A partition is missing if it has records that it has not returned."""
+    found: _Firsts = {}
     for place, each in sliced(answers.items()):
         try:
             if isinstance(each, ApiError):
                 found[place] = each
             elif (first := first_header(each.records)) is not None:
                 found[place] = FirstBatch(*first)
+            elif asked[place].offset >= each.high_watermark:
+                found[place] = None
         except CorruptionError as error:
             found[place] = ApiError(ErrorCode.CORRUPT_MESSAGE, f"{place[0]}-{place[1]}: {error}")
     return found
