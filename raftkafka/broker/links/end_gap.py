@@ -9,6 +9,7 @@ same. Invariant (L1): no record is skipped. So all of this must hold:
   Kafka answers them with the next batch of any size, in whichever local segment it is.
 - The source has no record at all. Or the topic has no tier, and a fetch with room returns the last copied batch and nothing
   behind it, unless compaction has removed that batch too. This alone says little, because a fetch ends with its segment.
+  A source may hide its tier, so without compaction a long gap also needs timestamps that have risen up to that batch.
 - No transaction is open at the source, and it has no batch of one that is open here.
 """
 
@@ -32,6 +33,8 @@ from raftkafka.storage.read.log_reads import LogChangedError
 
 ROOM_BYTES: Final = 8 << 20
 WAIT_MS: Final = 500
+HIDDEN_MAX: Final = 16
+"""The offsets that a service is expected to keep to itself at the end of a log."""
 TIER_CONFIGS: Final = ("remote.storage.enable", "confluent.tier.enable", "redpanda.remote.read")
 
 
@@ -47,6 +50,7 @@ class EndGap:
         self._cluster = cluster
         self._copy = copy
         self._first, self._end = copy.next_offset, copy.source_end
+        self._newest_offset = -1
 
     async def is_empty(self) -> bool:
         """False if the source has batches there, or has changed.
@@ -59,7 +63,10 @@ class EndGap:
         if leader is None or leader.epoch != self._copy.source_epoch:
             return False
         try:
-            if await self._offset_at(await in_slices(self._newest_ms) + 1) >= self._first:
+            log = self._copy.partition.log
+            newest = await in_slices(lambda: log.reads.max_timestamp_offset(log.log_end_offset))
+            newest_ms, self._newest_offset = newest or (-1, -1)
+            if await self._offset_at(min(max(newest_ms + 1, 0), INT64_MAX)) >= self._first:
                 return False
             with closing(self._source.stream(leader.node_id)) as stream:
                 return await self._is_empty(stream)
@@ -83,15 +90,19 @@ class EndGap:
         return True
 
     async def _ends_with_last_batch(self, stream: FetchStream) -> bool:
-        partition, last = self._copy.partition, await self._last_batch()
+        compacts, last = self._copy.partition.log.config.compacts, await self._last_batch()
         if last is not None and last.last_offset >= self._copy.source_start:
             records = (await self._fetch(stream, last.last_offset, ROOM_BYTES)).records
             if (found := first_header(records)) is not None and not is_stand_in(last):
                 size = LENGTH_OVERHEAD + int.from_bytes(records[8:LENGTH_OVERHEAD])  # in all formats
-                return read_header(found[0]).last_offset == last.last_offset and len(records) == size
+                if read_header(found[0]).last_offset != last.last_offset or len(records) > size:
+                    return False
+                if compacts or self._end - self._first <= HIDDEN_MAX or self._newest_offset >= last.base_offset:
+                    return True
+                raise NoProofError("the topic is not compacted, and its timestamps do not show where its records end")
             if await self._offset_at(max(last.max_timestamp, 0)) >= last.base_offset:
                 raise NoProofError("it does not return the records before them either")
-        if not partition.log.config.compacts:
+        if not compacts:
             raise NoProofError("it returns no record before them either, and the topic is not compacted")
         return True
 
@@ -143,8 +154,3 @@ class EndGap:
         if (end := (await log_ends([partition])).get(partition)) is None:
             raise ApiError(ErrorCode.NOT_LEADER_OR_FOLLOWER)
         return read_header(end.header) if end.header else None
-
-    def _newest_ms(self) -> int:
-        log = self._copy.partition.log
-        found = log.reads.max_timestamp_offset(log.log_end_offset)
-        return -1 if found is None else min(max(found[0], -1), INT64_MAX - 1)
