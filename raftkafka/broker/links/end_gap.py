@@ -65,7 +65,7 @@ class EndGap:
         try:
             log = self._copy.partition.log
             newest = await in_slices(lambda: log.reads.max_timestamp_offset(log.log_end_offset))
-            newest_ms, self._newest_offset = newest or (-1, -1)
+            newest_ms, self._newest_offset = (-1, -1) if newest is None else newest[:2]
             if await self._offset_at(min(max(newest_ms + 1, 0), INT64_MAX)) >= self._first:
                 return False
             with closing(self._source.stream(leader.node_id)) as stream:

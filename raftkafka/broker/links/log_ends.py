@@ -41,7 +41,9 @@ async def log_ends(partitions: Sequence[Partition]) -> dict[Partition, LogEnd]:
             with _reading(partition):
                 if log.log_start_offset == end:
                     found[partition] = LogEnd(end, b"")
-                elif (read := log.reads.read(Offset(end - 1), max_bytes=1, end=end)) is None or _is_filler(read.records):
+                elif (read := log.reads.read(Offset(end - 1), max_bytes=1, end=end)) is None or _is_filler(
+                    read.records
+                ):
                     uncached.append(partition)
                 else:
                     found[partition] = LogEnd(end, bytes(read.records[:HEADER_BYTES]))

@@ -52,7 +52,9 @@ class LostMarkers:
         Their records are about to fall below the log start. A transaction that goes on at the source begins here again
         with its next batch.
         """
-        return self._abort(self._log.producers.open_producers() if self.search is None else self.search.unseen, gap_size)
+        return self._abort(
+            self._log.producers.open_producers() if self.search is None else self.search.unseen, gap_size
+        )
 
     def search_survivors(self, source_start: int, gap_size: int) -> None:
         """Look for transactions that go on at the source, until the others fit into the deleted offsets."""

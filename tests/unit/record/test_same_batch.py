@@ -51,7 +51,9 @@ DIFFERENT = {
 @pytest.mark.parametrize("name", SAME | DIFFERENT)
 def test_a_batch_shows_by_itself_whether_it_is_a_rewrite(name, compacts):
     one, other = (WHOLE._replace(crc=at, **each) for at, each in enumerate((SAME | DIFFERENT)[name]))
-    assert is_same_batch(one, other, compacts=compacts) == is_same_batch(other, one, compacts=compacts) == (name in SAME)
+    assert (
+        is_same_batch(one, other, compacts=compacts) == is_same_batch(other, one, compacts=compacts) == (name in SAME)
+    )
 
 
 @pytest.mark.parametrize("compacts", [False, True])

@@ -84,7 +84,9 @@ class Link:
         return NOW_MS + self.skipped_ms + int(asyncio.get_running_loop().time() * 1000)
 
     def compacts(self, delete_retention_ms=HOUR_MS):
-        self.log.reconfigure(replace(self.log.config, cleanup_policy="compact", delete_retention_ms=delete_retention_ms))
+        self.log.reconfigure(
+            replace(self.log.config, cleanup_policy="compact", delete_retention_ms=delete_retention_ms)
+        )
 
     async def begin(self, *, remembers=True):
         if not remembers:
