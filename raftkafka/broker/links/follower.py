@@ -15,7 +15,9 @@ from typing import Final
 
 from raftkafka.broker.background import Tasks
 from raftkafka.broker.links.groups import Groups
+from raftkafka.broker.links.lacking import is_lacking
 from raftkafka.broker.links.progress import Progress
+from raftkafka.broker.links.remarks import first
 from raftkafka.broker.links.remote import Remote
 from raftkafka.broker.links.rights import Rights
 from raftkafka.broker.links.selection import Selection
@@ -29,6 +31,7 @@ from raftkafka.metadata.image import Topic
 from raftkafka.metadata.links import Link
 from raftkafka.model.api.links import LinkState, MirrorState
 from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.ports.source import SourceCluster
 
 _log = logging.getLogger("raftkafka.links")
 
@@ -41,6 +44,8 @@ REST_FACTOR: Final = 3
 keep the controller busy.
 """
 PROBLEMS_MAX: Final = 10
+STUCK_S: Final = 45.0
+"""A round that takes longer is a problem until it ends. It is not cancelled, because the source may just be large."""
 MEASURE_S: Final = 2.0
 AWAY_S: Final = 15.0
 """A description does not wait for a source that has been silent for this long."""
@@ -61,6 +66,7 @@ class Follower:
         self.rights = Rights(site, self.remote, self.selection)
         self.problems: dict[str, list[str]] = {}
         self.promoting = asyncio.Lock()
+        self._group_config_notes: list[str] = []
         self._changing_topics = asyncio.Lock()
         self._may_repeat = asyncio.Event()
         self._may_repeat.set()
@@ -78,13 +84,15 @@ class Follower:
 
     @property
     def notes(self) -> list[str]:
-        """What does not follow although nothing has failed, such as what the source does not offer."""
-        return [*self.topics.notes, *self.groups.notes, *self.rights.notes]
+        """What does not follow although nothing has failed, such as what the source does not offer. May pause."""
+        return [*self.topics.notes, *self.groups.notes, *self._group_config_notes, *self.rights.notes]
 
     def succeed(self, before: Follower) -> None:
         """Keep what the follower of the link's earlier settings has seen of the source."""
         self.progress.source_ends = before.progress.source_ends
         self.remote.answered_at = before.remote.answered_at
+        if self.link.state is not LinkState.PROMOTED:
+            self.topics.succeed(before.topics)
 
     def stop(self) -> None:
         self._tasks.cancel()
@@ -116,6 +124,8 @@ class Follower:
         while True:
             await self._may_repeat.wait()
             began = self._now()
+            stuck = f"a round that follows the {part} has not ended for more than {STUCK_S:g} s"
+            alarm = asyncio.get_running_loop().call_later(STUCK_S, self._report, part, [stuck])
             try:
                 problems = await work()
                 rest_s = min(max(interval_s, REST_FACTOR * (self._now() - began)), STRETCH_MAX * interval_s)
@@ -123,27 +133,44 @@ class Follower:
                 # A wrong password must not fill the source's log.
                 rest_s = interval_s if error.code.retriable else min(2 * rest_s, RETRY_MAX_S)
                 problems = [error.message if error.code is ErrorCode.NETWORK_EXCEPTION else str(error)]
-            for problem in problems[:PROBLEMS_MAX]:
-                if problem not in self.problems.get(part, ()):
-                    _log.warning("link %s: %s: %s", self.link.name, part, problem)
-            self.problems[part] = problems[:PROBLEMS_MAX]
+            finally:
+                alarm.cancel()
+            self._report(part, problems)
             await sleep(rest_s)
+
+    def _report(self, part: str, problems: Sequence[str]) -> None:
+        shown = first(problems, PROBLEMS_MAX, "problem", f" with the {part}")
+        for problem in shown:
+            if problem not in self.problems.get(part, ()):
+                _log.warning("link %s: %s: %s", self.link.name, part, problem)
+        self.problems[part] = shown
 
     async def measure(self) -> None:
         """Bring the lag up to date, as far as both sides answer at once."""
         topics = await self.mirrors(MirrorState.COPYING, MirrorState.PROMOTING)
-        if topics and self.remote.silent_s < AWAY_S:
+        if self.link.state is not LinkState.PROMOTED and self.remote.silent_s < AWAY_S:
             with suppress(ApiError, TimeoutError):
                 async with asyncio.timeout(MEASURE_S):
-                    await self.progress.read_source_ends(await self.remote.metadata([t.name for t in topics]), topics)
+                    cluster = await self.remote.metadata(None)
+                    await in_slices(self.topics.compare, cluster)
+                    await self.progress.read_source_ends(cluster, topics)
         with suppress(TimeoutError):
             async with asyncio.timeout(MEASURE_S):
                 await self.progress.ask_leaders([each for each in await self.mirrors() if each.is_mirrored])
 
     async def follow_topics(self, *, continues_logs: bool = False) -> None:
         """Raises ApiError."""
+        await self._look_at_topics(follows=True, continues_logs=continues_logs)
+
+    async def _look_at_topics(self, *, follows: bool, continues_logs: bool = False) -> SourceCluster:
         async with self._changing_topics:
-            await self.topics.follow(await self.remote.metadata(None), continues_logs=continues_logs)
+            cluster = await self.remote.metadata(None)
+            if follows:
+                await self.topics.follow(cluster, continues_logs=continues_logs)
+            else:
+                await in_slices(self.topics.compare, cluster)
+            await in_slices(self.topics.review, cluster)
+            return cluster
 
     async def finish(self, topics: Sequence[Topic], *, only: Collection[str]) -> list[str]:
         """Before `topics` are promoted, follow all but records and offsets once more. Return what has not moved.
@@ -155,11 +182,11 @@ class Follower:
             if not only or name in only:
                 code = refusal.code if refusal.code.retriable else ErrorCode.POLICY_VIOLATION
                 raise ApiError(code, f"topic {name!r} is not copied: {refusal.message}")
-        for refusal in (await self.topics.follow_configs(topics)).values():
+        for refusal in (await self.topics.configs.follow(topics)).values():
             raise refusal
-        notes = await self.rights.finish()
+        notes = await in_slices(self.topics.final_notes, {each.name for each in topics}) + await self.rights.finish()
         try:
-            return notes + await self.groups.follow_configs()
+            return notes + await self._follow_group_configs() + self._group_config_notes
         except ApiError as error:
             if error.code is not ErrorCode.CLUSTER_AUTHORIZATION_FAILED:
                 raise
@@ -179,14 +206,14 @@ class Follower:
         await self.stops.stop_diverged(mirrored, held)
         if self.problems.get("topics") or self.stops.suspicions or self.progress.failures:
             self.remote.prefer_another_broker()
-        async with self._changing_topics:
-            cluster = await self.remote.metadata(None)
-            if self.link.state is LinkState.ACTIVE:
-                await self.topics.follow(cluster)
+        is_active = self.link.state is LinkState.ACTIVE
+        cluster = await self._look_at_topics(follows=is_active)
         topics = [each for each in mirrored if decide.is_copying(each)]
         self.progress.failures.clear()
         await self.stops.look(topics, cluster, held, await self.progress.read_source_ends(cluster, topics))
-        return [f"topic {name!r} cannot follow: {each}" for name, each in self.topics.refusals.items()]
+        if is_active and not self.promoting.locked():
+            await self.topics.replicas.add(topics)
+        return self.topics.problems
 
     async def follow_groups(self) -> list[str]:
         """Raises ApiError."""
@@ -194,5 +221,14 @@ class Follower:
 
     async def _follow_configs(self) -> list[str]:
         self.remote.prefer_another_broker()
-        await self.topics.follow_configs(await self.mirrors(MirrorState.COPYING))
-        return await self.groups.follow_configs()
+        await self.topics.configs.follow(await self.mirrors(MirrorState.COPYING))
+        return await self._follow_group_configs()
+
+    async def _follow_group_configs(self) -> list[str]:
+        try:
+            problems, self._group_config_notes = await self.groups.follow_configs(), []
+        except ApiError as error:
+            if not is_lacking(error):
+                raise
+            problems, self._group_config_notes = [], [f"the configs of groups do not follow: {error.message}"]
+        return problems

@@ -1,62 +1,126 @@
-"""Follows the topics of a source: creates and grows their mirrors, and keeps their configs. Layer 3."""
+"""Follows the topics of a source: creates and grows their mirrors. Layer 3.
+
+Invariant: a selected topic that lacks a mirror or partitions is in `incomplete`, and after `follow` has a refusal.
+"""
 
 from __future__ import annotations
 
-import logging
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from functools import partial
-from typing import Final
 
-from raftkafka.broker.links.configs import mirrored_configs
-from raftkafka.broker.links.progress import Key, Progress, places_of
+from raftkafka.broker.links.conflicts import Conflicts
+from raftkafka.broker.links.progress import Progress
+from raftkafka.broker.links.remarks import by_sentence
 from raftkafka.broker.links.remote import Remote
+from raftkafka.broker.links.replicas import Replicas
 from raftkafka.broker.links.selection import Selection
 from raftkafka.broker.links.site import Site
+from raftkafka.broker.links.topic_configs import TOPICS_PER_DECISION, Told, TopicConfigs, doubted
 from raftkafka.broker.turns import in_slices
-from raftkafka.metadata.commands import AlterTopicConfigs, Command
+from raftkafka.metadata.commands import Command
 from raftkafka.metadata.decide import links as decide
 from raftkafka.metadata.image import Image, Topic
 from raftkafka.metadata.links import NOTHING_COPIED
-from raftkafka.model.api.configs import ResourceType
-from raftkafka.model.api.offsets import EARLIEST
 from raftkafka.model.errors import ApiError, ErrorCode
-from raftkafka.model.ids import NO_TOPIC_ID, TopicId
+from raftkafka.model.ids import NO_TOPIC_ID
 from raftkafka.model.slices import sliced
 from raftkafka.model.topics import OFFSETS_TOPIC
-from raftkafka.ports.source import Place, SourceCluster, SourceConfig, SourceTopic
-from raftkafka.record.copying import is_same_batch
-from raftkafka.record.header import BatchHeader, read_header
+from raftkafka.ports.source import SourceCluster, SourceTopic
 
-_log = logging.getLogger("raftkafka.links")
-
-TOPICS_PER_DECISION: Final = 100
-
-_Configs = Mapping[str, Mapping[str, SourceConfig] | ApiError]
+_Refusals = dict[str, ApiError]
 
 
 class Topics:
-    """`refusals` say why selected topics have no mirror or lack partitions, and `config_problems` why configs differ."""
+    """`incomplete` names the topics of which the source has partitions without a copy here, and `refusals` say why."""
 
     def __init__(self, site: Site, remote: Remote, selection: Selection, progress: Progress) -> None:
-        self.refusals: dict[str, ApiError] = {}
-        self.config_problems: dict[str, str] = {}
-        self.notes: list[str] = []
+        self.incomplete: set[str] = set()
+        self.refusals: _Refusals = {}
         self.sees_offsets_topic = False
+        self.configs = TopicConfigs(site, remote, progress)
+        self.replicas = Replicas(site)
         self._site = site
-        self._remote = remote
         self._selection = selection
         self._progress = progress
         self._name = remote.link.name
-        self._checked: dict[str, TopicId] = {}
-        """The topics here that `conflicts` has examined last."""
+        self._conflicts = Conflicts(site, remote, progress)
+        self._refused_before: Collection[str] = ()
+
+    @property
+    def config_problems(self) -> Mapping[str, str]:
+        return self.configs.problems
+
+    @property
+    def problems(self) -> list[str]:
+        """A refusal that may pass counts from its second round on, because topics are often met while they change."""
+        return [
+            f"topic {name!r} cannot follow: {each}"
+            for name, each in self.refusals.items()
+            if name in self._refused_before or not each.code.retriable
+        ]
+
+    @property
+    def notes(self) -> list[str]:
+        """May pause."""
+        return by_sentence(self.configs.remarks) + by_sentence(self.replicas.remarks)
+
+    def final_notes(self, names: Collection[str]) -> list[str]:
+        """For a promotion: how the configs and replicas of these topics differ from the source's. May pause."""
+        problems = {name: [each] for name, each in self.configs.problems.items()}
+        said = problems, self.configs.remarks, self.replicas.remarks
+        return [note for each in said for note in by_sentence(each, names)]
+
+    def succeed(self, before: Topics) -> None:
+        """A paused link reads no configs, so it goes on saying what was found last."""
+        self.configs.problems, self.configs.remarks = dict(before.configs.problems), dict(before.configs.remarks)
+        self.replicas.remarks = before.replicas.remarks
 
     def selected(self, cluster: SourceCluster) -> list[SourceTopic]:
-        """May pause."""
-        handed_over = self._site.store.image.copied_rights.get(self._name, NOTHING_COPIED).topics
-        found = [each for each in sliced(cluster.topics.values()) if each.name not in handed_over]
+        """The topics that the link copies or can copy. May pause."""
+        return [each for each in sliced(self._wanted(cluster)) if _is_described(each)]
+
+    def _wanted(self, cluster: SourceCluster) -> list[SourceTopic]:
+        """A topic stays mirrored when the patterns change."""
+        image = self._site.store.image
+        handed_over = image.copied_rights.get(self._name, NOTHING_COPIED).topics
         return [
-            each for each in sliced(found) if each.leaders and not each.error_code and self._selection.has_topic(each)
+            each
+            for each in sliced(cluster.topics.values())
+            if each.error_code is not ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+            and (
+                ((ours := self._mirror_of(each.name)) is not None and ours.is_mirrored)
+                or (each.name not in handed_over and self._selection.has_topic(each))
+            )
         ]
+
+    def _mirror_of(self, name: str) -> Topic | None:
+        topic = self._site.store.image.topic_by_name(name)
+        return topic if topic is not None and topic.mirror is not None and topic.mirror.link == self._name else None
+
+    def compare(self, cluster: SourceCluster) -> tuple[list[SourceTopic], list[SourceTopic]]:
+        """Renew `incomplete`. Return the topics without a mirror, and those whose mirror lacks partitions or the id.
+
+        `cluster` must have all topics. May pause.
+        """
+        new, grown, incomplete = [], [], set()
+        for theirs in sliced(self._wanted(cluster)):
+            if (ours := self._mirror_of(theirs.name)) is None:
+                new.append(theirs)
+                incomplete.add(theirs.name)
+            elif ours.mirror is not None and decide.is_copying(ours) and decide.is_of(ours, theirs.topic_id):
+                if is_short := len(ours.partitions) < len(theirs.leaders):
+                    incomplete.add(theirs.name)
+                if is_short or ours.mirror.source_topic_id == NO_TOPIC_ID != theirs.topic_id:
+                    grown.append(theirs)
+        self.incomplete = incomplete
+        return new, grown
+
+    def review(self, cluster: SourceCluster) -> None:
+        """Renew the notes on replicas, and drop what was said of topics that are no longer mirrored. May pause."""
+        mirrors = [each for each in sliced(decide.topics_of(self._site.store.image, self._name)) if each.is_mirrored]
+        said = self.configs.remarks.keys() | self.configs.problems.keys()
+        self.configs.forget([name for name in sliced(said) if not ((t := self._mirror_of(name)) and t.is_mirrored)])
+        self.replicas.compare(cluster, mirrors)
 
     async def follow(self, cluster: SourceCluster, *, continues_logs: bool = False) -> None:
         """Give each selected topic a mirror with all its partitions. An empty topic here becomes that mirror. With
@@ -66,99 +130,35 @@ class Topics:
             ApiError: the source or the controller has failed.
         """
         self.sees_offsets_topic = OFFSETS_TOPIC in cluster.topics
-        new, grown = await in_slices(self._changes, cluster)
-        refusals = await self.conflicts(cluster, new, continues_logs=continues_logs)
-        new = [each for each in new if each.name not in refusals]
+        new, grown = await in_slices(self.compare, cluster)
+        refusals = {each.name: _undescribed(each) for each in new + grown if not _is_described(each)}
+        described = [each for each in new if each.name not in refusals]
+        refusals |= await self.conflicts(cluster, described, continues_logs=continues_logs)
+        await self._create([each for each in described if each.name not in refusals], refusals)
+        await self._grow([each for each in grown if each.name not in refusals], refusals)
+        if new or grown:
+            await in_slices(self.compare, cluster)
+        late = ApiError(ErrorCode.LEADER_NOT_AVAILABLE, "its partitions here are not created yet")
+        self._refused_before = self.refusals.keys()
+        self.refusals = {name: refusals.get(name, late) for name in sorted(self.incomplete)}
+
+    async def conflicts(self, cluster: SourceCluster, new: Sequence[SourceTopic], *, continues_logs: bool) -> _Refusals:
+        """Why topics that exist here cannot become the mirrors of `new`."""
+        return await self._conflicts.find(cluster, new, continues_logs=continues_logs)
+
+    async def _create(self, new: Sequence[SourceTopic], refusals: _Refusals) -> None:
         for at in range(0, len(new), TOPICS_PER_DECISION):
             some = new[at : at + TOPICS_PER_DECISION]
-            configs = await self._remote.source.configs(ResourceType.TOPIC, [each.name for each in some])
+            told = await self.configs.read([each.name for each in some])
             await self._site.disks.glance()
-            await self._site.commit(partial(self._created, some, configs, refusals))
-        image = self._site.store.image
-        doubted = await self._doubted([ours for each in grown if (ours := image.topic_by_name(each.name))])
-        if grown := [each for each in grown if each.name not in doubted]:
-            await self._site.disks.glance()
-            await self._site.commit(partial(self._grown, grown, refusals))
-        for name in refusals.keys() - self.refusals.keys():
-            _log.warning("link %s: topic %s cannot follow: %s", self._name, name, refusals[name].message)
-        self.refusals = refusals
-
-    async def _doubted(self, topics: Sequence[Topic]) -> set[str]:
-        """The topics that the source may have created again. Without an id, only their leaders here can tell."""
-        without_id = [each for each in topics if each.mirror and each.mirror.source_topic_id == NO_TOPIC_ID]
-        led = await self._progress.ask_leaders(without_id) if without_id else {}
-        places = await in_slices(places_of, without_id)
-        return {place[0] for place, key in places.items() if key not in led or not led[key].is_verified}
-
-    def _changes(self, cluster: SourceCluster) -> tuple[list[SourceTopic], list[SourceTopic]]:
-        new, grown, image = [], [], self._site.store.image
-        for theirs in sliced(self.selected(cluster)):
-            ours = image.topic_by_name(theirs.name)
-            if ours is None or ours.mirror is None or ours.mirror.link != self._name:
-                new.append(theirs)
-            elif decide.is_copying(ours) and decide.is_of(ours, theirs.topic_id):
-                gains_id = ours.mirror.source_topic_id == NO_TOPIC_ID != theirs.topic_id
-                if gains_id or len(ours.partitions) < len(theirs.leaders):
-                    grown.append(theirs)
-        return new, grown
-
-    async def conflicts(
-        self, cluster: SourceCluster, new: Sequence[SourceTopic], *, continues_logs: bool
-    ) -> dict[str, ApiError]:
-        """Why topics that exist here cannot become the mirrors of `new`."""
-        image = self._site.store.image
-        refusals: dict[str, ApiError] = {}
-        existing = []
-        for theirs in new:
-            if (ours := image.topic_by_name(theirs.name)) is None:
-                continue
-            if ours.mirror is not None and ours.is_mirrored:
-                refusals[ours.name] = _exists(ours, f"and link {ours.mirror.link!r} mirrors it")
-            elif len(ours.partitions) > len(theirs.leaders):
-                refusals[ours.name] = _exists(ours, "with more partitions")
-            else:
-                existing.append(ours)
-        led = await self._progress.ask_leaders(existing, is_final=continues_logs) if existing else {}
-        by_name = {each.name: each for each in existing}
-        lasts: dict[Place, BatchHeader] = {}
-        emptied: dict[Place, int] = {}
-        for ours in existing:
-            for state in ours.partitions:
-                key: Key = ours.topic_id, state.index
-                if (row := led.get(key)) is None:
-                    text = f"topic {ours.name!r} exists here, and its partition {state.index} has no leader"
-                    refusals.setdefault(ours.name, ApiError(ErrorCode.LEADER_NOT_AVAILABLE, text))
-                elif row.final is not None and row.final.last_batch:
-                    lasts[ours.name, state.index] = read_header(row.final.last_batch)
-                elif continues_logs and 0 < row.log_start_offset == row.high_watermark:
-                    emptied[ours.name, state.index] = row.high_watermark
-                elif row.high_watermark > 0:
-                    refusals[ours.name] = _exists(ours, "with other data")
-        for place, start in (await self._remote.source.offsets(cluster, emptied, EARLIEST)).items():
-            if isinstance(start, ApiError):
-                refusals.setdefault(place[0], start)
-            elif start < emptied[place]:
-                refusals[place[0]] = _exists(by_name[place[0]], "and starts above the source's first record")
-        wanted = {place: (each.last_offset, each.batch_size) for place, each in lasts.items()}
-        for place, first in (await self._remote.source.first_batches(cluster, wanted)).items():
-            if isinstance(first, ApiError) and first.code is not ErrorCode.OFFSET_OUT_OF_RANGE:
-                refusals.setdefault(place[0], first)
-            elif not isinstance(first, tuple) or not is_same_batch(
-                lasts[place], read_header(first.header), compacts=False
-            ):
-                refusals[place[0]] = _exists(by_name[place[0]], "with other data")
-        self._checked = {each.name: each.topic_id for each in existing}
-        return refusals
+            await self._site.commit(partial(self._created, some, told, refusals))
 
     def _created(
-        self, new: Sequence[SourceTopic], configs: _Configs, refusals: dict[str, ApiError], image: Image
+        self, new: Sequence[SourceTopic], told: Mapping[str, Told], refusals: _Refusals, image: Image
     ) -> Iterator[Command]:
         site, shares = self._site, self._site.disks.shares()
         for theirs in sliced(new):
             try:
-                if isinstance(found := configs[theirs.name], ApiError):
-                    raise found
-                own = mirrored_configs(found, site.live.log)[0]
                 if (ours := image.topic_by_name(theirs.name)) is None:
                     yield decide.create_mirror(
                         image,
@@ -167,17 +167,24 @@ class Topics:
                         source_topic_id=theirs.topic_id,
                         partitions=len(theirs.leaders),
                         replication_factors=(theirs.replication_factor, site.live.file.default_replication_factor),
-                        configs=own,
+                        configs=self.configs.for_new(theirs.name, told[theirs.name], {}),
                         new_topic_id=site.new_topic_id,
                         random=site.random,
                         shares=shares,
                     )
-                elif self._checked.get(ours.name) == ours.topic_id and not ours.is_mirrored:
-                    yield from decide.take_over(ours, self._name, theirs.topic_id, own)
+                elif self._conflicts.has_examined(ours) and not ours.is_mirrored:
+                    configs = self.configs.for_new(ours.name, told[ours.name], ours.configs)
+                    yield from decide.take_over(ours, self._name, theirs.topic_id, configs)
             except ApiError as error:
                 refusals[theirs.name] = error
 
-    def _grown(self, grown: Sequence[SourceTopic], refusals: dict[str, ApiError], image: Image) -> Iterator[Command]:
+    async def _grow(self, grown: Sequence[SourceTopic], refusals: _Refusals) -> None:
+        refusals |= await doubted(self._progress, [ours for each in grown if (ours := self._mirror_of(each.name))])
+        if grown := [each for each in grown if each.name not in refusals]:
+            await self._site.disks.glance()
+            await self._site.commit(partial(self._grown, grown, refusals))
+
+    def _grown(self, grown: Sequence[SourceTopic], refusals: _Refusals, image: Image) -> Iterator[Command]:
         for theirs in sliced(grown):
             try:
                 if (ours := image.topic_by_name(theirs.name)) is not None:
@@ -192,44 +199,10 @@ class Topics:
             except ApiError as error:
                 refusals[theirs.name] = error
 
-    async def follow_configs(self, topics: Sequence[Topic]) -> dict[str, ApiError]:
-        """Return why the configs of some topics could not be read. Raises ApiError."""
-        unread: dict[str, ApiError] = {}
-        for at in range(0, len(topics), TOPICS_PER_DECISION):
-            some = topics[at : at + TOPICS_PER_DECISION]
-            names = [each.name for each in some]
-            configs = await (await self._remote.open()).configs(ResourceType.TOPIC, names)
-            # Afterwards, so that the configs of a topic that was created again do not pass for those of the old one.
-            cluster = await self._remote.metadata(names)
-            unread |= {name: each for name, each in configs.items() if isinstance(each, ApiError)}
-            commands = await in_slices(list, self._reconfigured(some, cluster, configs, self._site.store.image))
-            ids = {each.topic_id for each in commands}
-            changed = [each for each in some if each.topic_id in ids]
-            doubted = await self._doubted(changed)
-            unread |= {
-                each: ApiError(ErrorCode.LEADER_NOT_AVAILABLE, f"topic {each!r} is being verified") for each in doubted
-            }
-            if changed := [each for each in changed if each.name not in doubted]:
-                await self._site.commit(partial(self._reconfigured, changed, cluster, configs))
-        return unread
 
-    def _reconfigured(
-        self, topics: Sequence[Topic], cluster: SourceCluster, configs: _Configs, image: Image
-    ) -> Iterator[AlterTopicConfigs]:
-        for topic in sliced(topics):
-            ours, theirs, found = image.topics.get(topic.topic_id), cluster.topics.get(topic.name), configs[topic.name]
-            self.config_problems.pop(topic.name, None)
-            if isinstance(found, ApiError):
-                self.config_problems[topic.name] = str(found)
-            elif (
-                ours is not None
-                and theirs is not None
-                and ours.mirror == topic.mirror
-                and decide.is_of(ours, theirs.topic_id)
-            ):
-                yield from decide.reconfigure(ours, mirrored_configs(found, self._site.live.log)[0])
+def _is_described(topic: SourceTopic) -> bool:
+    return bool(topic.leaders) and not topic.error_code
 
 
-def _exists(topic: Topic, how: str) -> ApiError:
-    text = f"topic {topic.name!r} exists here {how}; delete it here, or exclude it from the link"
-    return ApiError(ErrorCode.TOPIC_ALREADY_EXISTS, text)
+def _undescribed(topic: SourceTopic) -> ApiError:
+    return ApiError(topic.error_code or ErrorCode.LEADER_NOT_AVAILABLE, "the source does not tell its partitions")

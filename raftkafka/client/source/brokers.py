@@ -5,10 +5,12 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Collection, Sequence
 from functools import partial
+from statistics import median_high
 from typing import Any, Final
 
 from raftkafka.client.connection.address import Address
 from raftkafka.client.source.connection import BrokerConnection, Options
+from raftkafka.client.source.optional import IgnoredError, OptionalApi
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import NO_TOPIC_ID
 from raftkafka.model.slices import sliced, sliced_rows
@@ -16,24 +18,32 @@ from raftkafka.ports.source import Leader, SourceCluster, SourceTopic
 from raftkafka.wire.kafka import client as wire
 
 NAMES_PER_REQUEST: Final = 100
+_USUAL_REPLICAS: Final = 3
 
 
 class Brokers:
-    """See `ports.source.Source` for the methods."""
+    """See `ports.source.Source` for the methods. A request that a broker drops or ignores while it answers Metadata fails
+    with UNSUPPORTED_VERSION. With `needs_answers`, it gets the whole timeout and fails like any other.
+    """
 
-    def __init__(self, bootstrap: Sequence[Address], options: Options) -> None:
+    def __init__(self, bootstrap: Sequence[Address], options: Options, *, needs_answers: bool = False) -> None:
         self._options = options
+        self._needs_answers = needs_answers
         self._bootstrap = list(bootstrap)
         self._listed: dict[int, Address] = {}
         self._order = list(bootstrap)
         """Whom to ask when any broker will do. One that fails goes last."""
         self._connections: dict[tuple[Address, bool], BrokerConnection] = {}
+        self._optional: dict[tuple[Address, int], OptionalApi] = {}
+        self._is_served: dict[int, bool] = {}
         self._is_closed = False
 
     def close(self) -> None:
         self._is_closed = True
         for connection in self._connections.values():
             connection.close()
+        for api in self._optional.values():
+            api.close()
 
     async def metadata(self, topics: Collection[str] | None, *, node_id: int | None = None) -> SourceCluster:
         ask = self._ask_any if node_id is None else self._of(node_id).request
@@ -71,10 +81,14 @@ class Brokers:
         failures: list[ApiError] = []
         for address in tuple(self._order):
             try:
-                return await self._connection(address).request(api, **fields)
+                return await self._ask(address, api, **fields)
             except asyncio.CancelledError:
                 self._ask_last(address)  # the caller may have run out of patience with it
                 raise
+            except IgnoredError as error:
+                if not self._is_served[api.key]:
+                    raise
+                failures.insert(0, error)  # the source serves it, so another broker may
             except ApiError as error:
                 if error.code is ErrorCode.UNSUPPORTED_VERSION:
                     raise
@@ -83,6 +97,15 @@ class Brokers:
                     raise
                 failures.append(error)
         raise failures[0]
+
+    async def _ask(self, address: Address, api: wire.ClientApi, **fields: Any) -> wire.Message:
+        shared, key = self._connection(address), (address, api.key)
+        if api is wire.METADATA or self._needs_answers or self._is_closed:
+            return await shared.request(api, **fields)
+        if key not in self._optional:
+            own = BrokerConnection(address, self._options)
+            self._optional[key] = OptionalApi(api, own=own, shared=shared, is_served=self._is_served)
+        return await self._optional[key].request(**fields)
 
     def _ask_last(self, address: Address) -> None:
         self._order = [*[each for each in self._order if each != address], address]
@@ -110,18 +133,15 @@ def checked(message: wire.Message, problem: str) -> wire.Message:
 
 def _cluster(response: wire.Message, asked: Collection[str] | None) -> SourceCluster:
     """It has exactly the topics that were asked for, whatever the broker has listed."""
-    topics = {each["name"]: _topic(each) for each in sliced(response["topics"]) if each["name"]}
+    brokers = {each["node_id"]: (each["host"], each["port"]) for each in response["brokers"]}
+    topics = {each["name"]: _topic(each, brokers) for each in sliced(response["topics"]) if each["name"]}
     if asked is not None:
         omitted = ErrorCode.LEADER_NOT_AVAILABLE
         topics = {each: topics.get(each) or SourceTopic(name=each, error_code=omitted) for each in sliced(asked)}
-    return SourceCluster(
-        cluster_id=response["cluster_id"] or "",
-        brokers={each["node_id"]: (each["host"], each["port"]) for each in response["brokers"]},
-        topics=topics,
-    )
+    return SourceCluster(cluster_id=response["cluster_id"] or "", brokers=brokers, topics=topics)
 
 
-def _topic(found: wire.Message) -> SourceTopic:
+def _topic(found: wire.Message, brokers: Collection[int]) -> SourceTopic:
     rows = {each["partition"]: each for each in found["partitions"]}
     leaders = [
         Leader(row["leader_id"], -1 if row["leader_epoch"] is None else row["leader_epoch"])
@@ -134,6 +154,22 @@ def _topic(found: wire.Message) -> SourceTopic:
         topic_id=found["topic_id"] or NO_TOPIC_ID,
         error_code=found["error_code"],
         is_internal=found["is_internal"],
-        replication_factor=min([len(each["replica_nodes"]) for each in rows.values()], default=0),
+        replication_factor=_replication_factor(found["partitions"], brokers),
         leaders=tuple(leaders),
     )
+
+
+def _replication_factor(partitions: Sequence[wire.Message], brokers: Collection[int]) -> int:
+    """A partition that moves lists its old and its new replicas, and only lagging replicas on live brokers betray that.
+
+    Without a partition at rest, the result is rather too low than too high: a mirror gains replicas, but never drops one.
+    """
+    at_rest, others = [], []
+    for each in sliced_rows(partitions):
+        replicas, isr = each["replica_nodes"], each["isr_nodes"]
+        lagging = len(replicas) > len(isr) and sum([one in brokers and one not in isr for one in replicas])
+        if lagging:
+            others.append(min(len(replicas) - lagging, _USUAL_REPLICAS))
+        else:
+            at_rest.append(len(replicas))
+    return median_high(at_rest or others or [0])

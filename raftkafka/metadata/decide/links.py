@@ -18,7 +18,8 @@ from raftkafka.metadata.commands import (
     SetMirror,
     SkipProducerIds,
 )
-from raftkafka.metadata.decide.available_brokers import available_brokers, brokers_for
+from raftkafka.metadata.decide import mirror_replicas
+from raftkafka.metadata.decide.available_brokers import brokers_for
 from raftkafka.metadata.decide.new_partitions import decide_create_partitions
 from raftkafka.metadata.decide.topics import decide_create_topics, why_not_new
 from raftkafka.metadata.group_configs import GROUP_CONFIGS, why_not_for_group, why_too_large
@@ -121,7 +122,7 @@ def why_not_created(image: Image, name: str, default_replication_factor: int) ->
     """Why a topic of this name could not be created now, if there is none."""
     try:
         if name not in image.topic_ids:
-            brokers_for(image, default_replication_factor)
+            brokers_for(mirror_replicas.with_all_brokers(image), default_replication_factor)
             return why_not_new(image, name)
     except ApiError as error:
         return error
@@ -142,10 +143,9 @@ def create_mirror(
     shares: Shares = EQUAL_SHARES,
 ) -> CreateMirroredTopic:
     """`replication_factors` are the source's and our default. The mirror gets the larger one that our brokers allow."""
-    theirs, default = replication_factors
-    factor = max(default, min(theirs, len(available_brokers(image))))
+    factor = mirror_replicas.factor_for(image, *replication_factors)
     decision = decide_create_topics(
-        image,
+        mirror_replicas.with_all_brokers(image),
         CreateTopics(topics=(NewTopic(name=name, configs=tuple(configs.items())),)),
         default_partitions=partitions,
         default_replication_factor=factor,
@@ -187,7 +187,8 @@ def grow(
         )
     if count > len(topic.partitions):
         request = CreatePartitions(topics=(NewPartitions(name=topic.name, count=count),))
-        decision = decide_create_partitions(image, request, random=random, is_for_link=True, shares=shares)
+        whole = mirror_replicas.with_all_brokers(image)
+        decision = decide_create_partitions(whole, request, random=random, is_for_link=True, shares=shares)
         if not decision.commands:
             response = decision.respond(image)
             assert isinstance(response, CreatePartitionsResponse)
