@@ -1,0 +1,181 @@
+"""A link's follower in virtual time, between an image and a source whose connections are scripted."""
+
+from __future__ import annotations
+
+import asyncio
+from collections import Counter
+from dataclasses import dataclass, field, replace
+from random import Random
+from types import SimpleNamespace
+from unittest.mock import AsyncMock, Mock
+
+from raftkafka.broker.links.follower import Follower
+from raftkafka.broker.links.site import Site
+from raftkafka.client.connection.address import Address
+from raftkafka.client.source.cluster import OtherCluster
+from raftkafka.client.source.connection import Options
+from raftkafka.metadata.commands import InitializeCluster, SetLink
+from raftkafka.metadata.links import Link
+from raftkafka.model.api.configs import ConfigSource
+from raftkafka.model.api.links import LinkSettings
+from raftkafka.model.api.mirrors import DescribeMirrorsResponse, LedMirror
+from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.features import LINK_MEMORY
+from raftkafka.model.settings.values import LogSettings, Settings
+from tests.unit.metadata.conftest import Cluster
+
+TIMEOUT_S = 15.0
+CLOSES, SILENT = "closes", "silent"
+USUAL = {"cleanup.policy": "delete", "retention.bytes": "-1", "retention.ms": str(LogSettings().retention_ms)}
+"""What a topic of the source inherits."""
+
+
+@dataclass
+class Theirs:
+    """A topic of the source. A config of None is hidden, and `isr` is all replicas unless it is given."""
+
+    partitions: int = 1
+    replicas: tuple[int, ...] = (1,)
+    isr: tuple[int, ...] | None = None
+    configs: dict[str, str | None] = field(default_factory=dict)
+    error: ErrorCode = ErrorCode.NONE
+    config_error: ErrorCode = ErrorCode.NONE
+    topic_id: bytes | None = b"t" * 16
+
+
+class ScriptedSource:
+    """It has no cluster id and no leader epochs. By API name, `faults` are CLOSES, SILENT, an error or a delay."""
+
+    def __init__(self) -> None:
+        self.topics: dict[str, Theirs] = {}
+        self.brokers = [1, 2, 3, 4]
+        self.faults: dict[str, object] = {}
+        self.asked: Counter[str] = Counter()
+
+    def connection(self, address, options, **_):
+        turn = asyncio.Lock()
+
+        async def request(api, **fields):
+            async with turn:
+                self.asked[api.name] += 1
+                fault = self.faults.get(api.name, 0.0)
+                if isinstance(fault, ErrorCode):
+                    raise ApiError(fault, "refused")
+                await asyncio.sleep({CLOSES: 0.01, SILENT: TIMEOUT_S}.get(fault, fault))
+                if fault in (CLOSES, SILENT):
+                    raise ApiError(ErrorCode.NETWORK_EXCEPTION, f"{address} has failed")
+                return getattr(self, api.name.lower())(**fields)
+
+        async def serves(api):
+            async with turn:
+                return True
+
+        return SimpleNamespace(address=address, request=request, serves=serves, close=lambda: None)
+
+    def client(self, **named) -> OtherCluster:
+        options = Options(security=Mock(), client_id="test", timeout_s=TIMEOUT_S, security_option="")
+        return OtherCluster([Address("source", 1)], options, **named)
+
+    def metadata(self, topics, **_):
+        names = self.topics if topics is None else [each["name"] for each in topics]
+        return {
+            "cluster_id": None,
+            "brokers": [{"node_id": each, "host": "source", "port": each} for each in self.brokers],
+            "topics": [self._described(name, self.topics[name]) for name in names],
+        }
+
+    def _described(self, name, topic):
+        row = {"leader_id": 1, "leader_epoch": None, "replica_nodes": topic.replicas}
+        row["isr_nodes"] = topic.isr or topic.replicas
+        rows = [{"partition": index, **row} for index in range(0 if topic.error else topic.partitions)]
+        return dict(name=name, topic_id=topic.topic_id, error_code=topic.error, is_internal=False, partitions=rows)
+
+    def listoffsets(self, topics, **_):
+        end = {"error_code": ErrorCode.NONE, "offset": 0}
+        return {"topics": [{**each, "partitions": [row | end for row in each["partitions"]]} for each in topics]}
+
+    def describeconfigs(self, resources):
+        def described(name):
+            topic = self.topics[name]
+            sources = dict.fromkeys(topic.configs, ConfigSource.DYNAMIC_TOPIC_CONFIG)
+            rows = [{"name": k, "value": v, "source": sources.get(k)} for k, v in (USUAL | topic.configs).items()]
+            return {"resource_name": name, "error_code": topic.config_error, "configs": rows}
+
+        return {"resources": [described(each["resource_name"]) for each in resources]}
+
+    def describeacls(self, **_):
+        return {"error_code": ErrorCode.NONE, "resources": []}
+
+
+class Followed(Cluster):
+    """Three brokers with a link that copies only topics. All logs are empty."""
+
+    def __init__(self, source: ScriptedSource) -> None:
+        super().__init__()
+        self.source = source
+        self.is_verified = True
+        self.follower: Follower | None = None
+        self.apply(InitializeCluster(cluster_id="here", feature_level=LINK_MEMORY))
+        for node_id in (1, 2, 3):
+            self.start(node_id)
+        random = Random(1)
+        self.site = Site(
+            store=self,
+            live=SimpleNamespace(file=Settings(), log=LogSettings()),
+            peers=SimpleNamespace(request=self._report),
+            sources=SimpleNamespace(open=AsyncMock(side_effect=lambda *_: source.client())),
+            submit=self._submit,
+            create_offsets_topic=AsyncMock(),
+            new_topic_id=lambda: random.randbytes(16),
+            random=random,
+            disks=SimpleNamespace(glance=AsyncMock(), shares=dict),
+        )
+
+    async def follow(self, seconds: float = 10.0, **changes) -> None:
+        """Start a new follower with these changes of the link's settings, and let it run."""
+        settings = LinkSettings(bootstrap_servers="source:1", groups=(), copies_acls=False, copies_quotas=False)
+        link = Link(name="move", settings=settings, sealed_access=b"", security_protocol="", source_cluster_id="")
+        if self.follower is not None:
+            self.follower.stop()
+            link = replace(link, epoch=self.follower.link.epoch + 1)
+        link = replace(link, state=changes.pop("state", link.state))
+        link = replace(link, settings=replace(settings, **changes))
+        self.apply(SetLink(link=link))
+        self.follower = Follower(self.site, link)
+        self.follower.start()
+        await asyncio.sleep(seconds)
+
+    async def finish(self) -> str:
+        """The notes of a promotion."""
+        return "\n".join(await self.follower.finish(await self.follower.mirrors(), only=()))
+
+    @property
+    def problems(self) -> list[str]:
+        of_link = [one for each in self.follower.problems.values() for one in each]
+        return of_link + list(self.follower.topics.config_problems.values())
+
+    @property
+    def notes(self) -> str:
+        return "\n".join(self.follower.topics.notes)
+
+    def topic(self, name: str = "orders"):
+        return self.image.topic_by_name(name)
+
+    async def _submit(self, decide) -> None:
+        self.apply(*decide(self.image).commands)
+
+    async def _report(self, node_id, request, **_):
+        rows = [
+            LedMirror(
+                topic_id=topic.topic_id,
+                partition=state.index,
+                leader_epoch=state.leader_epoch,
+                mirror_epoch=-1 if topic.mirror is None else topic.mirror.epoch,
+                log_start_offset=0,
+                high_watermark=0,
+                is_verified=self.is_verified,
+            )
+            for topic in map(self.image.topics.get, request.topic_ids)
+            for state in topic.partitions
+        ]
+        return DescribeMirrorsResponse(partitions=tuple(rows))
