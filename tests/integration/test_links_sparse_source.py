@@ -9,10 +9,9 @@ import struct
 import pytest
 
 from raftkafka.cli.up.layout import HOST
-from raftkafka.client import Admin
+from raftkafka.client import Admin, TopicPartition
 from raftkafka.model.api.links import LinkSettings
 from raftkafka.model.api.partitions import NewPartitions
-from raftkafka.model.ids import TopicPartition
 from raftkafka.wire.kafka import client as wire
 from tests.clusters import Cluster, eventually
 from tests.linked import LINK, RECORDS, caught_up, write

@@ -15,7 +15,6 @@ from typing import Final
 
 from raftkafka.broker.background import Tasks
 from raftkafka.broker.links.groups import Groups
-from raftkafka.broker.links.lacking import is_lacking
 from raftkafka.broker.links.progress import Progress
 from raftkafka.broker.links.remarks import first
 from raftkafka.broker.links.remote import Remote
@@ -66,7 +65,6 @@ class Follower:
         self.rights = Rights(site, self.remote, self.selection)
         self.problems: dict[str, list[str]] = {}
         self.promoting = asyncio.Lock()
-        self._group_config_notes: list[str] = []
         self._changing_topics = asyncio.Lock()
         self._may_repeat = asyncio.Event()
         self._may_repeat.set()
@@ -85,7 +83,7 @@ class Follower:
     @property
     def notes(self) -> list[str]:
         """What does not follow although nothing has failed, such as what the source does not offer. May pause."""
-        return [*self.topics.notes, *self.groups.notes, *self._group_config_notes, *self.rights.notes]
+        return [*self.topics.notes, *self.groups.notes, *self.rights.notes]
 
     def succeed(self, before: Follower) -> None:
         """Keep what the follower of the link's earlier settings has seen of the source."""
@@ -186,7 +184,7 @@ class Follower:
             raise refusal
         notes = await in_slices(self.topics.final_notes, {each.name for each in topics}) + await self.rights.finish()
         try:
-            return notes + await self._follow_group_configs() + self._group_config_notes
+            return notes + await self.groups.follow_configs()
         except ApiError as error:
             if error.code is not ErrorCode.CLUSTER_AUTHORIZATION_FAILED:
                 raise
@@ -222,13 +220,4 @@ class Follower:
     async def _follow_configs(self) -> list[str]:
         self.remote.prefer_another_broker()
         await self.topics.configs.follow(await self.mirrors(MirrorState.COPYING))
-        return await self._follow_group_configs()
-
-    async def _follow_group_configs(self) -> list[str]:
-        try:
-            problems, self._group_config_notes = await self.groups.follow_configs(), []
-        except ApiError as error:
-            if not is_lacking(error):
-                raise
-            problems, self._group_config_notes = [], [f"the configs of groups do not follow: {error.message}"]
-        return problems
+        return await self.groups.follow_configs()

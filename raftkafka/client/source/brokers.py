@@ -23,12 +23,12 @@ _USUAL_REPLICAS: Final = 3
 
 class Brokers:
     """See `ports.source.Source` for the methods. A request that a broker drops or ignores while it answers Metadata fails
-    with UNSUPPORTED_VERSION. With `needs_answers`, it gets the whole timeout and fails like any other.
+    with UNSUPPORTED_VERSION. If the caller sets `needs_answers`, it gets the whole timeout and fails like any other.
     """
 
-    def __init__(self, bootstrap: Sequence[Address], options: Options, *, needs_answers: bool = False) -> None:
+    def __init__(self, bootstrap: Sequence[Address], options: Options) -> None:
+        self.needs_answers = False
         self._options = options
-        self._needs_answers = needs_answers
         self._bootstrap = list(bootstrap)
         self._listed: dict[int, Address] = {}
         self._order = list(bootstrap)
@@ -100,7 +100,7 @@ class Brokers:
 
     async def _ask(self, address: Address, api: wire.ClientApi, **fields: Any) -> wire.Message:
         shared, key = self._connection(address), (address, api.key)
-        if api is wire.METADATA or self._needs_answers or self._is_closed:
+        if api is wire.METADATA or self.needs_answers or self._is_closed:
             return await shared.request(api, **fields)
         if key not in self._optional:
             own = BrokerConnection(address, self._options)

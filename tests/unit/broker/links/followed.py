@@ -72,9 +72,9 @@ class ScriptedSource:
 
         return SimpleNamespace(address=address, request=request, serves=serves, close=lambda: None)
 
-    def client(self, **named) -> OtherCluster:
+    def client(self) -> OtherCluster:
         options = Options(security=Mock(), client_id="test", timeout_s=TIMEOUT_S, security_option="")
-        return OtherCluster([Address("source", 1)], options, **named)
+        return OtherCluster([Address("source", 1)], options)
 
     def metadata(self, topics, **_):
         names = self.topics if topics is None else [each["name"] for each in topics]
@@ -104,7 +104,7 @@ class ScriptedSource:
         return {"resources": [described(each["resource_name"]) for each in resources]}
 
     def describeacls(self, **_):
-        return {"error_code": ErrorCode.NONE, "resources": []}
+        return {"error_code": ErrorCode.NONE, "resources": [], "copies": [], "inherited": []}
 
 
 class Followed(Cluster):

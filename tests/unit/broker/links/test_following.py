@@ -288,7 +288,7 @@ async def code_of(request):
 async def test_an_ignored_request_is_lacking_and_delays_no_other(source, orders, fault):
     client, now = source.client(), asyncio.get_running_loop().time
     source.faults["DescribeAcls"], began = fault, now()
-    acls = asyncio.ensure_future(code_of(client.acls()))
+    acls = asyncio.ensure_future(code_of(client.acls("here")))
     await asyncio.sleep(0.005)
     await client.metadata(None)
     await client.configs(2, ["orders"])
@@ -301,25 +301,27 @@ async def test_an_ignored_request_is_lacking_and_delays_no_other(source, orders,
 async def test_a_broker_that_fails_all_requests_lacks_none(source, fault):
     client = source.client()
     source.faults = {"DescribeAcls": fault, "Metadata": fault}
-    assert [await code_of(client.acls()) for _ in range(5)] == [ErrorCode.NETWORK_EXCEPTION] * 5
+    assert [await code_of(client.acls("here")) for _ in range(5)] == [ErrorCode.NETWORK_EXCEPTION] * 5
     client.close()
 
 
 async def test_a_slow_answer_is_awaited_once_the_source_has_given_one(source):
     client = source.client()
     source.faults["DescribeAcls"] = 8.0
-    assert await code_of(client.acls()) is ErrorCode.UNSUPPORTED_VERSION
+    assert await code_of(client.acls("here")) is ErrorCode.UNSUPPORTED_VERSION
     await asyncio.sleep(8)
-    assert await client.acls() == []
+    assert await code_of(client.acls("here")) is ErrorCode.NONE
 
 
 async def test_one_lost_connection_of_a_served_request_is_a_passing_failure(source):
     client = source.client()
-    await client.acls()
+    await client.acls("here")
     source.faults["DescribeAcls"] = CLOSES
-    assert await code_of(client.acls()) is ErrorCode.NETWORK_EXCEPTION
+    assert await code_of(client.acls("here")) is ErrorCode.NETWORK_EXCEPTION
 
 
 async def test_a_client_that_needs_answers_waits_for_them(source):
     source.faults["DescribeAcls"] = 8.0
-    assert await source.client(needs_answers=True).acls() == []
+    client = source.client()
+    client.needs_answers = True
+    assert await code_of(client.acls("here")) is ErrorCode.NONE
