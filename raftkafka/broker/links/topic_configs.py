@@ -34,6 +34,7 @@ TOPICS_PER_DECISION: Final = 100
 KEEPS_ALL: Final = {"cleanup.policy": "delete", "retention.bytes": "-1", "retention.ms": "-1"}
 """These stand in for values of the source that are unknown. Our defaults could delete records after a promotion."""
 
+_FOR_WRITERS: Final = ("max.message.bytes", "min.insync.replicas")
 _NEWER: Final = [name for name, each in TOPIC_CONFIGS.items() if each.since_level > LINKS]
 """`mirrored_configs` leaves these out, because a cluster with links may be too old for them."""
 _WORD: Final = re.compile(r"\w+(?:\.\w+)+")
@@ -80,6 +81,8 @@ def translated(told: Told, settings: LogSettings, held: Mapping[str, str], *, le
     result.configs.update(configs)
     if untold:
         result.notes.append(_untold(told, untold, result.configs))
+    elif untold := [each for each in _FOR_WRITERS if each not in theirs]:
+        result.notes.append(f"the source does not tell {' and '.join(untold)}, so the values here may differ")
     return result
 
 
@@ -92,7 +95,7 @@ def _untold(told: Told, names: Collection[str], configs: Mapping[str, str]) -> s
         values = ", ".join([f"{each}={KEEPS_ALL[each]}" for each in names])
         return (
             f"{what}, so {values} stand{'s' * (len(names) == 1)} in, to lose no record; after the promotion, set the "
-            "source's values, also of max.message.bytes and min.insync.replicas (rk config set)"
+            f"source's values, also of {' and '.join(_FOR_WRITERS)} (rk config set)"
         )
     return f"{what}, so those here may be outdated; compare them with the source's"
 

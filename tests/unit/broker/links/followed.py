@@ -26,7 +26,13 @@ from tests.unit.metadata.conftest import Cluster
 
 TIMEOUT_S = 15.0
 CLOSES, SILENT = "closes", "silent"
-USUAL = {"cleanup.policy": "delete", "retention.bytes": "-1", "retention.ms": str(LogSettings().retention_ms)}
+USUAL = {
+    "cleanup.policy": "delete",
+    "retention.bytes": "-1",
+    "retention.ms": str(LogSettings().retention_ms),
+    "max.message.bytes": str(LogSettings().message_max_bytes),
+    "min.insync.replicas": "1",
+}
 """What a topic of the source inherits."""
 
 
@@ -88,7 +94,13 @@ class ScriptedSource:
         row = {"leader_id": 1, "leader_epoch": None, "replica_nodes": topic.replicas}
         row["isr_nodes"] = topic.isr or topic.replicas
         rows = [{"partition": index, **row} for index in range(0 if topic.error else topic.partitions)]
-        return dict(name=name, topic_id=topic.topic_id, error_code=topic.error, is_internal=False, partitions=rows)
+        return {
+            "name": name,
+            "topic_id": topic.topic_id,
+            "error_code": topic.error,
+            "is_internal": False,
+            "partitions": rows,
+        }
 
     def listoffsets(self, topics, **_):
         end = {"error_code": ErrorCode.NONE, "offset": 0}

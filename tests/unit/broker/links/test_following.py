@@ -236,6 +236,15 @@ async def test_only_a_hidden_value_gets_a_stand_in(here, orders):
     assert "does not tell retention.ms" in here.notes
 
 
+async def test_a_hidden_limit_is_noted_and_keeps_its_last_value(here, orders):
+    orders.configs = COMPACTED
+    await here.follow(1)
+    orders.configs = {**COMPACTED, "max.message.bytes": None}
+    await asyncio.sleep(5)
+    assert here.topic().configs == COMPACTED
+    assert "does not tell max.message.bytes" in here.notes
+
+
 async def test_a_topic_that_is_taken_over_keeps_its_configs_if_the_source_tells_none(here, source, orders):
     here.create("orders", (1,), configs=COMPACTED)
     withhold(source, ErrorCode.POLICY_VIOLATION)
