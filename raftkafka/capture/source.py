@@ -49,6 +49,7 @@ class Source:
             security=security, client_id=CLIENT_ID, timeout_s=timeout_s, security_option="--command-config"
         )
         self._cluster = OtherCluster(parse_bootstrap(bootstrap), options)
+        self._cluster.needs_answers = True
         self._timeout_s = timeout_s
         self._known: dict[str, SourceCluster] = {}
         """The metadata of each topic, until a request fails."""

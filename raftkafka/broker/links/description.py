@@ -42,7 +42,7 @@ def described(follower: Follower, request: DescribeLinks) -> DescribedLink:
         settings=link.settings,
         source_cluster_id=link.source_cluster_id,
         security_protocol=link.security_protocol,
-        lag=_total(lags, is_whole=silent_s < CURRENT_S),
+        lag=_total(lags, is_whole=silent_s < CURRENT_S and not follower.topics.incomplete),
         silent_ms=int(silent_s * 1000),
         group_count=len(follower.groups),
         acl_count=len(copied.acls),
@@ -92,7 +92,7 @@ def _topic(follower: Follower, topic: Topic, request: DescribeLinks) -> Mirrored
         name=topic.name,
         state=mirror.state,
         partition_count=len(rows),
-        lag=_total([each.lag for each in rows], is_whole=True),
+        lag=_total([each.lag for each in rows], is_whole=topic.name not in follower.topics.incomplete),
         problem="; ".join([each for each in problems if isinstance(each, str) and each]) or None,
         partitions=tuple(rows) if request.include_partitions else (),
     )

@@ -87,7 +87,7 @@ class Follower:
 
     def succeed(self, before: Follower) -> None:
         """Keep what the follower of the link's earlier settings has seen of the source."""
-        self.progress.source_ends = before.progress.source_ends
+        self.progress.succeed(before.progress)
         self.remote.answered_at = before.remote.answered_at
         if self.link.state is not LinkState.PROMOTED:
             self.topics.succeed(before.topics)
@@ -204,13 +204,10 @@ class Follower:
         await self.stops.stop_diverged(mirrored, held)
         if self.problems.get("topics") or self.stops.suspicions or self.progress.failures:
             self.remote.prefer_another_broker()
-        is_active = self.link.state is LinkState.ACTIVE
-        cluster = await self._look_at_topics(follows=is_active)
+        cluster = await self._look_at_topics(follows=self.link.state is LinkState.ACTIVE)
         topics = [each for each in mirrored if decide.is_copying(each)]
         self.progress.failures.clear()
         await self.stops.look(topics, cluster, held, await self.progress.read_source_ends(cluster, topics))
-        if is_active and not self.promoting.locked():
-            await self.topics.replicas.add(topics)
         return self.topics.problems
 
     async def follow_groups(self) -> list[str]:

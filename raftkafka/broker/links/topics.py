@@ -12,7 +12,7 @@ from raftkafka.broker.links.conflicts import Conflicts
 from raftkafka.broker.links.progress import Progress
 from raftkafka.broker.links.remarks import by_sentence
 from raftkafka.broker.links.remote import Remote
-from raftkafka.broker.links.replicas import Replicas
+from raftkafka.broker.links.replicas import shortages
 from raftkafka.broker.links.selection import Selection
 from raftkafka.broker.links.site import Site
 from raftkafka.broker.links.topic_configs import TOPICS_PER_DECISION, Told, TopicConfigs, doubted
@@ -38,7 +38,7 @@ class Topics:
         self.refusals: _Refusals = {}
         self.sees_offsets_topic = False
         self.configs = TopicConfigs(site, remote, progress)
-        self.replicas = Replicas(site)
+        self._shortages: dict[str, list[str]] = {}
         self._site = site
         self._selection = selection
         self._progress = progress
@@ -62,18 +62,18 @@ class Topics:
     @property
     def notes(self) -> list[str]:
         """May pause."""
-        return by_sentence(self.configs.remarks) + by_sentence(self.replicas.remarks)
+        return by_sentence(self.configs.remarks) + by_sentence(self._shortages)
 
     def final_notes(self, names: Collection[str]) -> list[str]:
         """For a promotion: how the configs and replicas of these topics differ from the source's. May pause."""
         problems = {name: [each] for name, each in self.configs.problems.items()}
-        said = problems, self.configs.remarks, self.replicas.remarks
+        said = problems, self.configs.remarks, self._shortages
         return [note for each in said for note in by_sentence(each, names)]
 
     def succeed(self, before: Topics) -> None:
         """A paused link reads no configs, so it goes on saying what was found last."""
         self.configs.problems, self.configs.remarks = dict(before.configs.problems), dict(before.configs.remarks)
-        self.replicas.remarks = before.replicas.remarks
+        self._shortages = before._shortages
 
     def selected(self, cluster: SourceCluster) -> list[SourceTopic]:
         """The topics that the link copies or can copy. May pause."""
@@ -120,7 +120,7 @@ class Topics:
         mirrors = [each for each in sliced(decide.topics_of(self._site.store.image, self._name)) if each.is_mirrored]
         said = self.configs.remarks.keys() | self.configs.problems.keys()
         self.configs.forget([name for name in sliced(said) if not ((t := self._mirror_of(name)) and t.is_mirrored)])
-        self.replicas.compare(cluster, mirrors)
+        self._shortages = shortages(self._site, cluster, mirrors)
 
     async def follow(self, cluster: SourceCluster, *, continues_logs: bool = False) -> None:
         """Give each selected topic a mirror with all its partitions. An empty topic here becomes that mirror. With

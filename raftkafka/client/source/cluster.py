@@ -40,7 +40,7 @@ class OtherCluster(Logs, Groups):
         return {name: found[name] for name in names}
 
     async def acls(self, follower: str, *, node_id: int | None = None) -> SourceAcls:
-        ask = self._ask_any if node_id is None else self._of(node_id).request
+        ask = self._ask_any if node_id is None else partial(self._ask, self._address_of(node_id))
         response = await ask(
             wire.DESCRIBE_ACLS,
             resource_type=AclResourceType.ANY,
@@ -52,7 +52,7 @@ class OtherCluster(Logs, Groups):
         return await self._options.run(partial(_acls, checked(response, "cannot read the ACLs")))
 
     async def quotas(self, follower: str, *, node_id: int | None = None) -> SourceQuotas:
-        ask = self._ask_any if node_id is None else self._of(node_id).request
+        ask = self._ask_any if node_id is None else partial(self._ask, self._address_of(node_id))
         response = await ask(wire.DESCRIBE_CLIENT_QUOTAS, follower=follower)
         return await self._options.run(partial(_quotas, checked(response, "cannot read the quotas")))
 

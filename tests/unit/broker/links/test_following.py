@@ -6,7 +6,6 @@ import asyncio
 
 import pytest
 
-from raftkafka.broker.links import replicas
 from raftkafka.broker.links.follower import PROBLEMS_MAX, STUCK_S
 from raftkafka.broker.links.topic_configs import KEEPS_ALL
 from raftkafka.client.source import brokers
@@ -145,38 +144,12 @@ async def test_replicas_that_the_source_is_adding_do_not_count(source, orders, l
     assert (await source.client().metadata(None)).topics["orders"].replication_factor == factor
 
 
-async def test_a_mirror_gains_the_replicas_that_the_source_had_hidden(here, orders):
-    orders.partitions = replicas.MOVES_MAX + 1
-    await here.follow(1)
-    orders.replicas = (1, 2)
-    await asyncio.sleep(replicas.LASTING_S + 3)
-    assert counts(here.topic()) == [2] * replicas.MOVES_MAX + [1]
-    assert "1 replica here and 2 at the source" in here.notes
-    for _ in range(2):
-        for state in here.topic().partitions:
-            if state.adding:
-                here.change("orders", index=state.index, isr=here.isr(*state.replicas))
-        await asyncio.sleep(2)
-    assert (set(counts(here.topic())), here.notes) == ({2}, "")
-
-
-async def test_a_brief_surplus_at_the_source_adds_no_replica(here, orders):
+async def test_replicas_that_the_source_gains_are_noted(here, orders):
     await here.follow(1)
     orders.replicas = (1, 2)
     await asyncio.sleep(2)
-    orders.replicas = (2,)
-    await asyncio.sleep(replicas.LASTING_S + 1)
-    assert counts(here.topic()) == [1]
-
-
-async def test_no_replica_is_added_on_a_broker_that_is_down_or_short_of_space(here, orders):
-    await here.follow(1)
-    down, full = {1, 2, 3} - set(here.partition("orders").replicas)
-    here.fence(down)
-    here.site.disks.shares, orders.replicas = lambda: {full: 0.1}, (1, 2)
-    await asyncio.sleep(replicas.LASTING_S + 3)
-    assert counts(here.topic()) == [1]
-    assert "1 replica here and 2 at the source" in await here.finish()
+    assert here.notes == "topic 'orders': 1 replica here and 2 at the source; see rk cluster replicate"
+    assert (here.problems, await here.finish()) == ([], here.notes)
 
 
 async def test_too_few_brokers_are_noted_with_what_that_means_for_writes(here, orders):
