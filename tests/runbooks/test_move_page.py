@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
 import os
+import random
 import shutil
 import signal
+import subprocess
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
@@ -18,6 +21,8 @@ from tests.conformance.links.commands import WITH_ACLS
 from tests.conformance.links.kafka_clusters import PASSWORD, Kafka44
 from tests.conformance.links.observer import ISOLATION_LEVELS, PATIENCE_S, Observer, right, until
 from tests.conformance.test_mirror_maker import MIRROR_MAKER
+from tests.runbooks.pages import RUNBOOKS, Command, Runner
+from tests.runbooks.pages import steps as steps_of
 from tests.runbooks.test_planned_pages import run
 
 __all__ = ["new_cluster", "pytest_runtest_makereport"]
@@ -32,12 +37,16 @@ pytestmark = [
 
 TOOLS: Final = {
     "kafka-acls.sh": "AclCommand",
+    "kafka-configs.sh": "ConfigCommand",
     "kafka-topics.sh": "TopicCommand",
     "kafka-console-producer.sh": "ConsoleProducer",
     "kafka-console-consumer.sh": "consumer.ConsoleConsumer",
     "kafka-consumer-groups.sh": "consumer.group.ConsumerGroupCommand",
 }
-OLD_TOPICS: Final = ("orders", "empty")
+PAGE: Final = "move-from-kafka-and-zookeeper"
+OLD_TOPICS: Final = ("orders", "empty", "large", "tight")
+MB: Final = 1_000_000
+TIGHT_BYTES: Final = 200_000
 RECORDS: Final = 20
 """The records of one write."""
 
@@ -77,6 +86,24 @@ def home(tmp_path: Path) -> Iterator[KafkaHome]:
 
 def write(side: Observer, label: str, topic: str, partition: int) -> None:
     side.write(topic, [f"{label}-{number}" for number in range(RECORDS)], partition)
+
+
+def write_large(side: Observer, topic: str, value: str, codec: str = "none") -> None:
+    side.write(topic, [value], message_max_bytes=50 * MB, compression_type=codec)
+
+
+def noise(size: int) -> str:
+    """gzip halves this text, and lz4 cannot shorten it."""
+    return random.randbytes(size // 2).hex()
+
+
+async def wait_until_it_says(runner: Runner, *words: str) -> None:
+    """Repeat the page's wait for MirrorMaker until it fails with these words."""
+    found = steps_of((RUNBOOKS / f"{PAGE}.md").read_text(encoding="utf-8"))
+    [wait] = [each.text for each in found if isinstance(each, Command) and "left.txt" in each.text]
+    greps = " && ".join(f"grep -q '{each}' said.txt" for each in words)
+    lines = f"! {{ {wait}\n}} > said.txt && {greps}   # repeat until it succeeds".replace("\n", "\n> ")
+    await runner.run(f"```console\n$ {lines}\n```")
 
 
 def transact(side: Observer, label: str) -> None:
@@ -122,6 +149,12 @@ async def test_a_cluster_moves_in_and_back(new_cluster: ClusterFactory, home: Ka
         for topic in ("orders", "empty", "later"):
             write(new, "new", topic, 0)
         transact(new, "new")
+        new.create("wide", max_message_bytes=3 * MB)
+        write_large(new, "wide", noise(2 * MB))
+        write_large(new, "large", noise(10 * MB))
+        write_large(new, "tight", noise(3 * TIGHT_BYTES // 2), "gzip")
+        write_large(new, "empty", noise(3 * MB // 2), "gzip")
+        write_large(new, "later", "x" * 40 * MB, "zstd")
         new.commit("audit", "orders", 2 * RECORDS + RECORDS // 2)
 
     async def drain_applications() -> None:
@@ -139,6 +172,8 @@ async def test_a_cluster_moves_in_and_back(new_cluster: ClusterFactory, home: Ka
         old, new = Observer(kafka.bootstrap), Observer(cluster.bootstrap)
         old.create("orders", 3)
         old.create("empty")
+        old.create("large", max_message_bytes=11 * MB)
+        old.create("tight", max_message_bytes=TIGHT_BYTES)
         old.grant(anns_right)
         for partition in range(3):
             write(old, "old", "orders", partition)
@@ -153,12 +188,22 @@ async def test_a_cluster_moves_in_and_back(new_cluster: ClusterFactory, home: Ka
         }
 
         async def write_password() -> None:
-            (tmp_path / "move-from-kafka-and-zookeeper" / "ann.txt").write_text(PASSWORD)
+            (tmp_path / PAGE / "ann.txt").write_text(PASSWORD)
 
         directives = (write_password, stop_applications, start_applications, drain_applications, stop_mirror_maker)
         steps = {each.__name__.replace("_", "-"): each for each in directives}
-        await run(cluster, tmp_path, "move-from-kafka-and-zookeeper", more=variables, steps=steps, node_id=1)
+        await run(cluster, tmp_path, PAGE, more=variables, steps=steps, node_id=1)
 
-        topics = [*OLD_TOPICS, "later"]
+        topics = [*OLD_TOPICS, "later", "wide"]
         assert contents(old, topics) == contents(new, topics)
         assert {place: offset for place, (offset, _) in old.committed("billing").items()} == old.ends(["orders"])
+        limits = [int(old.configs(each)["max.message.bytes"].value) for each in ("tight", "large", "empty")]
+        assert limits == [TIGHT_BYTES, 11 * MB, 1_048_588]
+
+        # Kafka has its limits again, so MirrorMaker fails on the first record of a topic that it has no offset for.
+        new.create("refused", max_message_bytes=3 * MB)
+        write_large(new, "refused", noise(2 * MB))
+        start = [home.directory / "bin" / "connect-mirror-maker.sh", "-daemon", tmp_path / PAGE / "mm2.properties"]
+        await asyncio.to_thread(subprocess.run, start, check=True)
+        runner = Runner(cluster, tmp_path / "failure", lambda _: variables)
+        await wait_until_it_says(runner, "has failed", "RecordTooLarge", "refused-0 is not copied from offset 0")

@@ -68,6 +68,13 @@ async def test_the_sites_change_roles_twice(new_cluster: ClusterFactory, tmp_pat
         standby.start()
         await standby.ready()
 
+    async def note_produced_records() -> None:
+        logs, lost = await active.read_all("orders", PARTITIONS), await standby.read_all("orders", PARTITIONS)
+        for partition, log in logs.items():
+            again = [value for offset, value in lost[partition] if (partition, offset) in left_behind]
+            assert [value for _, value in log[len(kept[partition]) :]] == again
+        kept.update(logs)
+
     await work()
     steps = {
         "stop-applications": work,
@@ -75,6 +82,7 @@ async def test_the_sites_change_roles_twice(new_cluster: ClusterFactory, tmp_pat
         "exchange-sites": exchange_sites,
         "lose-active-site": lose_active_site,
         "bring-back-lost-site": bring_back_lost_site,
+        "note-produced-records": note_produced_records,
     }
     await run(active, tmp_path, "standby-site", more=variables, steps=steps, node_id=1)
 

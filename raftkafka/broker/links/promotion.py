@@ -24,6 +24,7 @@ from raftkafka.broker.turns import in_slices
 from raftkafka.metadata.decide import links as decide
 from raftkafka.metadata.decide import promotions
 from raftkafka.metadata.image import Topic
+from raftkafka.metadata.links import MISSES_TOMBSTONES
 from raftkafka.model.api.links import LinkState, MirrorState, PromotedPartition, PromoteLink, PromoteLinkResponse
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.slices import sliced, sliced_rows
@@ -61,6 +62,8 @@ class Promotion(ABC):
         self._group_count = 0
         self._ends_before: dict[Key, int] = {}
         self._led: Led = {}
+        self._is_continued = False
+        """Whether an earlier request has begun this promotion by force. Only that one knew what its topics lack."""
 
     async def run(self) -> PromoteLinkResponse:
         """Raises ApiError if waiting cannot help."""
@@ -76,12 +79,16 @@ class Promotion(ABC):
                 if error.code in _FINAL or isinstance(error, _FinalError):
                     raise
                 if self._now() >= deadline or self._is_outdated():
-                    return PromoteLinkResponse(waiting_for=error.message)
+                    return await self._unfinished(error.message)
             await sleep(min(max(POLL_S, self._now() - began), 1.0))
 
     @abstractmethod
     async def _attempt(self) -> None:
         """Open the chosen topics, or raise ApiError."""
+
+    async def _unfinished(self, reason: str) -> PromoteLinkResponse:
+        """The response if not all chosen topics are open."""
+        return PromoteLinkResponse(waiting_for=reason)
 
     def _is_outdated(self) -> bool:
         link = self._follower.link
@@ -129,7 +136,7 @@ class Promotion(ABC):
         current = [image.topics.get(each.topic_id, each) for each in sealed]
         self._led, silent = await self._follower.progress.ask_replicas(current)
         await in_slices(verification.check_settled, sealed, self._led)
-        if silent and not self._request.force:
+        if silent:
             raise not_yet(f"node {min(silent)} here is in sync but does not answer")
 
     async def _open(self, sealed: Sequence[Topic]) -> None:
@@ -137,14 +144,18 @@ class Promotion(ABC):
         await self._commit(lambda image: promotions.promote(image, name, sealed, self._led, ends_link=ends_link))
         if await self._left() is not None:
             raise not_yet("a leader or a topic has changed meanwhile")
-        _log.info("link %s: %d topics are promoted%s", name, len(sealed), " by force" if self._request.force else "")
+        self._log_opened(len(sealed))
+
+    def _log_opened(self, count: int) -> None:
+        how = " by force" if self._request.force else ""
+        _log.info("link %s: %d topics are promoted%s", self._request.name, count, how)
 
     def _report(self, topics: Sequence[Topic]) -> PromoteLinkResponse:
         rows = [row for each in sliced(topics) for row in self._rows(each, self._ends_before)]
-        notes = self._notes[:NOTES_MAX] + [f"{len(self._notes) - NOTES_MAX} more notes"] * (
-            len(self._notes) > NOTES_MAX
-        )
-        if not self._led and topics:
+        opened = [each for each in sliced(topics) if not each.is_mirrored]
+        doubts = [f"topic {t.name!r}: {MISSES_TOMBSTONES}" for t in opened if t.mirror and t.mirror.misses_tombstones]
+        notes = _limited(self._notes) + _limited(doubts)
+        if not self._led and topics and len(opened) == len(topics):
             notes.append("the topics were already promoted")
         return PromoteLinkResponse(partitions=tuple(rows), group_count=self._group_count, notes=tuple(notes))
 
@@ -156,8 +167,8 @@ class Promotion(ABC):
             final = self._led[key].final if key in self._led else None
             aborted = 0 if final is None else final.aborted_transactions
             missing = 0
-            if self._request.force and (key in self._led or not self._led):
-                known = source_ends.get(key, -1)
+            if self._request.force and (key in self._led or not self._led or self._is_continued):
+                known = source_ends.get(key, -1) if key in self._led else -1
                 missing = -1 if known < 0 or topic.mirror.reason else max(0, known - (end - aborted))
             rows.append(
                 PromotedPartition(
@@ -169,6 +180,10 @@ class Promotion(ABC):
                 )
             )
         return rows
+
+
+def _limited(notes: list[str]) -> list[str]:
+    return notes[:NOTES_MAX] + [f"{len(notes) - NOTES_MAX} more notes"] * (len(notes) > NOTES_MAX)
 
 
 @asynccontextmanager

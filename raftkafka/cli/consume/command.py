@@ -119,6 +119,7 @@ def consume(
             timestamp=timestamp,
             max_messages=max_messages,
             until_end=until_end,
+            read_committed=isolation_level == "read_committed",
             form=form,
             template=filled,
             waiting_for=(bootstrap_server, timeout_ms),

@@ -30,7 +30,7 @@ def json_documents(partition: TopicPartition, first: int, items: Sequence[Record
     """A JSON document per record, with everything it holds."""
     from raftkafka.cli.json_text import json_text
 
-    return "".join([json_text(_document(partition, record)) + "\n" for record in items]).encode()
+    return "".join([json_text(document(partition, record)) + "\n" for record in items]).encode()
 
 
 def template(text: str) -> Form:
@@ -90,7 +90,7 @@ def _time(timestamp_ms: int) -> bytes:
 FORMS: Final[Mapping[str, Form]] = {"value": values, "offset": offsets, "json": json_documents}
 
 
-def _document(partition: TopicPartition, record: Record) -> dict[str, Any]:
+def document(partition: TopicPartition, record: Record) -> dict[str, Any]:
     return {
         "topic": partition.topic,
         "partition": partition.partition,

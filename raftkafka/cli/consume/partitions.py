@@ -15,11 +15,12 @@ from typing import Any, Final
 
 from raftkafka.cli.admin import admin_of
 from raftkafka.cli.consume.formats import FORMS, Form
-from raftkafka.cli.output import no_partition
+from raftkafka.cli.output import no_partition, say
 from raftkafka.cli.session import told_when_slow
 from raftkafka.cli.terminal import for_terminal
 from raftkafka.client.consumer.consumer import Consumer
 from raftkafka.client.types import TopicPartition
+from raftkafka.model.api.offsets import LATEST
 from raftkafka.model.errors import ApiError, ErrorCode
 
 _POLL_MS: Final = 500
@@ -46,6 +47,7 @@ class Reading:
         timestamp: int | None,
         max_messages: int | None,
         until_end: bool,
+        read_committed: bool = False,
         form: str,
         template: Form | None = None,
         waiting_for: tuple[str, int],
@@ -58,6 +60,7 @@ class Reading:
         self._timestamp = timestamp
         self._left = max_messages
         self._until_end = until_end
+        self._read_committed = read_committed
         self._form: Form = template or FORMS[form]
         self._next = self._next_records if template is not None or form == "json" else self._next_values
         self._waiting_for = waiting_for
@@ -71,8 +74,16 @@ class Reading:
         """
         async with self._consumer:
             partitions = await self._partitions()
+            # First, so that records which arrive in between do not look hidden.
+            written = await self._high_watermarks(partitions) if self._until_end and self._read_committed else {}
             with told_when_slow(*self._waiting_for):
                 ends = await self._consumer.end_offsets(partitions)
+                for each, end in written.items():
+                    if end > (first := max(ends[each], self._offset or 0)):
+                        say(
+                            f"an open transaction hides the offsets {first} to {end - 1} of {each} from read_committed; "
+                            "see `rk transaction describe`"
+                        )
                 starts = await self._starts(partitions, ends)
             self._consumer.assign(partitions)
             for each, start in starts.items():
@@ -88,6 +99,11 @@ class Reading:
         if only >= len(found):
             raise ApiError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, no_partition(self._topic, only, len(found)))
         return [found[only]]
+
+    async def _high_watermarks(self, partitions: Sequence[TopicPartition]) -> dict[TopicPartition, int]:
+        async with admin_of(*self._waiting_for) as admin:
+            found = await admin.list_offsets(dict.fromkeys(partitions, LATEST))
+        return {each: found[each].offset for each in partitions}
 
     async def _starts(
         self, partitions: Sequence[TopicPartition], ends: Mapping[TopicPartition, int]

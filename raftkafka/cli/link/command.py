@@ -12,7 +12,8 @@ import click
 
 from raftkafka.cli.admin import client_of
 from raftkafka.cli.ending import FAILED
-from raftkafka.cli.link import documents, report
+from raftkafka.cli.link import documents, promoting, report
+from raftkafka.cli.link.salvage import salvage
 from raftkafka.cli.link.source import Source, source_options, throttle_option
 from raftkafka.cli.options import Command, bootstrap_option, json_option, timeout_option
 from raftkafka.cli.output import as_json, line, printable, say
@@ -164,37 +165,24 @@ def promote(
 
     Stop the source's producers and consumers first. The command waits until the source is quiet and the lag is zero,
     verifies the copy and takes the last group offsets. A promotion cannot be undone.
+
+    With --force, it opens each topic whose replicas here allow it. If others remain, it names them and exits with 1.
     """
-    from raftkafka.model.errors import ApiError, ErrorCode
-
-    hint = f"the promotion may still complete: see `{shell_command('rk link status', name)}`"
-    last = None
-
-    def tell(reason: str) -> None:
-        nonlocal last
-        if reason != last:
-            say(f"waiting: {reason}")
-        last = reason
-
-    try:
-        promoted = _ask(
+    promoting.promote(
+        name,
+        lambda on_wait: _ask(
             bootstrap_server,
             timeout_ms,
             lambda admin: admin.promote_link(
-                name, topics, force=force, quiet_ms=quiet_ms, timeout_ms=wait_ms, on_wait=tell
+                name, topics, force=force, quiet_ms=quiet_ms, timeout_ms=wait_ms, on_wait=on_wait
             ),
-        )
-    except KeyboardInterrupt:
-        say(hint)
-        raise
-    except ApiError as error:
-        if error.code in (ErrorCode.BROKER_NOT_AVAILABLE, ErrorCode.NETWORK_EXCEPTION, ErrorCode.NOT_CONTROLLER):
-            raise ApiError(error.code, f"{error.message}; {hint}") from error
-        raise
-    if json:
-        as_json({"link": name, "forced": force, **documents.promoted(promoted)})
-    else:
-        report.show_promotion(name, promoted, is_forced=force)
+        ),
+        is_forced=force,
+        json=json,
+    )
+
+
+link.add_command(salvage)
 
 
 @link.command()

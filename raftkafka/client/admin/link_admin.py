@@ -8,6 +8,7 @@ from __future__ import annotations
 import asyncio
 from asyncio.tasks import sleep
 from collections.abc import Callable, Iterable
+from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
 from raftkafka.client.admin.controller_calls import ControllerCalls
@@ -16,6 +17,7 @@ from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.features import LINK_MEMORY
 
 if TYPE_CHECKING:
+    from raftkafka.client.admin.batches import Batches
     from raftkafka.model.api.links import (
         AlterLink,
         AlterLinkResponse,
@@ -37,12 +39,33 @@ _PAUSE_S: Final = 0.05
 _INT_MAX: Final = 2**31 - 1
 
 
+class PartialPromotionError(ApiError):
+    """A promotion by force has left topics closed. `promotion` reports the open ones, and `promote_link` can be repeated."""
+
+    def __init__(self, code: ErrorCode, message: str, promotion: PromoteLinkResponse) -> None:
+        super().__init__(code, message)
+        self.promotion = promotion
+
+
+def _joined(earlier: PromoteLinkResponse, latest: PromoteLinkResponse) -> PromoteLinkResponse:
+    """Only the response to the request that has opened a partition knows what it lacks."""
+    rows = {(each.topic, each.partition): each for each in latest.partitions + earlier.partitions}
+    return replace(
+        latest,
+        partitions=tuple(rows.values()),
+        group_count=max(earlier.group_count, latest.group_count),
+        notes=tuple(dict.fromkeys(earlier.notes + latest.notes)),
+    )
+
+
 class LinkAdministration(ControllerCalls):
     """The `Admin` methods for links. They need feature level 8, and all but `describe_links` need Alter on the cluster.
 
     Without `access`, the nodes use neither TLS nor a login at the source. A method that contacts the source may take
     30 seconds longer than `default_api_timeout_ms`. `model.api.links` describes the arguments and the errors.
     """
+
+    _timeout_s: float
 
     async def check_link(
         self, settings: LinkSettings | None = None, access: SourceAccess | None = None, *, name: str = ""
@@ -133,7 +156,8 @@ class LinkAdministration(ControllerCalls):
         `force` needs no source and aborts open transactions. `on_wait` gets the reason for a delay every few seconds.
 
         Raises ApiError: REQUEST_TIMED_OUT (with the reason, after `timeout_ms`), RESOURCE_NOT_FOUND, POLICY_VIOLATION,
-        UNKNOWN_TOPIC_OR_PARTITION.
+        UNKNOWN_TOPIC_OR_PARTITION. With `force`, it raises PartialPromotionError if replicas here keep some topics from
+        opening, and does so early if waiting cannot help.
         """
         from raftkafka.model.api.links import PromoteLink, PromoteLinkResponse
 
@@ -144,21 +168,33 @@ class LinkAdministration(ControllerCalls):
         names = tuple(dict.fromkeys(topics))
         clock = asyncio.get_running_loop().time
         deadline = clock() + timeout_ms / 1000
+        response = PromoteLinkResponse()
         while True:
             wait_ms = max(0, min(_WAIT_MS, round((deadline - clock()) * 1000)))
             request = PromoteLink(name=name, topics=names, force=force, quiet_ms=quiet_ms, wait_ms=wait_ms)
             work_s = _SOURCE_S + wait_ms / 1000
-            response = await self._ask_controller(
+            latest = await self._ask_controller(
                 request, PromoteLinkResponse, ability=_ABILITY, right="Alter", work_s=work_s
             )
+            response = _joined(response, latest)
             if response.waiting_for is None:
                 return response
+            if response.error_message:
+                raise PartialPromotionError(ErrorCode.REPLICA_NOT_AVAILABLE, response.error_message, response)
             if clock() >= deadline:
                 text = f"link {name!r} is not promoted after {timeout_ms / 1000:g} s: {response.waiting_for}"
+                if response.partitions or response.notes:
+                    raise PartialPromotionError(ErrorCode.REQUEST_TIMED_OUT, text, response)
                 raise ApiError(ErrorCode.REQUEST_TIMED_OUT, text)
             if on_wait is not None:
                 on_wait(response.waiting_for)
             await sleep(_PAUSE_S)
+
+    def stored_batches(self) -> Batches:
+        """A reader of this cluster's logs, with which two sites can be compared after a failover."""
+        from raftkafka.client.admin.batches import Batches
+
+        return Batches(self._router, self._timeout_s)
 
     async def _has_notes(self) -> bool:
         """A node of an earlier release would close the connection if a request had a field that it does not know."""

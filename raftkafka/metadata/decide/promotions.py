@@ -51,6 +51,16 @@ def promote(
     return commands if below == NO_RANGE else [SkipProducerIds(below=below), *commands]
 
 
+def promote_and_pause(
+    image: Image, name: str, sealed: Sequence[Topic], led: Mapping[tuple[TopicId, int], LedMirror]
+) -> list[Command]:
+    """As `promote`, for a link whose other topics cannot open yet. It follows its source no more."""
+    commands = promote(image, name, sealed, led, ends_link=False) if sealed else []
+    if (link := image.links.get(name)) is not None and link.state is LinkState.ACTIVE:
+        commands.append(SetLink(link=replace(link, state=LinkState.PAUSED, epoch=link.epoch + 1)))
+    return commands
+
+
 def _is_unchanged(topic: Topic, image: Image) -> bool:
     current = image.topics.get(topic.topic_id)
     return current is not None and current.mirror == topic.mirror
