@@ -12,7 +12,7 @@ from contextlib import AsyncExitStack
 import pytest
 
 from raftkafka.client import Admin, NewPartitions, Producer, TopicPartition
-from raftkafka.model.api.links import LinkSettings, LinkState, MirrorState
+from raftkafka.model.api.links import LinkState, MirrorState
 from raftkafka.model.api.topics import NewTopic
 from raftkafka.testing import Cluster
 from tests.cluster_fixtures import QUICK

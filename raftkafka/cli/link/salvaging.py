@@ -18,8 +18,8 @@ from raftkafka.client.admin.admin import Admin
 from raftkafka.client.admin.configs import ConfigResource
 from raftkafka.client.admin.left_behind import NOTHING_COPIED, Cut, find_cut, left_behind, reported_cut
 from raftkafka.client.types import TopicPartition
-from raftkafka.model.api.configs import ResourceType
 from raftkafka.model.api.cluster import TopicMetadata
+from raftkafka.model.api.configs import ResourceType
 from raftkafka.model.errors import RaftKafkaError
 from raftkafka.model.ids import NO_NODE
 

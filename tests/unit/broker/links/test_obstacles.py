@@ -15,7 +15,9 @@ from raftkafka.model.settings.values import LogSettings
 
 ID = b"t" * 16
 HEALTHY = PartitionState(index=0, replicas=(1, 2), isr=(1, 2), leader=1)
-SETTLED = FinalState(is_settled=True, last_batch=b"", open_transactions=0, aborted_transactions=0, highest_producer_id=-1)
+SETTLED = FinalState(
+    is_settled=True, last_batch=b"", open_transactions=0, aborted_transactions=0, highest_producer_id=-1
+)
 ROW = LedMirror(
     topic_id=ID, partition=0, leader_epoch=0, mirror_epoch=4, log_start_offset=0, high_watermark=9, final=SETTLED
 )
