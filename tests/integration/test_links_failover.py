@@ -8,10 +8,13 @@ import json
 import subprocess
 import sys
 from contextlib import AsyncExitStack
+from dataclasses import replace
 
 import pytest
 
 from raftkafka.client import Admin, NewPartitions, Producer, TopicPartition
+from raftkafka.metadata.commands import SetMirror
+from raftkafka.metadata.links import MISSES_TOMBSTONES
 from raftkafka.model.api.links import LinkState, MirrorState
 from raftkafka.model.api.topics import NewTopic
 from raftkafka.testing import Cluster
@@ -98,6 +101,23 @@ async def test_a_lost_node_keeps_only_its_own_topics_closed(loss):
         for name in replicas:
             await sites.write(here, "last", topic=name)
             assert await sites.values(name) == ["copied", *["new"] * (name == "led"), "last"]
+
+
+@pytest.mark.parametrize("force", [False, True])
+async def test_a_promotion_names_the_topics_that_may_miss_tombstones(sites, force):
+    await sites.there.create_topic("sound")
+    await sites.link()
+    await sites.caught_up()
+    [running] = sites.here._of_nodes._running.values()
+
+    def doubt(image):
+        topic = image.topic_by_name("t")
+        mirror = replace(topic.mirror, misses_tombstones=True, epoch=topic.mirror.epoch + 1)
+        return [SetMirror(topic_id=topic.topic_id, mirror=mirror)]
+
+    await running.node.parts.controller.links._site.commit(doubt)
+    notes = (await sites.promote(force=force)).notes
+    assert [each for each in notes if MISSES_TOMBSTONES in each] == [f"topic 't': {MISSES_TOMBSTONES}"]
 
 
 async def has_problem(sites, word):
