@@ -145,7 +145,7 @@ async def test_every_record_that_a_failover_leaves_behind_is_saved(sites, tmp_pa
     async with Producer(sites.there.bootstrap) as plain:
         await plain.send("t", b"\xff", key=b"\xfe", headers=[("h", b"\xfd"), ("n", None)], partition=0)
         await plain.send("t", b"in a new partition", partition=1)
-    report = (await rk(sites.here, "link", "promote", "l", "--force")).stdout
+    report = (await rk(sites.here, "link", "promote", "l", "--force", "--wait-ms", 0)).stdout
     await sites.write(sites.here, "after the failover")
     repeated = (await rk(sites.here, "link", "promote", "l", "--force", "--json")).stdout
 

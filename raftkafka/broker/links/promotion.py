@@ -67,7 +67,9 @@ class Promotion(ABC):
 
     async def run(self) -> PromoteLinkResponse:
         """Raises ApiError if waiting cannot help."""
-        deadline = self._now() + min(self._request.wait_ms / 1000, WAIT_MAX_S)
+        # By force, the next attempt is what waits for the seal and the abort markers to reach the replicas.
+        least_s = SEALED_S if self._request.force else 0
+        deadline = self._now() + min(max(self._request.wait_ms / 1000, least_s), WAIT_MAX_S)
         answer_by = self._now() + ANSWER_S
         while True:
             began = self._now()
