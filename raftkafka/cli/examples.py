@@ -101,6 +101,7 @@ EXAMPLES: Final[Mapping[str, Sequence[str]]] = {
     "rk link pause": ("rk link pause old",),
     "rk link resume": ("rk link resume old",),
     "rk link promote": ("rk link promote old", "rk link promote old --topic orders", "rk link promote old --force"),
+    "rk link salvage": ("rk link salvage failover.txt --bootstrap-server east1:9092 --promoted west1:9092",),
     "rk link delete": ("rk link delete old", "rk link delete old --delete-topics"),
     "rk restore begin": ("rk restore begin server-1.properties",),
     "rk restore follow": ("rk restore follow server.properties",),

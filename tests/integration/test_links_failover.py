@@ -84,10 +84,14 @@ async def test_a_lost_node_keeps_only_its_own_topics_closed(loss):
         reasons = first.stderr.splitlines()[-1]
         assert f"'alone' is not open: partition 0 has no leader, and needs node {lost}" in reasons
         assert "'strict' is not open: partition 0 has 1 of 2 in-sync replicas" in reasons
+        assert (await rk(here, "config", "set", "min.insync.replicas=1", "--topic", "strict")).returncode == 0
+        assert rows((await rk(here, "link", "promote", "l", "--force", "--topic", "strict")).stdout) == {
+            "strict": (3, 1)
+        }
         await (here.restart(lost) if loss == "kill" else here.heal())
         [link] = await sites.admin.describe_links("l")
         assert link.state is LinkState.PAUSED
-        assert {each.name for each in link.topics if each.state is MirrorState.FORCING} == {"alone", "strict"}
+        assert {each.name for each in link.topics if each.state is MirrorState.FORCING} == {"alone"}
         await producer.commit_transaction()
         await sites.write(here, "new", topic="led")
 

@@ -62,7 +62,7 @@ def _audit(context: RequestContext, request: LinkRequest, response: Any) -> None
             source = request.settings and request.settings.bootstrap_servers
             fields = {"source": source, "paused": request.is_paused, "new_credentials": request.access is not None}
             audit("link altered", context, link=request.name, **fields)
-        case PromoteLink() if response.waiting_for is None:
+        case PromoteLink() if response.waiting_for is None or response.partitions:
             audit("link promoted", context, link=request.name, topics=request.topics, force=request.force)
         case DeleteLink():
             audit("link deleted", context, link=request.name, with_topics=request.deletes_topics)

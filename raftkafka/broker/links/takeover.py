@@ -118,6 +118,8 @@ class Takeover(Promotion):
 
     def _losses(self, topics: Sequence[Topic]) -> Iterator[str]:
         yield "records that the source takes or took after its last answer are missing here"
+        if self._follower.link.settings.copies_acls:
+            yield "an ACL that the source has revoked in its last seconds may still be in force here"
         if self._silent_s >= LAST_OFFSETS_S:
             yield f"the source had not answered for {self._silent_s:.0f} s or more"
         yield "groups may read some records again, or may have read records whose results are missing here"
@@ -129,6 +131,7 @@ class Takeover(Promotion):
         if not self._request.topics:
             for name, refusal in sliced(sorted(self._follower.topics.refusals.items())):
                 yield f"topic {name!r} of the source was not copied, or lacks partitions: {refusal.message}"
+        yield from self._follower.topics.final_notes({each.name for each in sliced(topics)})
         for topic in sliced(topics):
             if topic.mirror and topic.mirror.reason:
                 yield f"topic {topic.name!r} was stopped: {topic.mirror.reason}"

@@ -73,7 +73,7 @@ class Topics:
     def succeed(self, before: Topics) -> None:
         """A paused link reads no configs, so it goes on saying what was found last."""
         self.configs.problems, self.configs.remarks = dict(before.configs.problems), dict(before.configs.remarks)
-        self._shortages = before._shortages
+        self._shortages, self.refusals = before._shortages, before.refusals
 
     def selected(self, cluster: SourceCluster) -> list[SourceTopic]:
         """The topics that the link copies or can copy. May pause."""

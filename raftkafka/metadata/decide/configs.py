@@ -28,6 +28,7 @@ from raftkafka.model.api.configs import (
     IncrementalAlterConfigsResponse,
     ResourceType,
 )
+from raftkafka.model.api.links import MirrorState
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import NodeId
 from raftkafka.model.settings import dynamic
@@ -125,6 +126,8 @@ def _for_topic(image: Image, resource: AlterConfigsResource) -> AlterTopicConfig
 def why_followed(topic: Topic, changes: Mapping[str, str | None]) -> str | None:
     """Why the topic's link would undo these changes, or None."""
     changed = [name for name, value in changes.items() if follows(name) and topic.configs.get(name) != value]
+    if changed == ["min.insync.replicas"] and topic.mirror is not None and topic.mirror.state is MirrorState.FORCING:
+        return None  # the topic follows no more, and may be unable to open without this change
     if changed and topic.mirror is not None and topic.is_mirrored:
         return read_only(topic.name, topic.mirror).message
     return None

@@ -300,8 +300,11 @@ class PromotedPartition:
 
 @frozen
 class PromoteLinkResponse(Response):
-    """If `waiting_for` is set, no topic was opened yet, and the caller asks again. Otherwise the topics are open.
+    """If `waiting_for` is set, the promotion is not complete, and the caller asks again. Otherwise the topics are open.
     `notes` say what did not move or may be missing.
+
+    With `force`, topics open one by one, and `partitions` has those that are open so far. An `error_message` beside
+    `waiting_for`, without an error code, says that the others stay closed until an operator acts.
 
     RESOURCE_NOT_FOUND: there is no such link. UNKNOWN_TOPIC_OR_PARTITION: a topic is not one of the link.
     POLICY_VIOLATION: a topic is stopped or the link is paused, so only `force` can promote it.

@@ -210,7 +210,9 @@ def test_status_as_json_has_null_for_what_is_unknown(rk):
     (link,) = json.loads(rk("status --json")[1])["links"]
     assert (link["link"], link["state"], link["lag"]) == ("old", "active", None)
     assert link["settings"] == json.loads(json.dumps(dataclasses.asdict(SETTINGS)))
-    assert link["topics"][0]["partitions"] == [{"partition": 0, "end_offset": 7, "source_end_offset": 10, "lag": 3}]
+    assert link["topics"][0]["partitions"] == [
+        {"partition": 0, "end_offset": 7, "source_end_offset": 10, "lag": 3, "problem": None}
+    ]
 
 
 @pytest.mark.long
