@@ -9,7 +9,7 @@ from typing import Final
 from raftkafka.metadata.links import follows
 from raftkafka.metadata.topic_configs import spelled, why_invalid, why_not_together
 from raftkafka.model.features import LINKS
-from raftkafka.model.settings.values import LogSettings
+from raftkafka.model.settings.values import INT64_MAX, LogSettings
 from raftkafka.ports.source import SourceConfig
 
 _INHERITED: Final = {
@@ -30,17 +30,18 @@ _INHERITED: Final = {
 gets their values as its own.
 """
 
+_DIFFERENCE: Final = "message.timestamp.difference.max.ms"
+_DIRECTIONS: Final = ("message.timestamp.before.max.ms", "message.timestamp.after.max.ms")
+_NO_LIMIT: Final = SourceConfig(str(INT64_MAX), False)
+
 
 def mirrored_configs(theirs: Mapping[str, SourceConfig], ours: LogSettings) -> tuple[dict[str, str], list[str]]:
     """The configs for the mirror, and why the others cannot be set here."""
     configs: dict[str, str] = {}
     refusals = []
-    for name, (given, is_own) in sorted(theirs.items()):
+    for name, (given, is_own) in sorted({**theirs, **_timestamp_limits(theirs)}.items()):
         value = _normalized(name, given)
-        differs = name in _INHERITED and value != str(getattr(ours, _INHERITED[name]))
-        if name == "min.insync.replicas":  # a move must not weaken acks=all
-            differs = value.isdecimal() and len(value) < 10 and int(value) > ours.min_insync_replicas
-        if follows(name) and (is_own or differs):
+        if follows(name) and (is_own or _is_needed(name, value, theirs, ours)):
             if (wrong := why_invalid(name, value) or why_not_together({**configs, name: value})) is None:
                 configs[name] = value
             else:
@@ -48,8 +49,58 @@ def mirrored_configs(theirs: Mapping[str, SourceConfig], ours: LogSettings) -> t
     return spelled(configs, LINKS), refusals
 
 
+def untold_defaults(theirs: Mapping[str, SourceConfig], ours: LogSettings) -> list[str]:
+    """As `name=value`, our defaults that delete or refuse records, and that apply because the source omits its own."""
+    limits = {
+        "retention.ms": ours.retention_ms,
+        "retention.bytes": ours.retention_bytes,
+        "max.message.bytes": ours.message_max_bytes,
+        "message.timestamp.after.max.ms": ours.message_timestamp_after_max_ms,
+        "message.timestamp.before.max.ms": ours.message_timestamp_before_max_ms,
+        "cleanup.policy": ours.cleanup_policy,
+    }
+    told = theirs.keys() | _timestamp_limits(theirs).keys()
+    return [f"{name}={value}" for name, value in limits.items() if name not in told and value not in (-1, INT64_MAX)]
+
+
+def number_of(configs: Mapping[str, SourceConfig], name: str) -> int:
+    """The value of a config, or 0 if it is missing or no natural number."""
+    found = configs.get(name)
+    return int(found.value) if found is not None and re.fullmatch("[0-9]{1,19}", found.value) else 0
+
+
+def _is_needed(name: str, value: str, theirs: Mapping[str, SourceConfig], ours: LogSettings) -> bool:
+    """Whether the mirror must have a value that the source's topic only inherits."""
+    match name:
+        case "min.insync.replicas":  # a move must not weaken acks=all
+            return number_of(theirs, name) > ours.min_insync_replicas
+        case "unclean.leader.election.enable":
+            return value == "false" and ours.unclean_leader_election_enable
+        case "segment.bytes":  # a batch must fit in a segment
+            return min(number_of(theirs, name), number_of(theirs, "max.message.bytes")) > ours.segment_bytes
+    return name in _INHERITED and value != str(getattr(ours, _INHERITED[name]))
+
+
+def _timestamp_limits(theirs: Mapping[str, SourceConfig]) -> dict[str, SourceConfig]:
+    """All three limits, such that the mirror takes the same timestamps. Here the strictest one applies.
+
+    Kafka has only the difference before 3.6, and only the two directions from 4.0 on. A limit that it lacks refuses
+    nothing. In between, a direction with a limit overrides the difference (KIP-937).
+    """
+    names = (_DIFFERENCE, *_DIRECTIONS)
+    if theirs.keys().isdisjoint(names):
+        return {}
+    limits = {name: theirs.get(name, _NO_LIMIT) for name in names}
+    is_before_kafka_4 = "message.format.version" in theirs  # raftkafka does not list it either
+    difference = number_of(limits, _DIFFERENCE)
+    if is_before_kafka_4 and any(difference < number_of(limits, each) < INT64_MAX for each in _DIRECTIONS):
+        limits |= {each: limits[_DIFFERENCE] for each in _DIRECTIONS if number_of(limits, each) == INT64_MAX}
+        limits[_DIFFERENCE] = _NO_LIMIT
+    return limits
+
+
 def _normalized(name: str, value: str) -> str:
-    """Kafka takes spellings that we refuse: a repeated policy, and any negative size for "no limit"."""
+    """Kafka takes spellings that we refuse: a repeated policy, and any negative retention for "no limit"."""
     if name == "cleanup.policy":
         return ",".join(dict.fromkeys(value.replace(" ", "").split(",")))
-    return "-1" if name == "retention.bytes" and re.fullmatch("-0*[1-9][0-9]*", value) else value
+    return "-1" if name in ("retention.bytes", "retention.ms") and re.fullmatch("-0*[1-9][0-9]*", value) else value

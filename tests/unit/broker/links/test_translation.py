@@ -9,6 +9,7 @@ from raftkafka.broker.links.selection import Selection
 from raftkafka.model.api.links import LinkSettings
 from raftkafka.model.settings.values import LogSettings
 from raftkafka.ports.source import SourceConfig, SourceTopic
+from raftkafka.storage.config import log_config
 
 
 @pytest.mark.parametrize(
@@ -53,3 +54,46 @@ def test_any_negative_size_means_no_limit(value):
         {"retention.bytes": "-1"},
         [],
     )
+
+
+NO_LIMIT = 2**63 - 1
+HOUR = 3_600_000
+
+
+@pytest.mark.parametrize("is_own", [False, True])
+@pytest.mark.parametrize(
+    "ours", [LogSettings(), LogSettings(message_timestamp_difference_max_ms=7, message_timestamp_before_max_ms=3)]
+)
+@pytest.mark.parametrize(
+    ("release", "limits", "before_and_after"),
+    [
+        ("2.4", {"difference": NO_LIMIT}, (NO_LIMIT, NO_LIMIT)),
+        ("2.4", {"difference": 24 * HOUR}, (24 * HOUR, 24 * HOUR)),
+        ("3.6", {"difference": NO_LIMIT, "before": NO_LIMIT, "after": NO_LIMIT}, (NO_LIMIT, NO_LIMIT)),
+        ("3.6", {"difference": 50, "before": NO_LIMIT, "after": NO_LIMIT}, (50, 50)),
+        ("3.6", {"difference": 50, "before": 10, "after": NO_LIMIT}, (10, 50)),
+        ("3.6", {"difference": 50, "before": NO_LIMIT, "after": HOUR}, (50, HOUR)),
+        ("3.6", {"difference": 0, "before": 90, "after": 0}, (90, 0)),
+        ("4.0", {"before": NO_LIMIT, "after": HOUR}, (NO_LIMIT, HOUR)),
+        ("raftkafka", {"difference": 50, "before": NO_LIMIT, "after": HOUR}, (50, 50)),
+    ],
+)
+def test_a_mirror_takes_the_same_timestamps_as_its_source(release, limits, before_and_after, ours, is_own):
+    theirs = {f"message.timestamp.{name}.max.ms": SourceConfig(str(each), is_own) for name, each in limits.items()}
+    if release in ("2.4", "3.6"):
+        theirs["message.format.version"] = SourceConfig("3.0-IV1", False)
+    configs, refusals = mirrored_configs(theirs, ours)
+    mirror = log_config(ours, configs)
+    assert ((mirror.timestamp_before_max_ms, mirror.timestamp_after_max_ms), refusals) == (before_and_after, [])
+
+
+def test_defaults_here_neither_refuse_a_batch_nor_lose_records_that_the_source_keeps():
+    inherited = {
+        "segment.bytes": "1073741824",
+        "max.message.bytes": "1048588",
+        "unclean.leader.election.enable": "false",
+    }
+    theirs = {name: SourceConfig(value, False) for name, value in inherited.items()}
+    assert mirrored_configs(theirs, LogSettings(segment_bytes=2 << 20)) == ({}, [])
+    configs, _ = mirrored_configs(theirs, LogSettings(segment_bytes=1 << 19, unclean_leader_election_enable=True))
+    assert configs == {"segment.bytes": "1073741824", "unclean.leader.election.enable": "false"}
