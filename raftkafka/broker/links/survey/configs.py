@@ -1,0 +1,89 @@
+"""How a mirror would differ from its topic at the source, in its configs and its replicas. Layer 3."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Collection, Mapping, Sequence
+from typing import Final, NamedTuple
+
+from raftkafka.broker.links.configs import mirrored_configs, number_of, untold_defaults
+from raftkafka.broker.links.follower import Follower
+from raftkafka.broker.links.lacking import is_lacking
+from raftkafka.broker.links.site import Site
+from raftkafka.broker.links.survey.findings import Findings
+from raftkafka.broker.links.survey.topics import OLD_FORMAT
+from raftkafka.metadata.decide.available_brokers import available_brokers
+from raftkafka.model.api.configs import ResourceType
+from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.settings.values import NetworkSettings
+from raftkafka.model.slices import sliced
+from raftkafka.ports.source import SourceConfig, SourceTopic
+
+_TIERED: Final = "remote.storage.enable"
+
+_Configs = Mapping[str, SourceConfig]
+
+
+class Timed(NamedTuple):
+    """The configs by topic, and how long it took to read them."""
+
+    configs: Mapping[str, _Configs | ApiError]
+    seconds: float
+
+
+async def read(names: Collection[str], follower: Follower) -> Timed:
+    """Raises ApiError."""
+    now = asyncio.get_running_loop().time
+    began = now()
+    return Timed(await follower.remote.source.configs(ResourceType.TOPIC, sorted(names)), now() - began)
+
+
+def examine(found: Findings, site: Site, topics: Sequence[SourceTopic], answer: Timed | ApiError) -> None:
+    """May pause."""
+    brokers = len(available_brokers(site.store.image))
+    for topic in sliced(topics):
+        theirs = answer if isinstance(answer, ApiError) else answer.configs[topic.name]
+        if isinstance(theirs, ApiError):
+            _unread(found, site, topic.name, theirs, is_of_all=theirs is answer)
+        else:
+            _configs(found, site, topic.name, theirs)
+        ours = site.store.image.topic_by_name(topic.name)
+        replicas = brokers if ours is None else min([len(each.replicas) for each in ours.partitions])
+        if 0 < replicas < topic.replication_factor:
+            least = 0 if isinstance(theirs, ApiError) else number_of(theirs, "min.insync.replicas")
+            found.note("replicas", _fewer_replicas(replicas, topic.replication_factor, least), topic=topic.name)
+
+
+def _unread(found: Findings, site: Site, name: str, error: ApiError, *, is_of_all: bool) -> None:
+    if error.code is ErrorCode.TOPIC_AUTHORIZATION_FAILED or not (is_of_all or is_lacking(error)):
+        found.refused(name, error, "DescribeConfigs")
+    else:
+        defaults = ", ".join(untold_defaults({}, site.live.log))
+        text = f"the source does not tell its configs ({error.code.name}), so they do not follow"
+        found.note("config", f"{text}; compare them with the defaults here ({defaults})", topic=name)
+
+
+def _configs(found: Findings, site: Site, name: str, theirs: _Configs) -> None:
+    others = {key: each for key, each in theirs.items() if key != _TIERED}
+    for refusal in mirrored_configs(others, site.live.log)[1]:
+        found.note("config", f"a config is left out: {refusal}", topic=name)
+    if untold := untold_defaults(theirs, site.live.log):
+        text = f"the source does not tell some configs, so the promotion applies the defaults here: {', '.join(untold)}"
+        found.note("config", text, topic=name)
+    if _TIERED in theirs and theirs[_TIERED].value == "true":
+        text = f"has tiered storage ({_TIERED}); its whole history is copied to the disks here, and stays there"
+        found.note("config", text, topic=name)
+    most = site.live.file.network.request_max_bytes
+    # With Kafka's default or more here, a larger request needs a higher limit at the source too, which `limits` reports.
+    if most < min(number_of(theirs, "max.message.bytes"), NetworkSettings().request_max_bytes):
+        found.note("limits", f"its max.message.bytes exceeds socket.request.max.bytes={most} here", topic=name)
+    version = theirs.get("message.format.version")
+    if version is not None and version.value.startswith(("0.8", "0.9", "0.10")):
+        found.note("format", OLD_FORMAT, topic=name)
+
+
+def _fewer_replicas(ours: int, theirs: int, least: int) -> str:
+    text = f"has {theirs} replicas at the source, and only {ours} here"
+    if least > ours:
+        return f"{text}, so acks=all waits for fewer than its min.insync.replicas={least}"
+    return f"{text}, so with min.insync.replicas={least} one failed node stops its writes" if least == ours else text
