@@ -20,6 +20,7 @@ pytestmark = pytest.mark.integration
 
 SMALL = {"offsets.topic.num.partitions": "1", "transaction.state.log.num.partitions": "1"}
 OPTIONAL = ("DescribeConfigs", "ListGroups", "OffsetFetch", "DescribeUserScramCredentials", "DescribeAcls")
+EXCHANGE = BrokerConnection._exchange
 
 
 class Pair:
@@ -94,14 +95,14 @@ async def test_a_limit_of_the_sources_brokers_and_missing_replicas_are_named(pai
     assert "min.insync.replicas=2" in replicas
 
 
-async def test_defaults_that_apply_because_the_source_omits_its_own_are_named(pair, monkeypatch):
+async def test_a_config_that_the_source_omits_is_named(pair, monkeypatch):
     def without_retention(found):
         return {name: {key: one for key, one in each.items() if key != "retention.ms"} for name, each in found.items()}
 
     sites = await pair()
     changed(monkeypatch, "configs", without_retention)
     [message] = await sites.check()
-    assert message.endswith("the defaults here: retention.ms=604800000")
+    assert "does not tell them: retention.ms;" in message
 
 
 async def test_offsets_that_cannot_be_stored_here_are_named(pair):
@@ -117,29 +118,59 @@ async def test_a_pause_and_an_open_transaction_are_said_to_hold_up_the_promotion
     await sites.admin.pause_link("l")
     async with Producer(sites.there.bootstrap, transactional_id="app") as producer:
         await producer.begin_transaction()
-        await (await producer.send("t", value=b"open", partition=0))
+        await producer.send("t", value=b"open", partition=0)
         transaction, pause = await sites.check("l")
         await producer.abort_transaction()
     assert transaction.startswith("partition 't-0': has an open transaction")
     assert pause.startswith("the link is paused, so a promotion is refused")
 
 
-@pytest.mark.parametrize("failure", [ErrorCode.UNSUPPORTED_VERSION, ErrorCode.NETWORK_EXCEPTION, None])
-async def test_an_optional_request_that_fails_or_is_ignored_gives_one_warning(pair, monkeypatch, failure):
-    """An ignored request keeps its connection busy, as a broker does."""
-    sites, exchange = await pair(), BrokerConnection._exchange
-    if failure is None:
-        for name in ("LONG_S", "USUAL_S", "SHORT_S"):
-            monkeypatch.setattr(steps, name, 1.5)
-    for refused in OPTIONAL:
+def intercepted(monkeypatch, before):
+    """`before` gets the name of each API while its request holds the connection."""
 
-        async def failing(connection, api, refused=refused, **fields):
-            if api.name != refused:
-                return await exchange(connection, api, **fields)
-            if failure is None:
-                await asyncio.Event().wait()
+    async def exchange(connection, api, **fields):
+        await before(api.name)
+        return await EXCHANGE(connection, api, **fields)
+
+    monkeypatch.setattr(BrokerConnection, "_exchange", exchange)
+
+
+@pytest.mark.parametrize("failure", [ErrorCode.UNSUPPORTED_VERSION, ErrorCode.NETWORK_EXCEPTION])
+async def test_an_optional_request_that_fails_gives_one_warning(pair, monkeypatch, failure):
+    async def refuse(name):
+        if name == refused:
             raise ApiError(failure, "not here")
 
-        monkeypatch.setattr(BrokerConnection, "_exchange", failing)
+    sites = await pair()
+    intercepted(monkeypatch, refuse)
+    for refused in OPTIONAL:
         assert len(await sites.check()) == 1, refused
-    assert await sites.check(copies_acls=False, copies_quotas=False) == []
+    assert await sites.check(copies_acls=False) == []
+
+
+async def test_a_source_that_ignores_all_optional_requests_only_gives_warnings(pair, monkeypatch):
+    async def ignore(name):
+        if name not in ("ApiVersions", "Metadata", "ListOffsets", "Fetch"):
+            await asyncio.Event().wait()
+
+    sites = await pair()
+    intercepted(monkeypatch, ignore)
+    for name in ("LONG_S", "USUAL_S", "SHORT_S"):
+        monkeypatch.setattr(steps, name, 0.3)
+    said = " ".join(await sites.check())
+    assert [each for each in ("its configs", "its groups", "ACLs and quotas", "SCRAM users") if each not in said] == []
+
+
+async def test_a_request_without_an_answer_does_not_hold_up_the_others(pair, monkeypatch):
+    asked, all_are_asked = set(), asyncio.Event()
+
+    async def hold(name):
+        asked.add(name)
+        if asked >= set(OPTIONAL):
+            all_are_asked.set()
+        if name == "DescribeConfigs":
+            await all_are_asked.wait()
+
+    sites = await pair()
+    intercepted(monkeypatch, hold)
+    assert await sites.check() == []

@@ -32,6 +32,7 @@ gets their values as its own.
 
 _DIFFERENCE: Final = "message.timestamp.difference.max.ms"
 _DIRECTIONS: Final = ("message.timestamp.before.max.ms", "message.timestamp.after.max.ms")
+_DECISIVE: Final = ("cleanup.policy", "retention.ms", "retention.bytes", "max.message.bytes", *_DIRECTIONS)
 _NO_LIMIT: Final = SourceConfig(str(INT64_MAX), False)
 
 
@@ -49,18 +50,10 @@ def mirrored_configs(theirs: Mapping[str, SourceConfig], ours: LogSettings) -> t
     return spelled(configs, LINKS), refusals
 
 
-def untold_defaults(theirs: Mapping[str, SourceConfig], ours: LogSettings) -> list[str]:
-    """As `name=value`, our defaults that delete or refuse records, and that apply because the source omits its own."""
-    limits = {
-        "retention.ms": ours.retention_ms,
-        "retention.bytes": ours.retention_bytes,
-        "max.message.bytes": ours.message_max_bytes,
-        "message.timestamp.after.max.ms": ours.message_timestamp_after_max_ms,
-        "message.timestamp.before.max.ms": ours.message_timestamp_before_max_ms,
-        "cleanup.policy": ours.cleanup_policy,
-    }
+def untold_configs(theirs: Mapping[str, SourceConfig]) -> list[str]:
+    """Those that decide which records a topic takes and keeps, and that Kafka lists but this source does not."""
     told = theirs.keys() | _timestamp_limits(theirs).keys()
-    return [f"{name}={value}" for name, value in limits.items() if name not in told and value not in (-1, INT64_MAX)]
+    return [each for each in _DECISIVE if each not in told]
 
 
 def number_of(configs: Mapping[str, SourceConfig], name: str) -> int:

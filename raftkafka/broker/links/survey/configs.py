@@ -2,11 +2,10 @@
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Collection, Mapping, Sequence
-from typing import Final, NamedTuple
+from typing import Final
 
-from raftkafka.broker.links.configs import mirrored_configs, number_of, untold_defaults
+from raftkafka.broker.links.configs import mirrored_configs, number_of, untold_configs
 from raftkafka.broker.links.follower import Follower
 from raftkafka.broker.links.lacking import is_lacking
 from raftkafka.broker.links.site import Site
@@ -20,55 +19,45 @@ from raftkafka.model.slices import sliced
 from raftkafka.ports.source import SourceConfig, SourceTopic
 
 _TIERED: Final = "remote.storage.enable"
+_BY_HAND: Final = "set them here after the promotion (rk config set)"
 
 _Configs = Mapping[str, SourceConfig]
+_ByTopic = Mapping[str, _Configs | ApiError]
 
 
-class Timed(NamedTuple):
-    """The configs by topic, and how long it took to read them."""
-
-    configs: Mapping[str, _Configs | ApiError]
-    seconds: float
-
-
-async def read(names: Collection[str], follower: Follower) -> Timed:
+async def read(names: Collection[str], follower: Follower) -> _ByTopic:
     """Raises ApiError."""
-    now = asyncio.get_running_loop().time
-    began = now()
-    return Timed(await follower.remote.source.configs(ResourceType.TOPIC, sorted(names)), now() - began)
+    return await follower.remote.source.configs(ResourceType.TOPIC, sorted(names))
 
 
-def examine(found: Findings, site: Site, topics: Sequence[SourceTopic], answer: Timed | ApiError) -> None:
+def examine(found: Findings, site: Site, topics: Sequence[SourceTopic], answer: _ByTopic | ApiError) -> None:
     """May pause."""
     brokers = len(available_brokers(site.store.image))
     for topic in sliced(topics):
-        theirs = answer if isinstance(answer, ApiError) else answer.configs[topic.name]
+        theirs = answer if isinstance(answer, ApiError) else answer[topic.name]
         if isinstance(theirs, ApiError):
-            _unread(found, site, topic.name, theirs, is_of_all=theirs is answer)
+            _unread(found, topic.name, theirs, is_of_all=theirs is answer)
         else:
             _configs(found, site, topic.name, theirs)
-        ours = site.store.image.topic_by_name(topic.name)
-        replicas = brokers if ours is None else min([len(each.replicas) for each in ours.partitions])
-        if 0 < replicas < topic.replication_factor:
+        if 0 < brokers < topic.replication_factor:
             least = 0 if isinstance(theirs, ApiError) else number_of(theirs, "min.insync.replicas")
-            found.note("replicas", _fewer_replicas(replicas, topic.replication_factor, least), topic=topic.name)
+            found.note("replicas", _fewer_replicas(brokers, topic.replication_factor, least), topic=topic.name)
 
 
-def _unread(found: Findings, site: Site, name: str, error: ApiError, *, is_of_all: bool) -> None:
+def _unread(found: Findings, name: str, error: ApiError, *, is_of_all: bool) -> None:
     if error.code is ErrorCode.TOPIC_AUTHORIZATION_FAILED or not (is_of_all or is_lacking(error)):
         found.refused(name, error, "DescribeConfigs")
     else:
-        defaults = ", ".join(untold_defaults({}, site.live.log))
-        text = f"the source does not tell its configs ({error.code.name}), so they do not follow"
-        found.note("config", f"{text}; compare them with the defaults here ({defaults})", topic=name)
+        text = f"the source does not tell its configs ({error.code.name}), so retention, compaction and the limits"
+        found.note("config", f"{text} of sizes and timestamps do not follow; {_BY_HAND}", topic=name)
 
 
 def _configs(found: Findings, site: Site, name: str, theirs: _Configs) -> None:
     others = {key: each for key, each in theirs.items() if key != _TIERED}
     for refusal in mirrored_configs(others, site.live.log)[1]:
         found.note("config", f"a config is left out: {refusal}", topic=name)
-    if untold := untold_defaults(theirs, site.live.log):
-        text = f"the source does not tell some configs, so the promotion applies the defaults here: {', '.join(untold)}"
+    if untold := untold_configs(theirs):
+        text = f"some configs do not follow, because the source does not tell them: {', '.join(untold)}; {_BY_HAND}"
         found.note("config", text, topic=name)
     if _TIERED in theirs and theirs[_TIERED].value == "true":
         text = f"has tiered storage ({_TIERED}); its whole history is copied to the disks here, and stays there"

@@ -28,7 +28,7 @@ PAUSE_MAX_S: Final = 10.0
 QUIET_S: Final = 1.0
 """The default time for which the source must have rested."""
 ROUND_TRIPS: Final = 16
-"""The requests that an attempt sends one after another, besides those for groups and configs."""
+"""The requests that an attempt sends one after another, besides those for groups, configs and rights."""
 TRANSACTION_S: Final = 2.0
 """A transaction that stays open for this long is reported."""
 POLL_S: Final = 0.2
@@ -100,16 +100,16 @@ async def examine_transactions(found: Findings, follower: Follower, cluster: Sou
         found.note("promotion", text, partition=f"{topic}-{index}")
 
 
-def examine_pace(found: Findings, *, groups_s: float, configs_s: float, round_trip_s: float) -> None:
-    """An attempt reads the groups twice, and the configs of its topics once."""
-    attempt_s = 2 * groups_s + configs_s + ROUND_TRIPS * round_trip_s
+def examine_pace(found: Findings, *, groups_s: float, others_s: float, round_trip_s: float) -> None:
+    """An attempt reads the groups twice, and the configs and rights once."""
+    attempt_s = 2 * groups_s + others_s + ROUND_TRIPS * round_trip_s
     if attempt_s > ANSWER_S:
         outcome = f"a promotion would need about {attempt_s:.0f} s, and cannot end within its {ANSWER_S:g} s"
     elif QUIET_S + attempt_s > PAUSE_MAX_S:
         outcome = f"writers would pause for about {QUIET_S + attempt_s:.0f} s during a promotion"
     else:
         return
-    times = f"{groups_s:.1f} s for its groups, {configs_s:.1f} s for its configs and {round_trip_s:.2f} s for a request"
+    times = f"{groups_s:.1f} s for its groups, {others_s:.1f} s for configs and rights, and {round_trip_s:.2f} s for a request"
     found.note("promotion", f"the source takes {times}, so {outcome}; {_ADVICE}, or promote fewer topics at a time")
 
 

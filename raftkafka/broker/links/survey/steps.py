@@ -41,6 +41,8 @@ class Survey:
         self._found = Findings()
         self._now = asyncio.get_running_loop().time
         self._deadline = self._now() + STEPS_S
+        self._others_s = 0.0
+        """How long the source has taken for its configs and rights."""
 
     async def reach(self) -> SourceCluster:
         """The metadata of the source. Raises ApiError if that is unusable or this cluster itself."""
@@ -85,9 +87,9 @@ class Survey:
         found, follower, first = self._found, self._follower, min(cluster.brokers)
         site, names, brokers = follower.site, {each.name for each in selected}, cluster.brokers.values()
         optional = asyncio.gather(
-            self._apart(brokers, LONG_S, partial(configs.read, names)),
+            self._apart(brokers, LONG_S, partial(self._timed, partial(configs.read, names))),
             self._groups(brokers, groups_s),
-            self._apart(brokers, USUAL_S, lambda own: own.rights.findings()),
+            self._apart(brokers, USUAL_S, partial(self._timed, lambda own: own.rights.findings())),
             self._apart(brokers, USUAL_S, rights.read_users),
             # Only a broker itself describes its configs.
             self._apart([cluster.brokers[first]], SHORT_S, partial(limits.read, first)),
@@ -103,8 +105,7 @@ class Survey:
         await in_slices(rights.examine, found, follower, of_rights, users)
         if not isinstance(settings, ApiError):
             limits.examine(found, site, settings, kinds={each.kind for each in reading.groups.values()})
-        configs_s = 0.0 if isinstance(of_topics, ApiError) else of_topics.seconds
-        promotion.examine_pace(found, groups_s=seconds, configs_s=configs_s, round_trip_s=round_trip_s)
+        promotion.examine_pace(found, groups_s=seconds, others_s=self._others_s, round_trip_s=round_trip_s)
         return await in_slices(groups.count, reading, names)
 
     async def _groups(self, brokers: Collection[tuple[str, int]], seconds: float) -> groups.Timed:
@@ -132,6 +133,13 @@ class Survey:
         with suppress(TimeoutError):
             async with self._within(USUAL_S):
                 await promotion.examine_transactions(found, follower, cluster)
+
+    async def _timed(self, step: Callable[[Follower], Awaitable[_T]], own: Follower) -> _T:
+        """For a step that a promotion repeats."""
+        began = self._now()
+        result = await step(own)
+        self._others_s += self._now() - began
+        return result
 
     def _within(self, seconds: float) -> asyncio.Timeout:
         return asyncio.timeout_at(min(self._now() + seconds, self._deadline))

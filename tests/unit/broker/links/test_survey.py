@@ -72,7 +72,7 @@ def test_rights_matter_only_with_an_authorizer_here():
 
 
 @pytest.mark.parametrize(
-    ("groups_s", "configs_s", "round_trip_s", "said"),
+    ("groups_s", "others_s", "round_trip_s", "said"),
     [
         (1.0, 0.5, 0.04, None),
         (5.0, 0.0, 0.0, "pause for about 11 s"),
@@ -80,9 +80,9 @@ def test_rights_matter_only_with_an_authorizer_here():
         (12.0, 2.0, 0.0, "cannot end"),
     ],
 )
-def test_the_pace_of_the_source_predicts_the_promotion(groups_s, configs_s, round_trip_s, said):
+def test_the_pace_of_the_source_predicts_the_promotion(groups_s, others_s, round_trip_s, said):
     found = Findings()
-    promotion.examine_pace(found, groups_s=groups_s, configs_s=configs_s, round_trip_s=round_trip_s)
+    promotion.examine_pace(found, groups_s=groups_s, others_s=others_s, round_trip_s=round_trip_s)
     assert [said in each.message and "promotion" in each.message for each in found.listed()] == [True] * bool(said)
 
 
