@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from tests.conformance.links.comparison import assert_same_records, caught_up
-from tests.conformance.links.kafka_clusters import LEAST_RIGHTS, MISSING, USERS, Kafka44
+from tests.conformance.links.kafka_clusters import LEAST_RIGHTS, MISSING, USERS, Kafka44, kafka_configs
 from tests.conformance.links.observer import until
 from tests.conformance.links.workload import Member, workload
 
@@ -114,3 +114,25 @@ def test_old_record_formats_are_reported_and_converted(kafka, source, here, rk, 
         )
     assert copied == original
     assert here.write(topic, ["new"]) == [15]
+
+
+def test_the_defaults_of_kafka_are_no_obstacle(kafka, source, here, rk):
+    """Kafka 2.4 takes any timestamp, and Kafka 4 none that is more than an hour ahead."""
+    source.create("due")
+    source.write("due", "abc")
+    assert set(findings(rk, kafka, "due")) <= {"users", "quotas"}
+    rk("create", "due", *kafka.login("root"), "--topics", "due")
+    rk("promote", "due")
+    limit = 3_600_000 if isinstance(kafka, Kafka44) else 2**63 - 1
+    assert here.configs("due")["message.timestamp.after.max.ms"].value == str(limit)
+
+
+@pytest.mark.release
+def test_a_higher_limit_of_the_brokers_is_named(kafka, rk):
+    brokers = "--alter --entity-type brokers --entity-default"
+    kafka_configs(kafka.bootstrap, f"{brokers} --add-config message.max.bytes=5000000")
+    try:
+        until(lambda: "message.max.bytes is 5000000" in findings(rk, kafka, "none").get("limits", ""), "it is named")
+    finally:
+        kafka_configs(kafka.bootstrap, f"{brokers} --delete-config message.max.bytes")
+    until(lambda: "limits" not in findings(rk, kafka, "none"), "the broker has its default again")
