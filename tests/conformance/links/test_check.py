@@ -128,6 +128,7 @@ def test_the_defaults_of_kafka_are_no_obstacle(kafka, source, here, rk):
 
 
 @pytest.mark.release
+@only_recent
 def test_a_higher_limit_of_the_brokers_is_named(kafka, rk):
     brokers = "--alter --entity-type brokers --entity-default"
     kafka_configs(kafka.bootstrap, f"{brokers} --add-config message.max.bytes=5000000")
