@@ -105,6 +105,17 @@ async def test_a_config_that_the_source_omits_is_named(pair, monkeypatch):
     assert "does not tell them: retention.ms;" in message
 
 
+async def test_logs_that_do_not_fit_on_the_disks_here_are_named(pair, monkeypatch):
+    sites = await pair()
+    async with Producer(sites.there.bootstrap) as producer:
+        await producer.send("t", value=bytes(1024), partition=0)
+    assert await sites.check() == []
+    changed(monkeypatch, "log_sizes", lambda found: {place: size << 50 for place, size in found.items()})
+    total, partition = await sites.check()
+    assert total.startswith("the replicas need 1.1 EiB more")
+    assert partition.startswith("topic 't': has a partition that fits on no disk here")
+
+
 async def test_offsets_that_cannot_be_stored_here_are_named(pair):
     [message] = await (await pair(ours={"offsets.topic.replication.factor": "3"})).check()
     assert "offsets.topic.replication.factor=3" in message

@@ -14,7 +14,7 @@ from functools import partial
 from typing import Final, TypeVar
 
 from raftkafka.broker.links.follower import Follower
-from raftkafka.broker.links.survey import configs, groups, limits, promotion, rights, topics
+from raftkafka.broker.links.survey import configs, groups, limits, promotion, rights, room, topics
 from raftkafka.broker.links.survey.findings import Findings
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.api.configs import ResourceType
@@ -93,6 +93,7 @@ class Survey:
             self._apart(brokers, USUAL_S, rights.read_users),
             # Only a broker itself describes its configs.
             self._apart([cluster.brokers[first]], SHORT_S, partial(limits.read, first)),
+            self._apart(brokers, SHORT_S, partial(room.examine, found, selected)),
         )
         try:
             await self._required(cluster, selected)
@@ -100,7 +101,7 @@ class Survey:
             optional.cancel()
             await asyncio.gather(optional, return_exceptions=True)
             raise
-        of_topics, (reading, seconds, round_trip_s), of_rights, users, settings = await optional
+        of_topics, (reading, seconds, round_trip_s), of_rights, users, settings, _ = await optional
         await in_slices(configs.examine, found, site, selected, of_topics)
         await in_slices(rights.examine, found, follower, of_rights, users)
         if not isinstance(settings, ApiError):
