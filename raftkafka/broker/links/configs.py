@@ -32,7 +32,14 @@ gets their values as its own.
 
 _DIFFERENCE: Final = "message.timestamp.difference.max.ms"
 _DIRECTIONS: Final = ("message.timestamp.before.max.ms", "message.timestamp.after.max.ms")
-_DECISIVE: Final = ("cleanup.policy", "retention.ms", "retention.bytes", "max.message.bytes", *_DIRECTIONS)
+_DECISIVE: Final = (
+    "cleanup.policy",
+    "retention.ms",
+    "retention.bytes",
+    "max.message.bytes",
+    "min.insync.replicas",
+    *_DIRECTIONS,
+)
 _NO_LIMIT: Final = SourceConfig(str(INT64_MAX), False)
 
 

@@ -10,7 +10,9 @@ import pytest
 from raftkafka.broker.configs.view import ConfigView
 from raftkafka.broker.links.survey import limits, promotion
 from raftkafka.broker.links.survey.findings import SENTENCES_MAX, Findings
-from raftkafka.metadata.image import Image
+from raftkafka.metadata.image import Image, PartitionState, Topic
+from raftkafka.metadata.links import Link, Mirror
+from raftkafka.model.api.links import LinkSettings, MirrorState
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.settings.values import AuthorizerSettings, Settings
 from raftkafka.ports.source import SourceConfig
@@ -93,3 +95,28 @@ def test_warnings_are_limited_and_never_hide_an_error():
     found.note("topic", "exists", ErrorCode.TOPIC_ALREADY_EXISTS, topic="last")
     first, *others = found.listed()
     assert (first.message, len(others)) == ("topic 'last': exists", SENTENCES_MAX + 1)
+
+
+@pytest.mark.parametrize(
+    ("mirror", "partition", "said"),
+    [
+        ({}, {}, None),
+        ({"state": MirrorState.PROMOTED, "misses_tombstones": True}, {"leader": -1}, None),
+        ({"state": MirrorState.STOPPED, "reason": "it was truncated"}, {}, "stopped, because it was truncated"),
+        ({"state": MirrorState.FORCING}, {}, "by force has begun"),
+        ({"misses_tombstones": True}, {}, "delete.retention.ms"),
+        ({}, {"leader": -1}, "without a leader here"),
+        ({}, {"isr": (1,)}, "fewer in-sync replicas"),
+    ],
+)
+def test_a_mirror_that_stands_in_the_way_of_a_promotion_is_named(mirror, partition, said):
+    settings = LinkSettings(bootstrap_servers="k:1")
+    link = Link(name="l", settings=settings, sealed_access=b"", security_protocol="PLAINTEXT", source_cluster_id="K")
+    state = PartitionState(**{"index": 0, "replicas": (1, 2), "isr": (1, 2), "leader": 1, **partition})
+    configs, mark = {"min.insync.replicas": "2"}, Mirror(link="l", **mirror)
+    topic = Topic(name="t", topic_id=b"t" * 16, configs=configs, partitions=(state,), mirror=mark)
+    brokers = {1: SimpleNamespace(active=True)}
+    image = replace(Image.empty(), brokers=brokers, topics={topic.topic_id: topic}, links={"l": link})
+    found = Findings()
+    promotion.examine_link(found, SimpleNamespace(link=link, site=SimpleNamespace(store=SimpleNamespace(image=image))))
+    assert [said in each.message and "promotion" in each.message for each in found.listed()] == [True] * bool(said)
