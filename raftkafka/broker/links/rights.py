@@ -64,23 +64,6 @@ class Rights:
     def notes(self) -> list[str]:
         return [one for each in self._notes.values() for one in each]
 
-    async def read_acls(self) -> list[AclBinding] | None:
-        """For callers that do not use `findings` yet."""
-        try:
-            return [each for each in (await (await self._remote.open()).acls("")).acls if self._is_selected(each)]
-        except ApiError as error:
-            if error.code is ErrorCode.SECURITY_DISABLED:
-                return None
-            raise
-
-    async def read_quotas(self) -> list[Any] | None:
-        try:
-            return list((await (await self._remote.open()).quotas("")).quotas)
-        except ApiError as error:
-            if error.code is ErrorCode.UNSUPPORTED_VERSION:
-                return None
-            raise
-
     async def follow_acls(self) -> list[str]:
         return await self._follow(_ACLS)
 

@@ -13,6 +13,7 @@ from typing import Final
 from raftkafka.client.source.brokers import checked, chunks
 from raftkafka.client.source.groups import Groups
 from raftkafka.client.source.logs import Logs
+from raftkafka.client.source.sizes import Sizes
 from raftkafka.model.api.configs import ConfigSource
 from raftkafka.model.api.quotas import DescribedQuota, QuotaEntityPart, QuotaSubject, QuotaValue, subject_of
 from raftkafka.model.errors import ApiError, ErrorCode
@@ -25,7 +26,7 @@ from raftkafka.wire.kafka import client as wire
 _OWN: Final = (ConfigSource.DYNAMIC_TOPIC_CONFIG, ConfigSource.DYNAMIC_GROUP_CONFIG)
 
 
-class OtherCluster(Logs, Groups):
+class OtherCluster(Logs, Groups, Sizes):
     """Implements `ports.source.Source`."""
 
     async def configs(

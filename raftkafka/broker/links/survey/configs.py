@@ -11,7 +11,7 @@ from raftkafka.broker.links.lacking import is_lacking
 from raftkafka.broker.links.site import Site
 from raftkafka.broker.links.survey.findings import Findings
 from raftkafka.broker.links.survey.topics import OLD_FORMAT
-from raftkafka.metadata.decide.available_brokers import available_brokers
+from raftkafka.metadata.decide.mirror_replicas import broker_count
 from raftkafka.model.api.configs import ResourceType
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.settings.values import NetworkSettings
@@ -32,7 +32,7 @@ async def read(names: Collection[str], follower: Follower) -> _ByTopic:
 
 def examine(found: Findings, site: Site, topics: Sequence[SourceTopic], answer: _ByTopic | ApiError) -> None:
     """May pause."""
-    brokers = len(available_brokers(site.store.image))
+    brokers = broker_count(site.store.image)
     for topic in sliced(topics):
         theirs = answer if isinstance(answer, ApiError) else answer[topic.name]
         if isinstance(theirs, ApiError):
