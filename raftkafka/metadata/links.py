@@ -76,7 +76,7 @@ class Mirror:
     taken_over_ms: TimestampMs = TimestampMs(0)
     """When an ordinary topic got the mark. What groups had committed until then gives way to the source's offsets."""
     created_ms: Annotated[TimestampMs, LAST_UNLESS_DEFAULT] = TimestampMs(0)
-    """When the link created the topic, so no record here was copied earlier. 0 if that is unknown. From level 11 on."""
+    """When the link began with an empty topic, so no record was copied earlier. 0 if that is unknown. From level 11 on."""
     misses_tombstones: Annotated[bool, LAST_UNLESS_DEFAULT] = False
     """Whether the source may have removed a tombstone before it was copied. From level 11 on."""
 

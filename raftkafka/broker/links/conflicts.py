@@ -20,6 +20,8 @@ class Conflicts:
     """Compares topics here with those of the same names at the source."""
 
     def __init__(self, site: Site, remote: Remote, progress: Progress) -> None:
+        self.with_records: set[str] = set()
+        """The topics in which the last `find` has met a batch."""
         self._site = site
         self._remote = remote
         self._progress = progress
@@ -75,6 +77,7 @@ class Conflicts:
             ):
                 refusals[place[0]] = _exists(by_name[place[0]], "with other data")
         self._checked = {each.name: each.topic_id for each in existing}
+        self.with_records = {name for name, _ in lasts}
         return refusals
 
 

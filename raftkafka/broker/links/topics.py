@@ -174,7 +174,8 @@ class Topics:
                     )
                 elif self._conflicts.has_examined(ours) and not ours.is_mirrored:
                     configs = self.configs.for_new(ours.name, told[ours.name], ours.configs)
-                    yield from decide.take_over(ours, self._name, theirs.topic_id, configs)
+                    is_empty = ours.name not in self._conflicts.with_records
+                    yield from decide.take_over(image, ours, self._name, theirs.topic_id, configs, is_empty=is_empty)
             except ApiError as error:
                 refusals[theirs.name] = error
 

@@ -30,7 +30,8 @@ from raftkafka.model.api.links import DeleteLink, LinkSettings, MirrorState
 from raftkafka.model.api.partitions import CreatePartitions, CreatePartitionsResponse, NewPartitions
 from raftkafka.model.api.topics import CreateTopics, CreateTopicsResponse, NewTopic
 from raftkafka.model.errors import ApiError, ErrorCode
-from raftkafka.model.ids import NO_TOPIC_ID, TopicId
+from raftkafka.model.features import LINK_MEMORY
+from raftkafka.model.ids import NO_TOPIC_ID, TimestampMs, TopicId
 from raftkafka.model.kafka_types import fitted
 from raftkafka.model.settings.values import GroupSettings
 from raftkafka.model.slices import sliced
@@ -161,10 +162,17 @@ def create_mirror(
     raise ApiError(response.topics[0].error_code, response.topics[0].error_message or "")
 
 
-def take_over(topic: Topic, link: str, source_topic_id: TopicId, configs: Mapping[str, str]) -> Iterator[Command]:
+def take_over(
+    image: Image, topic: Topic, link: str, source_topic_id: TopicId, configs: Mapping[str, str], *, is_empty: bool
+) -> Iterator[Command]:
     """The mark comes first, because it suspends retention."""
     epoch = 0 if topic.mirror is None else topic.mirror.epoch + 1
-    yield SetMirror(topic_id=topic.topic_id, mirror=Mirror(link=link, source_topic_id=source_topic_id, epoch=epoch))
+    mirror = Mirror(link=link, source_topic_id=source_topic_id, epoch=epoch)
+    if not is_empty:
+        mirror = replace(mirror, misses_tombstones=topic.mirror is not None and topic.mirror.misses_tombstones)
+    elif image.feature_level >= LINK_MEMORY:
+        mirror = replace(mirror, created_ms=TimestampMs(image.time_ms))
+    yield SetMirror(topic_id=topic.topic_id, mirror=mirror)
     yield from reconfigure(topic, configs)
 
 
