@@ -20,7 +20,7 @@ from raftkafka.broker.links.fetcher import SourceFetcher
 from raftkafka.broker.links.intake import Pace
 from raftkafka.broker.links.log_ends import LogEnd, log_ends
 from raftkafka.broker.links.remote import Remote
-from raftkafka.broker.links.standstill import NAMED_AFTER_S, Standstill, reason
+from raftkafka.broker.links.standstill import NAMED_AFTER_S, TURN_MAX_S, Standstill, reason
 from raftkafka.broker.replication.log_starts import LogStarts, SaveStarts
 from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.broker.turns import in_slices
@@ -58,6 +58,7 @@ class LinkCopier:
         """The copies that have waited for their replicas since the look before the last."""
         self._work = asyncio.Event()
         self._now = asyncio.get_running_loop().time
+        self._advanced_at = self._now()
         self._tasks = Tasks()
         self._tasks.start(
             TaskKind.LINK_COPIER, self._route_forever, of=remote.link.name, on_failure=self._routing_failed
@@ -212,16 +213,21 @@ class LinkCopier:
         """Returns the copies that wait for their replicas."""
         now, held = self._now(), []
         by_throttle = self._throttle is not None and self._throttle.is_exceeded(now)
+        all_stand_still = now - self._advanced_at >= NAMED_AFTER_S
         for fetcher in list(self._fetchers.values()):
             for copy in sliced(list(fetcher.copies.values())):
                 if copy.is_over:
                     continue
                 pace, standstill = self._watched[copy]
                 still_s = standstill.look(copy, now)
+                self._advanced_at = max(self._advanced_at, standstill.advanced_at)
                 if still_s and not copy.is_ready:
                     held.append(copy)
                 if still_s >= NAMED_AFTER_S:
-                    why = reason(copy, pace, by_throttle=by_throttle, by_quota=fetcher.is_throttled)
+                    is_late = all_stand_still or still_s >= TURN_MAX_S
+                    why = reason(
+                        copy, pace, by_throttle=is_late and by_throttle, by_quota=is_late and fetcher.is_throttled
+                    )
                     copy.problem = why or copy.problem
         return held
 

@@ -28,6 +28,8 @@ GROW_WITHIN_S: Final = 1.0
 """Responses grow as long as they arrive within this time, so a slow network does not time out."""
 ROTATION_BYTES: Final = 256 << 20
 """If many partitions are behind, each gets its share of this per turn, so none waits long."""
+THROTTLED_ROTATION_S: Final = 8
+THROTTLED_SHARE_MIN_BYTES: Final = 128 << 10
 HELD_WAIT_S: Final = 0.05
 """How long the source may delay a response while a partition waits for its replicas."""
 COMMIT_POLL_S: Final = 0.002
@@ -153,7 +155,10 @@ class SourceFetcher:
 
     def _look(self) -> None:
         due, self._due = self._due, {}
-        share = max(CONSUMER_BYTES, ROTATION_BYTES // (len(due) + len(self._rotation.waiting) + 1))
+        count = len(due) + len(self._rotation.waiting) + 1
+        share = max(CONSUMER_BYTES, ROTATION_BYTES // count)
+        if (throttle := self._throttle()) is not None:
+            share = min(share, max(THROTTLED_SHARE_MIN_BYTES, throttle.rate * THROTTLED_ROTATION_S // count))
         for place in sliced(due):
             if (copy := self.copies.get(place)) is not None and copy not in self._stragglers and copy.is_behind_start:
                 self._intake.follow_start(copy)

@@ -265,6 +265,15 @@ async def test_a_throttle_that_lets_nothing_through_is_named(link):
     assert link.problems == {}
 
 
+async def test_many_partitions_under_a_throttle_all_advance_and_show_no_problem(link):
+    link.copier.set_rate(400_000)
+    await link.follow(**{f"t{each:02}": Topic(end=100) for each in range(40)})
+    for _ in range(30):
+        await asyncio.sleep(1)
+        assert link.problems == {}
+    assert all(0 < link.end(each) < 100 for each in link.copies)
+
+
 @pytest.mark.parametrize("has_diverged", [False, True])
 async def test_a_copy_that_waits_for_its_follower_says_so_and_follows_the_start_once_verified(link, has_diverged):
     topic = Topic(end=10, value=b"v")
