@@ -13,6 +13,7 @@ from typing import Final
 from raftkafka.client.source.brokers import checked, chunks
 from raftkafka.client.source.groups import Groups
 from raftkafka.client.source.logs import Logs
+from raftkafka.client.source.sizes import Sizes
 from raftkafka.model.api.configs import ConfigSource
 from raftkafka.model.api.quotas import DescribedQuota, QuotaEntityPart, QuotaSubject, QuotaValue, subject_of
 from raftkafka.model.errors import ApiError, ErrorCode
@@ -25,7 +26,7 @@ from raftkafka.wire.kafka import client as wire
 _OWN: Final = (ConfigSource.DYNAMIC_TOPIC_CONFIG, ConfigSource.DYNAMIC_GROUP_CONFIG)
 
 
-class OtherCluster(Logs, Groups):
+class OtherCluster(Logs, Groups, Sizes):
     """Implements `ports.source.Source`."""
 
     async def configs(
@@ -40,7 +41,7 @@ class OtherCluster(Logs, Groups):
         return {name: found[name] for name in names}
 
     async def acls(self, follower: str, *, node_id: int | None = None) -> SourceAcls:
-        ask = self._ask_any if node_id is None else self._of(node_id).request
+        ask = self._ask_any if node_id is None else partial(self._ask, self._address_of(node_id))
         response = await ask(
             wire.DESCRIBE_ACLS,
             resource_type=AclResourceType.ANY,
@@ -52,7 +53,7 @@ class OtherCluster(Logs, Groups):
         return await self._options.run(partial(_acls, checked(response, "cannot read the ACLs")))
 
     async def quotas(self, follower: str, *, node_id: int | None = None) -> SourceQuotas:
-        ask = self._ask_any if node_id is None else self._of(node_id).request
+        ask = self._ask_any if node_id is None else partial(self._ask, self._address_of(node_id))
         response = await ask(wire.DESCRIBE_CLIENT_QUOTAS, follower=follower)
         return await self._options.run(partial(_quotas, checked(response, "cannot read the quotas")))
 
