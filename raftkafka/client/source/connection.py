@@ -58,6 +58,10 @@ class UnusableServerError(ApiError):
     """TLS has failed, or the server is not a Kafka broker that serves this request. Retrying does not help."""
 
 
+class HungUpError(ApiError):
+    """The broker has closed the connection. The code is NETWORK_EXCEPTION."""
+
+
 class BrokerConnection:
     """Connects at the first request, and again after a failure or before its login expires. Callers take turns."""
 
@@ -191,13 +195,16 @@ class BrokerConnection:
     def _explained(self, error: Exception) -> ApiError:
         address, kind = self.address, UnusableServerError
         match error:
+            case OversizedError():
+                return kind(ErrorCode.MESSAGE_TOO_LARGE, f"{address} cannot be read: {error}")
             case ProtocolError():
                 return kind(ErrorCode.INVALID_REQUEST, f"{address} does not answer in Kafka's protocol: {error}")
             case ssl.SSLCertVerificationError():
                 text = f"the certificate of {address} is refused: {error.verify_message}"
                 return kind(ErrorCode.SASL_AUTHENTICATION_FAILED, text)
             case EOFError() | ssl.SSLEOFError() | ConnectionResetError():
-                reason = f"{address} closed the connection" + ("" if self._has_served else f"; {self._security_hint}")
+                text = f"{address} closed the connection" + ("" if self._has_served else f"; {self._security_hint}")
+                return HungUpError(ErrorCode.NETWORK_EXCEPTION, text)
             case ssl.SSLError():
                 text = f"the TLS handshake with {address} failed: {error.reason or error}"
                 return kind(ErrorCode.SASL_AUTHENTICATION_FAILED, text)
