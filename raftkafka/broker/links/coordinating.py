@@ -11,6 +11,7 @@ from typing import Any, Final
 
 from raftkafka.broker.groups.coordinator import GroupCoordinator
 from raftkafka.broker.groups.shard import GroupShard
+from raftkafka.broker.links.offset_parts import Rows, split
 from raftkafka.broker.membership.metadata_store import MetadataStore
 from raftkafka.broker.requests.dispatch import error_of
 from raftkafka.broker.turns import in_slices
@@ -28,12 +29,15 @@ from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.kafka_types import STRING_MAX_BYTES
 from raftkafka.model.slices import sliced, sliced_rows
 from raftkafka.ports.clock import Clock
+from raftkafka.record.header import HEADER_BYTES
 from raftkafka.share import snapshot
 
 RENEWALS_PER_RETENTION: Final = 100
 """An unchanged offset is written again this often, so that it does not expire soon after a promotion."""
 
-_Outcome = Response | ErrorCode | asyncio.Future[Any] | None
+_Write = Response | ErrorCode | asyncio.Future[Any] | None
+_Outcome = tuple[ErrorCode, list[_Write]]
+"""The code of a group if all its writes succeed, and those writes."""
 
 
 class OffsetCopier:
@@ -45,24 +49,25 @@ class OffsetCopier:
     async def copy(self, request: CopyOffsets) -> CopyOffsetsResponse:
         outcomes = await in_slices(lambda: [self._begin(each) for each in sliced(request.groups)])
         codes = []
-        for code, outcome in outcomes:
-            response = await outcome if isinstance(outcome, asyncio.Future) else outcome
-            codes.append((error_of(response) if isinstance(response, Response) else response) or code)
+        for code, writes in outcomes:
+            responses = [await each if isinstance(each, asyncio.Future) else each for each in writes]
+            errors = [error_of(each) if isinstance(each, Response) else each for each in responses]
+            codes.append(next(filter(None, errors), code))
         return CopyOffsetsResponse(error_codes=tuple(codes))
 
-    def _begin(self, copied: CopiedGroup) -> tuple[ErrorCode, _Outcome]:
+    def _begin(self, copied: CopiedGroup) -> _Outcome:
         try:
             shard = self._groups.shard_of(copied.group_id)
             group = shard.parts.groups.get(copied.group_id)
             if group is not None and isinstance(group.membership, ShareMembership) != copied.is_share_group:
-                return ErrorCode.GROUP_ID_NOT_FOUND, None
+                return ErrorCode.GROUP_ID_NOT_FOUND, []
             if group is not None and _has_members(group):
-                return ErrorCode.NON_EMPTY_GROUP, None
+                return ErrorCode.NON_EMPTY_GROUP, []
             return (self._reset if copied.is_share_group else self._commit)(shard, group, copied)
         except ApiError as error:
-            return error.code, None
+            return error.code, []
 
-    def _commit(self, shard: GroupShard, group: Group | None, copied: CopiedGroup) -> tuple[ErrorCode, _Outcome]:
+    def _commit(self, shard: GroupShard, group: Group | None, copied: CopiedGroup) -> _Outcome:
         renew_before_ms = (
             self._clock.now_ms() - shard.parts.node.settings.offsets_retention_ms // RENEWALS_PER_RETENTION
         )
@@ -80,11 +85,15 @@ class OffsetCopier:
                     or own.commit_timestamp_ms < renew_before_ms
                     or group.offsets.is_changing(name, each.partition)
                 ):
-                    rows.append(_committed(each))
+                    rows.append(each)
             if rows:
-                topics.append(OffsetCommitTopic(name=name, partitions=tuple(rows)))
-        if not topics:
-            return code, None
+                topics.append((name, rows))
+        room = shard.log.append_max_bytes - HEADER_BYTES
+        parts = split(copied.group_id, topics, bytes_max=room)
+        return code, [self._write(shard, copied, each) for each in parts]
+
+    def _write(self, shard: GroupShard, copied: CopiedGroup, part: Rows[str]) -> _Write:
+        topics = [OffsetCommitTopic(name=name, partitions=tuple(map(_committed, rows))) for name, rows in part]
         commit = OffsetCommit(group_id=copied.group_id, topics=tuple(topics))
         # The source has accepted the metadata. Without its offset, the group would skip or repeat records.
         plan = plan_commit(
@@ -93,9 +102,9 @@ class OffsetCopier:
         encoded = shard.log.encoded(plan.records)
         for topic in copied.topics:
             self._marked(topic)  # once more, after the pauses
-        return code, self._groups.shard_of(copied.group_id).commit(commit, plan, encoded)
+        return self._groups.shard_of(copied.group_id).commit(commit, plan, encoded)
 
-    def _reset(self, shard: GroupShard, group: Group | None, copied: CopiedGroup) -> tuple[ErrorCode, _Outcome]:
+    def _reset(self, shard: GroupShard, group: Group | None, copied: CopiedGroup) -> _Outcome:
         own = group.membership if group is not None and isinstance(group.membership, ShareMembership) else None
         # The first reset of a group raises its epoch once. Only members raise it further.
         has_read = own is not None and own.generation > FIRST_EPOCH + 1
@@ -113,8 +122,9 @@ class OffsetCopier:
                 topics.append(NewStartOffsetsTopic(topic_name=name, partitions=tuple(rows)))
         if not topics:
             # An earlier reset to these offsets may still be on its way to the replicas.
-            return code, shard.share_states.committed(copied.group_id)
-        return code, shard.share_states.reset(AlterShareGroupOffsets(group_id=copied.group_id, topics=tuple(topics)))
+            return code, [shard.share_states.committed(copied.group_id)]
+        request = AlterShareGroupOffsets(group_id=copied.group_id, topics=tuple(topics))
+        return code, [shard.share_states.reset(request)]
 
     def _marked(self, copied: CopiedTopic) -> tuple[str, Mirror]:
         """The name and the mark. Raises ApiError unless this node has the mark that the controller has acted on."""

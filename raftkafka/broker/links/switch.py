@@ -11,10 +11,11 @@ from functools import partial
 from typing import Final
 
 from raftkafka.broker.links import verification
-from raftkafka.broker.links.groups import why_not_stored
+from raftkafka.broker.links.offset_sending import may_pass
 from raftkafka.broker.links.progress import Led
 from raftkafka.broker.links.promotion import Promotion, until
-from raftkafka.broker.links.verification import not_yet
+from raftkafka.broker.links.setbacks import NAME_CHARS, offsets_stay
+from raftkafka.broker.links.verification import not_yet, together
 from raftkafka.metadata.decide import promotions
 from raftkafka.metadata.image import Topic
 from raftkafka.model.api.links import MirrorState
@@ -43,14 +44,20 @@ class Switch(Promotion):
     async def _switch(self, topics: Sequence[Topic], copying: Led) -> None:
         follower, names = self._follower, [each.name for each in topics]
         self._notes += await follower.finish(topics, only=self._request.topics)
+        if follower.groups.of_configs.waits:
+            raise not_yet(follower.groups.of_configs.waits[0])
+        self._notes += follower.groups.of_configs.notes
         if {each.topic_id for each in await self._left() or ()} != {each.topic_id for each in topics}:
             raise not_yet("new topics of the source are being copied")
         sealed = await self._move(topics, MirrorState.PROMOTING)
         try:
-            await self._retried(partial(self._settle, sealed))
-            cluster = await follower.remote.agreed_metadata(names)
-            await verification.check_checksums(follower, cluster, sealed, self._led, copying=copying)
-            await self._retried(partial(self._copy_last_offsets, cluster, sealed))
+            _, cluster = await together(
+                self._retried(partial(self._settle, sealed)), follower.remote.agreed_metadata(names)
+            )
+            await together(
+                verification.check_checksums(follower, cluster, sealed, self._led, copying=copying),
+                self._retried(partial(self._copy_last_offsets, cluster, sealed)),
+            )
             await verification.check_same_ends(
                 follower, await follower.remote.agreed_metadata(names), sealed, self._led
             )
@@ -64,20 +71,25 @@ class Switch(Promotion):
         groups = self._follower.groups
         reading = await verification.read_groups(self._follower, cluster)
         outcomes = await groups.copy(reading, sealed, self._led, is_final=True)
-        for name, code in outcomes.items():
-            if code.retriable:
-                raise not_yet(f"the coordinator of group {name!r} here answers {code.name}")
-        self._group_count = sum(not each for each in outcomes.values())
-        self._notes += map(str, reading.refusals.values())
-        self._notes += [why_not_stored(name, code) for name, code in outcomes.items() if code]
+        for name, error in outcomes.items():
+            if error is not None and may_pass(error):
+                raise not_yet(f"{offsets_stay([name])}: {error.message}")
+        self._group_count = sum(each is None for each in outcomes.values())
+        # These come first, because a report cuts off a long list of notes.
+        self._notes[:0] = [*reading.verdict.notes, *reading.verdict.losses, *groups.hidden_notes]
         self._notes += [
-            f"group {name!r} still has members at the source; what they commit from now on is not copied"
+            f"group {name[:NAME_CHARS]!r} does not get all offsets of the source: {error.message}"
+            for name, error in outcomes.items()
+            if error is not None
+        ]
+        self._notes += [
+            f"group {name[:NAME_CHARS]!r} still has members at the source; what they commit from now on is not copied"
             for name in outcomes
             if reading.groups[name].has_members
         ]
         names = {each.name for each in sealed}
         self._notes += [
-            f"share group {name!r} had a lag, so it may get finished records again"
+            f"share group {name[:NAME_CHARS]!r} had a lag, so it may get finished records again"
             for name in outcomes
             if reading.groups[name].kind == "share"
             and any(

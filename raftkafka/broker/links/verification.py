@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Mapping, Sequence
+from collections.abc import Awaitable, Mapping, Sequence
 from contextlib import suppress
-from typing import Final
+from dataclasses import replace
+from typing import Final, TypeVar
 
 from raftkafka.broker.links.copy import diverged
 from raftkafka.broker.links.follower import Follower
-from raftkafka.broker.links.groups import Reading
+from raftkafka.broker.links.group_reading import Reading, has_all_coordinators
 from raftkafka.broker.links.progress import Key, Led, places_of
 from raftkafka.broker.links.stops import why_not_continued
 from raftkafka.broker.turns import in_slices
@@ -30,10 +31,22 @@ REREAD_BYTES: Final = 2 << 20
 REREAD_S: Final = 1.0
 
 _Batches = dict[Place, BatchHeader]
+_First = TypeVar("_First")
+_Second = TypeVar("_Second")
 
 
 def not_yet(reason: str) -> ApiError:
     return ApiError(ErrorCode.OFFSET_NOT_AVAILABLE, reason)
+
+
+async def together(first: Awaitable[_First], second: Awaitable[_Second]) -> tuple[_First, _Second]:
+    """Run two independent steps at once. Both end before an error is raised, and that of `first` has priority."""
+    one, other = await asyncio.gather(first, second, return_exceptions=True)
+    if isinstance(one, BaseException):
+        raise one
+    if isinstance(other, BaseException):
+        raise other
+    return one, other
 
 
 def check_promotable(link: Link, topics: Sequence[Topic]) -> None:
@@ -56,6 +69,18 @@ async def check_quiet(follower: Follower, cluster: SourceCluster, topics: Sequen
     """The source's logs and offsets rest, no transaction is open there, and the copies have caught up. Returns the
     leaders' reports.
     """
+    rested_since = asyncio.get_running_loop().time() - quiet_ms / 1000
+    # Groups are read even while the logs still move, so that both rests run at the same time.
+    led, reading = await together(_check_logs(follower, cluster, topics, quiet_ms), follower.groups.read(cluster))
+    if reading.verdict.waits:
+        raise not_yet(reading.verdict.waits[0])
+    for topic in topics:
+        if quiet_ms and reading.offsets and follower.groups.moved_at.get(topic.name, rested_since) > rested_since:
+            raise not_yet(f"groups at the source still commit offsets of topic {topic.name!r}")
+    return led
+
+
+async def _check_logs(follower: Follower, cluster: SourceCluster, topics: Sequence[Topic], quiet_ms: int) -> Led:
     progress, source = follower.progress, follower.remote.source
     places = await in_slices(places_of, topics)
     ends = await _source_ends(follower, cluster, topics, places)
@@ -63,11 +88,10 @@ async def check_quiet(follower: Follower, cluster: SourceCluster, topics: Sequen
     if quiet_ms and any(progress.source_ends[key].since > rested_since for key in ends):
         busy = max(places, key=lambda each: progress.source_ends[places[each]].since)
         raise not_yet(f"the source still takes writes to topic {busy[0]!r}")
-    stable, starts, led, reading = await asyncio.gather(
+    stable, starts, led = await asyncio.gather(
         source.offsets(cluster, places, LATEST, read_committed=True),
         source.offsets(cluster, places, EARLIEST),
         progress.ask_leaders(topics),
-        follower.groups.read(cluster),
     )
 
     def compare() -> None:
@@ -85,9 +109,6 @@ async def check_quiet(follower: Follower, cluster: SourceCluster, topics: Sequen
                 raise not_yet(f"the last batch of {_name(place)} is still being compared with the source's{why}")
 
     await in_slices(compare)
-    for topic in topics:
-        if quiet_ms and reading.offsets and follower.groups.moved_at.get(topic.name, rested_since) > rested_since:
-            raise not_yet(f"groups at the source still commit offsets of topic {topic.name!r}")
     return led
 
 
@@ -183,15 +204,14 @@ async def read_groups(follower: Follower, cluster: SourceCluster) -> Reading:
         return Reading({}, {}, {}, [])
     # Kafka before 2.8 creates this topic if it is asked for by name.
     wanted = [OFFSETS_TOPIC] if follower.topics.sees_offsets_topic else []
-    before = (await follower.remote.metadata(wanted)).topics
+    before = await follower.remote.metadata(wanted) if wanted else cluster
     reading = await follower.groups.read(cluster, stable_in=cluster.topics)
-    for error in [*reading.gaps, *reading.refusals.values()]:
-        if error.code is not ErrorCode.GROUP_AUTHORIZATION_FAILED:
-            raise not_yet(str(error))
-    # No broker lists a group whose coordinator is away. This shows only to a user that may describe the topic.
-    is_led = all(one.node_id in cluster.brokers for each in before.values() for one in each.leaders)
-    if not is_led or (await follower.remote.metadata(wanted)).topics != before:
-        raise not_yet("a group coordinator of the source is not available")
+    if reading.verdict.waits:
+        raise not_yet(reading.verdict.waits[0])
+    if wanted:
+        is_led = has_all_coordinators(replace(before, brokers=cluster.brokers))
+        if not is_led or (await follower.remote.metadata(wanted)).topics != before.topics:
+            raise not_yet("a group coordinator of the source is not available")
     return reading
 
 

@@ -18,6 +18,7 @@ ORDERS = SimpleNamespace(name="orders", topic_id=b"o" * 16, mirror=SimpleNamespa
 async def sent():
     """Copies one offset, and returns the offsets that its coordinator was sent."""
     site = Mock()
+    site.live.file.network.request_max_bytes = 100 << 20
     site.store.image.topic_ids, site.store.image.brokers = {OFFSETS_TOPIC}, {1}
     site.store.image.topic_by_name.return_value.partitions = [SimpleNamespace(leader=1)]
     groups = Groups(site, Mock(), Mock(), None)
