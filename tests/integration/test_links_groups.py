@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from raftkafka.broker.handlers.committed_offsets import ANSWER_MAX_CHARS
 from raftkafka.cli.up.layout import HOST
 from raftkafka.client import Admin, OffsetAndMetadata, TopicPartition
 from raftkafka.model.api.links import LinkSettings
@@ -44,17 +45,24 @@ async def sides(new_cluster, gateway):
         yield source, target
 
 
-async def test_one_group_may_exceed_a_request_and_a_batch_of_the_offsets_topic(sides, gateway):
+async def test_one_group_may_exceed_a_response_a_request_and_a_batch_of_the_offsets_topic(sides, gateway):
     source, target = sides
-    await source.create_topic("orders", partitions=40)
-    offsets = {TopicPartition("orders", each): OffsetAndMetadata(0, f"{each:<32000}") for each in range(40)}
+    places = [TopicPartition("orders", each) for each in range(ANSWER_MAX_CHARS // 32_000 + 1)]
+    await source.create_topic("orders", partitions=len(places))
+    commits = [
+        {each: OffsetAndMetadata(0, f"{each.partition:<32000}") for each in places[at : at + 25]}
+        for at in range(0, len(places), 25)
+    ]
     async with Admin(source.bootstrap) as there, Admin(target.bootstrap) as here:
-        for place, offset in offsets.items():
-            await there.alter_consumer_group_offsets("wide", {place: offset})
+        for offsets in commits:
+            await there.alter_consumer_group_offsets("wide", offsets)
+        for group in ("before", "zulu"):
+            await there.alter_consumer_group_offsets(group, {ORDERS: 0})
         await here.create_link(LINK, LinkSettings(bootstrap_servers=gateway.address))
         promoted = await here.promote_link(LINK, quiet_ms=0)
-        assert (promoted.group_count, promoted.notes) == (1, ())
-        assert await here.list_consumer_group_offsets("wide") == offsets
+        assert (promoted.group_count, promoted.notes) == (3, ())
+        for offsets in commits:
+            assert await here.list_consumer_group_offsets("wide", offsets) == offsets
 
 
 @pytest.mark.parametrize(

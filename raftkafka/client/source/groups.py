@@ -13,14 +13,22 @@ from contextlib import suppress
 from functools import partial
 from itertools import count
 from math import ceil
-from typing import Any, Final
+from typing import Final
 
 from raftkafka.client.connection.address import Address
 from raftkafka.client.source.brokers import NAMES_PER_REQUEST, Brokers, checked
-from raftkafka.client.source.connection import BrokerConnection, HungUpError, Options
+from raftkafka.client.source.connection import BrokerConnection, Options
+from raftkafka.client.source.offset_requests import (
+    Committed,
+    fetch_offsets,
+    fetch_start_offsets,
+    insist,
+    is_too_large,
+    offsets_problem,
+)
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.slices import sliced, sliced_rows
-from raftkafka.ports.source import AT_THE_END, GroupOffsets, SourceGroup
+from raftkafka.ports.source import GroupOffsets, SourceGroup
 from raftkafka.wire.kafka import client as wire
 
 LANES_MAX: Final = 32
@@ -29,12 +37,11 @@ REQUESTS_PER_LANE: Final = 4
 """Fewer requests are not worth another connection."""
 RESPONSE_BYTES: Final = 4 << 20
 """Groups share a request as long as their last responses together stay below this size."""
+PLACES_PER_REQUEST: Final = 4_000
 
 _ROW_BYTES: Final = 20
 _SMALL_BYTES: Final = RESPONSE_BYTES // NAMES_PER_REQUEST
 _IDLE: Final = (None, "", "Empty", "Dead")
-
-_Committed = dict[str, GroupOffsets | ApiError]
 
 
 class Groups(Brokers):
@@ -64,7 +71,7 @@ class Groups(Brokers):
         return self._lanes[address, index]
 
     async def groups(self, node_id: int) -> dict[str, SourceGroup]:
-        response = await _request(self._lane(self._address_of(node_id), 0), wire.LIST_GROUPS)
+        response = await insist(self._lane(self._address_of(node_id), 0), wire.LIST_GROUPS)
         checked(response, f"broker {node_id} cannot list groups")
         return await self._options.run(
             lambda: {
@@ -87,12 +94,12 @@ class Groups(Brokers):
             response = response or await self._ask_any(wire.FIND_COORDINATOR, key=group)
         finally:
             self._finding.remove(index)
-        found = checked(response, _offsets_problem(group))
+        found = checked(response, offsets_problem(group))
         self._listed[found["node_id"]] = Address(found["host"], found["port"])
         return int(found["node_id"])
 
-    async def committed(self, groups: Mapping[str, SourceGroup], *, stable_in: Collection[str] = ()) -> _Committed:
-        found: _Committed = {}
+    async def committed(self, groups: Mapping[str, SourceGroup], *, stable_in: Collection[str] = ()) -> Committed:
+        found: Committed = {}
         by_coordinator: dict[tuple[int, bool], list[str]] = {}
         for name, group in groups.items():
             by_coordinator.setdefault((group.coordinator, group.kind == "share"), []).append(name)
@@ -117,7 +124,7 @@ class Groups(Brokers):
         address: Address,
         names: list[str],
         stable_in: Collection[str],
-        found: _Committed,
+        found: Committed,
         *,
         are_share_groups: bool,
         lanes_max: int,
@@ -126,6 +133,7 @@ class Groups(Brokers):
         # Kafka often takes two seconds for a request that names several share groups.
         names_many = await self._lane(address, 0).serves(wire.OFFSET_FETCH_OF_MANY) and not are_share_groups
         waiting = deque(await self._options.run(partial(self._requests, names, names_many=names_many)))
+        fetch = fetch_start_offsets if are_share_groups else fetch_offsets
         failures: list[ApiError] = []
 
         async def drain(lane: BrokerConnection) -> None:
@@ -139,19 +147,19 @@ class Groups(Brokers):
             while waiting:
                 some = waiting.popleft()
                 try:
-                    answers = await self._offsets(lane, some, stable_in, are_share_groups=are_share_groups)
+                    answers = await fetch(lane, some, stable_in, self._options.run)
+                    if len(some) > 1:
+                        waiting.extend([[each] for each in some if is_too_large(answers.get(each))])
+                        answers = {name: each for name, each in answers.items() if not is_too_large(each)}
+                    elif not are_share_groups and is_too_large(answers.get(some[0])):
+                        answers[some[0]] = await self._in_pages(lane, some[0], stable_in)
                 except ApiError as error:
-                    if error.code is ErrorCode.MESSAGE_TOO_LARGE and len(some) > 1:
-                        waiting.extend([[each] for each in some])
-                        continue
                     found.update(dict.fromkeys(some, error))
                     self._suspects |= dict.fromkeys(some, next(self._failures))
-                    if error.code is not ErrorCode.MESSAGE_TOO_LARGE:
-                        failures.append(error)
-                        return
-                else:
-                    found.update(answers)
-                    await self._options.run(partial(self._measure, answers))
+                    failures.append(error)
+                    return
+                found.update(answers)
+                await self._options.run(partial(self._measure, answers))
 
         lanes = min(lanes_max, ceil(len(waiting) / REQUESTS_PER_LANE))
         await asyncio.gather(*[drain(self._lane(address, index)) for index in range(lanes)])
@@ -171,7 +179,7 @@ class Groups(Brokers):
             left_bytes -= size
         return requests
 
-    def _measure(self, answers: _Committed) -> None:
+    def _measure(self, answers: Committed) -> None:
         for name, offsets in sliced(answers.items()):
             rows = [] if isinstance(offsets, ApiError) else list(offsets.values())
             size = sum([_ROW_BYTES + len(metadata) for _, metadata in sliced_rows(rows)])
@@ -180,57 +188,19 @@ class Groups(Brokers):
             if size > _SMALL_BYTES:
                 self._large[name] = size
 
-    async def _offsets(
-        self, lane: BrokerConnection, names: list[str], stable_in: Collection[str], *, are_share_groups: bool
-    ) -> _Committed:
-        wanted = [{"group_id": each, "topics": None} for each in names]
-        if are_share_groups:
-            response = await _request(lane, wire.DESCRIBE_SHARE_GROUP_OFFSETS, groups=wanted)
-            return await self._options.run(partial(_start_offsets, response["groups"], stable_in))
-        ask = partial(_request, lane, require_stable=bool(stable_in))
-        if await lane.serves(wire.OFFSET_FETCH_OF_MANY):
-            groups = (await ask(wire.OFFSET_FETCH_OF_MANY, groups=wanted))["groups"]
-        else:
-            groups = [{**await ask(wire.OFFSET_FETCH, **each), "group_id": each["group_id"]} for each in wanted]
-        return await self._options.run(partial(_committed, groups, "name", "committed_offset", stable_in))
-
-
-async def _request(lane: BrokerConnection, api: wire.ClientApi, **fields: Any) -> wire.Message:
-    """A broker that accepts a new connection, and closes that too on this request, is taken to refuse the request."""
-    with suppress(HungUpError):
-        return await lane.request(api, **fields)
-    await lane.serves(api)
-    try:
-        return await lane.request(api, **fields)
-    except HungUpError:
-        raise ApiError(ErrorCode.INVALID_REQUEST, f"{lane.address} closes the connection on {api.name}") from None
-
-
-def _offsets_problem(group: str) -> str:
-    return f"cannot read the offsets of group {group!r}"
-
-
-def _committed(groups: list[wire.Message], topic_key: str, offset_key: str, stable_in: Collection[str]) -> _Committed:
-    found: _Committed = {}
-    for group in sliced(groups):
-        problem = _offsets_problem(group["group_id"])
-        try:
-            found[group["group_id"]] = {
-                (topic[topic_key], each["partition"]): (each[offset_key], each.get("metadata") or "")
-                for topic in checked(group, problem)["topics"]
-                for each in sliced(topic["partitions"])
-                if each["error_code"] is not ErrorCode.UNSTABLE_OFFSET_COMMIT or topic[topic_key] in stable_in
-                if checked(each, problem)[offset_key] >= 0
-            }
-        except ApiError as error:
-            found[group["group_id"]] = error
-    return found
-
-
-def _start_offsets(groups: list[wire.Message], stable_in: Collection[str]) -> _Committed:
-    """Kafka stores a start offset lazily, so it may lie below records that are all finished."""
-    for topic in sliced([each for group in groups for each in group["topics"] if each["topic_name"] in stable_in]):
-        for each in topic["partitions"]:
-            if each["lag"] == 0 and each["start_offset"] >= 0:
-                each["start_offset"] = AT_THE_END
-    return _committed(groups, "topic_name", "start_offset", ())
+    async def _in_pages(self, lane: BrokerConnection, name: str, stable_in: Collection[str]) -> GroupOffsets | ApiError:
+        """The offsets of a group that do not fit in one response. raftkafka limits that to 8 million characters."""
+        topics = (await self.metadata(None)).topics.values()
+        places = await self._options.run(lambda: [(t.name, p) for t in sliced(topics) for p in range(len(t.leaders))])
+        pages = [places[at : at + PLACES_PER_REQUEST] for at in range(0, len(places), PLACES_PER_REQUEST)]
+        found: GroupOffsets = {}
+        while pages:
+            page = pages.pop()
+            answers = await fetch_offsets(lane, [name], stable_in, self._options.run, only=page)
+            if not isinstance(answer := answers.get(name, ApiError(ErrorCode.NOT_COORDINATOR)), ApiError):
+                found |= answer
+            elif is_too_large(answer) and len(page) > 1:
+                pages += [page[: len(page) // 2], page[len(page) // 2 :]]
+            else:
+                return answer
+        return found

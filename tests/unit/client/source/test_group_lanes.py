@@ -1,7 +1,7 @@
 """The offsets of many groups are read on a bounded number of connections, and a group fails alone."""
 
 import asyncio
-from unittest.mock import Mock
+from unittest.mock import AsyncMock, Mock
 
 import pytest
 
@@ -10,7 +10,7 @@ from raftkafka.client.source import groups as module
 from raftkafka.client.source.connection import Options
 from raftkafka.client.source.groups import LANES_MAX, RESPONSE_BYTES, Groups
 from raftkafka.model.errors import ApiError, ErrorCode
-from raftkafka.ports.source import SourceGroup
+from raftkafka.ports.source import Leader, SourceGroup, SourceTopic
 from raftkafka.wire.kafka import client as wire
 
 SILENCE = ApiError(ErrorCode.NETWORK_EXCEPTION, "the broker does not answer")
@@ -67,6 +67,8 @@ def failed(broker):
     """Reads the groups "0", "1" and so on, and returns those that have failed."""
     source = Groups([], Options(security=Mock(), client_id="", timeout_s=1, security_option=""))
     source._listed = {node: Address("broker.invalid", node) for node in (1, 2)}
+    topics = {"t": SourceTopic(name="t", leaders=(Leader(1, 0),))}
+    source.metadata = AsyncMock(return_value=Mock(topics=topics))
 
     async def failed(count, kind="classic", nodes=1):
         found = await source.committed({str(each): SourceGroup(1 + each % nodes, kind) for each in range(count)})
@@ -110,6 +112,7 @@ async def test_a_response_that_is_too_large_is_asked_for_group_by_group(broker, 
     too_large = ApiError(ErrorCode.MESSAGE_TOO_LARGE)
     broker.names_many, broker.failure = True, lambda names: too_large if "1" in names else None
     assert await failed(3) == ["1"]
+    assert broker.requests[:4] == [["0", "1", "2"], ["0"], ["1"], ["1"]]
 
 
 async def test_groups_that_are_known_to_be_large_do_not_share_a_response(broker, failed):
