@@ -74,11 +74,9 @@ class Setbacks:
         notes, problems, waits, losses = {}, {}, {}, {}
         for name, error in sliced(failures.items()):
             cause, lasted_s = _cause(name, error), now - since[name]
-            if error.code is ErrorCode.UNSUPPORTED_VERSION:
+            if (doubt_s := self._doubt_s(error)) is not None:
                 notes[name] = cause
-            elif may_be_lacking(error) and not self.has_worked:
-                notes[name] = cause
-                if lasted_s < REFUSED_S:
+                if lasted_s < doubt_s:
                     waits[name] = cause
             elif error.code is ErrorCode.GROUP_AUTHORIZATION_FAILED:
                 problems[name] = losses[name] = cause
@@ -87,6 +85,12 @@ class Setbacks:
                 if lasted_s >= PATIENCE_S or not (error.code.retriable or is_lacking(error)):
                     problems[name] = cause
         return Verdict(*[sentences(self._effect, each) for each in (notes, problems, waits, losses)])
+
+    def _doubt_s(self, error: ApiError) -> float | None:
+        """How long the error must last to mean that the source does not offer the request. None if it never does."""
+        if error.code is ErrorCode.UNSUPPORTED_VERSION:
+            return PATIENCE_S if self.has_worked else 0.0
+        return REFUSED_S if may_be_lacking(error) and not self.has_worked else None
 
 
 def _cause(name: str, error: ApiError) -> str:

@@ -241,6 +241,16 @@ async def test_a_request_that_has_worked_is_waited_for_even_after_a_change_of_th
     assert not verdict.notes
 
 
+async def test_an_api_that_the_source_withdraws_is_given_up_after_a_while(sides):
+    await sides.round()
+    sides.errors = {"committed": E.UNSUPPORTED_VERSION}
+    assert (await sides.verdict()).waits
+    sides.now += PATIENCE_S
+    verdict = await sides.verdict()
+    assert verdict.notes
+    assert not verdict.waits
+
+
 async def test_unread_configs_hold_up_a_promotion_and_become_a_problem(sides):
     await sides.round()
     sides.errors = {("configs", "audit"): E.REQUEST_TIMED_OUT}
