@@ -13,7 +13,7 @@ from contextlib import suppress
 from functools import partial
 from itertools import count
 from math import ceil
-from typing import Final
+from typing import Final, NamedTuple
 
 from raftkafka.client.connection.address import Address
 from raftkafka.client.source.brokers import NAMES_PER_REQUEST, Brokers, checked
@@ -26,6 +26,7 @@ from raftkafka.client.source.offset_requests import (
     is_too_large,
     offsets_problem,
 )
+from raftkafka.client.source.retrials import Retrials
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.slices import sliced, sliced_rows
 from raftkafka.ports.source import GroupOffsets, SourceGroup
@@ -33,15 +34,27 @@ from raftkafka.wire.kafka import client as wire
 
 LANES_MAX: Final = 32
 """The coordinators share these in proportion to their groups. Each gets at least one."""
+RETRIAL_LANES: Final = 4
+"""Further lanes of a broker, for groups that have failed."""
 REQUESTS_PER_LANE: Final = 4
 """Fewer requests are not worth another connection."""
 RESPONSE_BYTES: Final = 4 << 20
 """Groups share a request as long as their last responses together stay below this size."""
 PLACES_PER_REQUEST: Final = 4_000
 
+_LISTING: Final = -1
+"""The lane for ListGroups."""
 _ROW_BYTES: Final = 20
 _SMALL_BYTES: Final = RESPONSE_BYTES // NAMES_PER_REQUEST
 _IDLE: Final = (None, "", "Empty", "Dead")
+
+
+class _Queue(NamedTuple):
+    """Groups that are read together."""
+
+    node_id: int
+    has_share_groups: bool
+    has_suspects: bool
 
 
 class Groups(Brokers):
@@ -54,12 +67,15 @@ class Groups(Brokers):
         """The lanes on which a coordinator is being looked up."""
         self._large: dict[str, int] = {}
         """The bytes of the groups that exceed _SMALL_BYTES."""
-        self._suspects: dict[str, int] = {}
-        """The groups whose last request has failed, with the number of that failure. They are asked alone and last."""
-        self._failures = count(1)
+        self._suspects: dict[str, ApiError] = {}
+        """The groups whose last request has failed as a whole, the latest last. Each is asked alone, in a retrial."""
+        self._silent: dict[int, ApiError] = {}
+        """The brokers whose last ListGroups got no response. Each is asked in a retrial."""
+        self._retrials = Retrials()
 
     def close(self) -> None:
         super().close()
+        self._retrials.close()
         for lane in self._lanes.values():
             lane.close()
 
@@ -71,8 +87,22 @@ class Groups(Brokers):
         return self._lanes[address, index]
 
     async def groups(self, node_id: int) -> dict[str, SourceGroup]:
-        response = await insist(self._lane(self._address_of(node_id), 0), wire.LIST_GROUPS)
-        checked(response, f"broker {node_id} cannot list groups")
+        lane, responses = self._lane(self._address_of(node_id), _LISTING), list[wire.Message]()
+        failure = self._silent.get(node_id)
+
+        async def ask() -> None:
+            nonlocal failure
+            try:
+                responses.append(await insist(lane, wire.LIST_GROUPS))
+                self._silent.pop(node_id, None)
+            except ApiError as error:
+                failure = self._silent[node_id] = error
+
+        await (ask() if failure is None else self._retrials.run(node_id, ask))
+        if not responses:
+            assert failure is not None
+            raise ApiError(failure.code, failure.message)
+        response = checked(responses[0], f"broker {node_id} cannot list groups")
         return await self._options.run(
             lambda: {
                 each["group_id"]: SourceGroup(
@@ -99,79 +129,75 @@ class Groups(Brokers):
         return int(found["node_id"])
 
     async def committed(self, groups: Mapping[str, SourceGroup], *, stable_in: Collection[str] = ()) -> Committed:
-        found: Committed = {}
-        by_coordinator: dict[tuple[int, bool], list[str]] = {}
-        for name, group in groups.items():
-            by_coordinator.setdefault((group.coordinator, group.kind == "share"), []).append(name)
+        suspects = {name: each for name, each in self._suspects.items() if name in groups}
+        found: Committed = dict(suspects)
+        queues: dict[_Queue, list[str]] = {}
+        for name in dict.fromkeys([*suspects, *groups]):
+            queue = _Queue(groups[name].coordinator, groups[name].kind == "share", name in suspects)
+            queues.setdefault(queue, []).append(name)
 
-        async def ask(node_id: int, are_share_groups: bool, names: list[str]) -> None:
-            lanes_max = max(1, LANES_MAX * len(names) // len(groups))
+        async def ask(queue: _Queue, names: list[str]) -> None:
             try:
-                address = self._address_of(node_id)
                 await self._read(
-                    address, names, stable_in, found, are_share_groups=are_share_groups, lanes_max=lanes_max
+                    queue, names, stable_in, found, lanes_max=max(1, LANES_MAX * len(names) // len(groups))
                 )
-                missing = ApiError(ErrorCode.NOT_COORDINATOR, f"broker {node_id} has not answered in full")
+                missing = ApiError(ErrorCode.NOT_COORDINATOR, f"broker {queue.node_id} has not answered in full")
             except ApiError as error:
                 missing = error
             found.update({each: missing for each in names if each not in found})
 
-        await asyncio.gather(*[ask(*key, names) for key, names in by_coordinator.items()])
+        await asyncio.gather(
+            *[
+                self._retrials.run(queue, partial(ask, queue, names)) if queue.has_suspects else ask(queue, names)
+                for queue, names in queues.items()
+            ]
+        )
         return {name: found[name] for name in groups}
 
     async def _read(
-        self,
-        address: Address,
-        names: list[str],
-        stable_in: Collection[str],
-        found: Committed,
-        *,
-        are_share_groups: bool,
-        lanes_max: int,
+        self, queue: _Queue, names: list[str], stable_in: Collection[str], found: Committed, *, lanes_max: int
     ) -> None:
         """Put the offsets into `found`. Raises ApiError if all lanes have failed before the last request."""
+        address, first = self._address_of(queue.node_id), LANES_MAX * queue.has_suspects
         # Kafka often takes two seconds for a request that names several share groups.
-        names_many = await self._lane(address, 0).serves(wire.OFFSET_FETCH_OF_MANY) and not are_share_groups
+        is_plain = not queue.has_share_groups and not queue.has_suspects
+        names_many = await self._lane(address, first).serves(wire.OFFSET_FETCH_OF_MANY) and is_plain
         waiting = deque(await self._options.run(partial(self._requests, names, names_many=names_many)))
-        fetch = fetch_start_offsets if are_share_groups else fetch_offsets
+        fetch = fetch_start_offsets if queue.has_share_groups else fetch_offsets
         failures: list[ApiError] = []
 
         async def drain(lane: BrokerConnection) -> None:
             """A lane ends at its first failure, so that a silent broker costs one timeout."""
+            some: list[str] = []
             try:
                 # A broker may limit its connections. A lane that does not open leaves the requests to the others.
                 await lane.serves(wire.OFFSET_FETCH)
-            except ApiError as error:
-                failures.append(error)
-                return
-            while waiting:
-                some = waiting.popleft()
-                try:
+                while waiting:
+                    some = waiting.popleft()
                     answers = await fetch(lane, some, stable_in, self._options.run)
                     if len(some) > 1:
                         waiting.extend([[each] for each in some if is_too_large(answers.get(each))])
                         answers = {name: each for name, each in answers.items() if not is_too_large(each)}
-                    elif not are_share_groups and is_too_large(answers.get(some[0])):
+                    elif not queue.has_share_groups and is_too_large(answers.get(some[0])):
                         answers[some[0]] = await self._in_pages(lane, some[0], stable_in)
-                except ApiError as error:
-                    found.update(dict.fromkeys(some, error))
-                    self._suspects |= dict.fromkeys(some, next(self._failures))
-                    failures.append(error)
-                    return
-                found.update(answers)
-                await self._options.run(partial(self._measure, answers))
+                    found.update(answers)
+                    await self._options.run(partial(self._measure, answers))
+            except ApiError as error:
+                failures.append(error)
+                for name in some:
+                    self._suspects.pop(name, None)
+                    found[name] = self._suspects[name] = ApiError(error.code, error.message)
 
-        lanes = min(lanes_max, ceil(len(waiting) / REQUESTS_PER_LANE))
-        await asyncio.gather(*[drain(self._lane(address, index)) for index in range(lanes)])
+        lanes = RETRIAL_LANES if queue.has_suspects else min(lanes_max, ceil(len(waiting) / REQUESTS_PER_LANE))
+        await asyncio.gather(*[drain(self._lane(address, first + each)) for each in range(min(lanes, len(waiting)))])
         if waiting:
             raise failures[-1]
 
     def _requests(self, names: list[str], *, names_many: bool) -> list[list[str]]:
         requests: list[list[str]] = []
         left_bytes = 0
-        for name in sliced(sorted(names, key=lambda each: self._suspects.get(each, 0))):
-            is_alone = not names_many or name in self._suspects
-            size = RESPONSE_BYTES if is_alone else self._large.get(name, _SMALL_BYTES)
+        for name in sliced(names):
+            size = self._large.get(name, _SMALL_BYTES) if names_many else RESPONSE_BYTES
             if size > left_bytes:
                 requests.append([])
                 left_bytes = RESPONSE_BYTES

@@ -7,6 +7,7 @@ import pytest
 
 from raftkafka.client.connection.address import Address
 from raftkafka.client.source import groups as module
+from raftkafka.client.source import retrials
 from raftkafka.client.source.connection import Options
 from raftkafka.client.source.groups import LANES_MAX, RESPONSE_BYTES, Groups
 from raftkafka.model.errors import ApiError, ErrorCode
@@ -22,7 +23,7 @@ class Broker:
     def __init__(self):
         self.names_many = False
         self.accepted = LANES_MAX
-        self.metadata = {}
+        self.metadata, self.held = {}, {}
         self.failure = lambda names: None
         self.requests, self.opened, self.busy, self.most_busy = [], 0, 0, 0
 
@@ -42,10 +43,12 @@ class Broker:
         self.requests.append(names)
         self.busy += 1
         self.most_busy = max(self.most_busy, self.busy)
-        await asyncio.sleep(0)
+        await (self.held[names[0]].wait() if names[0] in self.held else asyncio.sleep(0))
         self.busy -= 1
         if error := self.failure(names):
             raise error
+        if api is wire.LIST_GROUPS:
+            return {"error_code": ErrorCode.NONE, "groups": []}
         answers = [self._answer(each) for each in names]
         return {"groups": answers} if groups else answers[0]
 
@@ -63,12 +66,17 @@ def broker(monkeypatch):
 
 
 @pytest.fixture
-def failed(broker):
-    """Reads the groups "0", "1" and so on, and returns those that have failed."""
+def source(broker):
     source = Groups([], Options(security=Mock(), client_id="", timeout_s=1, security_option=""))
     source._listed = {node: Address("broker.invalid", node) for node in (1, 2)}
     topics = {"t": SourceTopic(name="t", leaders=(Leader(1, 0),))}
     source.metadata = AsyncMock(return_value=Mock(topics=topics))
+    return source
+
+
+@pytest.fixture
+def failed(source):
+    """Reads the groups "0", "1" and so on, and returns those that have failed."""
 
     async def failed(count, kind="classic", nodes=1):
         found = await source.committed({str(each): SourceGroup(1 + each % nodes, kind) for each in range(count)})
@@ -103,9 +111,33 @@ async def test_a_silent_broker_costs_one_timeout_on_each_lane(broker, failed):
 
 
 @pytest.mark.parametrize("names_many", [False, True])
-async def test_a_group_whose_request_is_never_answered_soon_fails_alone(broker, failed, names_many):
+async def test_a_group_whose_request_is_never_answered_fails_alone_from_then_on(broker, failed, names_many):
     broker.names_many, broker.failure = names_many, lambda names: SILENCE if "0" in names else None
-    assert [await failed(3) for _ in range(4)][2:] == [["0"], ["0"]]
+    assert [await failed(3) for _ in range(3)] == [["0", "1", "2"], ["0"], ["0"]]
+
+
+async def test_the_others_do_not_wait_while_a_failed_group_is_tried_again(broker, failed, monkeypatch):
+    monkeypatch.setattr(retrials, "WAIT_S", 0)
+    broker.failure = lambda names: SILENCE if "2" in names else None
+    assert await failed(3) == ["2"]
+    broker.failure, broker.held["2"] = lambda _: None, asyncio.Event()
+    assert await failed(3) == await failed(3) == ["2"]
+    assert broker.requests.count(["2"]) == 2
+    broker.held["2"].set()
+    await failed(3)
+    assert await failed(3) == []
+
+
+async def test_a_broker_that_has_not_listed_its_groups_is_not_waited_for_again(broker, source, monkeypatch):
+    monkeypatch.setattr(retrials, "WAIT_S", 0)
+    broker.failure = lambda _: SILENCE
+    for _ in range(3):
+        with pytest.raises(ApiError, match="does not answer"):
+            await source.groups(1)
+        broker.failure, broker.held[None] = lambda _: None, broker.held.get(None) or asyncio.Event()
+    broker.held[None].set()
+    await asyncio.gather(*source._retrials._running.values())
+    assert await source.groups(1) == {}
 
 
 async def test_a_response_that_is_too_large_is_asked_for_group_by_group(broker, failed):
