@@ -132,9 +132,11 @@ class Groups(Brokers):
         suspects = {name: each for name, each in self._suspects.items() if name in groups}
         found: Committed = dict(suspects)
         queues: dict[_Queue, list[str]] = {}
-        for name in dict.fromkeys([*suspects, *groups]):
-            queue = _Queue(groups[name].coordinator, groups[name].kind == "share", name in suspects)
-            queues.setdefault(queue, []).append(name)
+
+        def sort() -> None:
+            for name in sliced(dict.fromkeys([*suspects, *groups])):
+                queue = _Queue(groups[name].coordinator, groups[name].kind == "share", name in suspects)
+                queues.setdefault(queue, []).append(name)
 
         async def ask(queue: _Queue, names: list[str]) -> None:
             try:
@@ -146,6 +148,7 @@ class Groups(Brokers):
                 missing = error
             found.update({each: missing for each in names if each not in found})
 
+        await self._options.run(sort)
         await asyncio.gather(
             *[
                 self._retrials.run(queue, partial(ask, queue, names)) if queue.has_suspects else ask(queue, names)
