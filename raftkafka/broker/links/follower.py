@@ -88,6 +88,7 @@ class Follower:
     def succeed(self, before: Follower) -> None:
         """Keep what the follower of the link's earlier settings has seen of the source."""
         self.progress.succeed(before.progress)
+        self.groups.succeed(before.groups)
         self.remote.answered_at = before.remote.answered_at
         if self.link.state is not LinkState.PROMOTED:
             self.topics.succeed(before.topics)
@@ -212,7 +213,8 @@ class Follower:
 
     async def follow_groups(self) -> list[str]:
         """Raises ApiError."""
-        return await self.groups.follow(await self.mirrors(MirrorState.COPYING))
+        topics = await self.mirrors(MirrorState.COPYING)
+        return await self.groups.follow(topics, sees_offsets_topic=self.topics.sees_offsets_topic)
 
     async def _follow_configs(self) -> list[str]:
         self.remote.prefer_another_broker()

@@ -103,6 +103,8 @@ async def _check_logs(follower: Follower, cluster: SourceCluster, topics: Sequen
                 raise not_yet(f"the leader of {_name(place)} here does not answer")
             why = f": {row.divergence or row.problem}" if row.divergence or row.problem else ""
             if row.high_watermark != ends[key] or row.log_start_offset < _number(starts[place]):
+                part = "end" if row.high_watermark != ends[key] else "start"
+                why = why or f" with the {part} of partition {place[1]}"
                 raise not_yet(f"the copy of topic {place[0]!r} has not caught up{why}")
             # Sealing would end the leader's comparison. Under a quota, it may take longer than an attempt.
             if not row.is_verified and key[0] in copying:

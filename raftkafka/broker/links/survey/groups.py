@@ -84,7 +84,8 @@ def examine(found: Findings, follower: Follower, reading: Reading) -> None:
 def _unread(found: Findings, reading: Reading) -> None:
     for gap in reading.gaps:
         if is_lacking(gap):
-            found.note("group", f"the source does not list its groups ({gap.code.name}), so no offsets follow")
+            text = f"the source does not list its groups ({gap.code.name}), so only those that the patterns name in full follow"
+            found.note("group", text)
         else:
             waits = "" if gap.code is ErrorCode.GROUP_AUTHORIZATION_FAILED else ", and a promotion waits for it"
             found.note("group", f"the list of groups may be incomplete{waits}: {gap}")
