@@ -11,6 +11,7 @@ from tests.simulation.jobs import mutations as jobs
 from tests.simulation.journal import mutations as journal
 from tests.simulation.links import mutations as links
 from tests.simulation.shares import mutations as shares
+from tests.simulation.standby import mutations as standby
 from tests.simulation.transactions import mutations as transactions
 from tests.simulation.upkeep import mutations as upkeep
 
@@ -22,6 +23,7 @@ HUNTS = {
     "shares": shares.HUNTS,
     "jobs": jobs.HUNTS,
     "links": links.HUNTS,
+    "standby": standby.HUNTS,
     "upkeep": upkeep.HUNTS,
     "containment": containment.HUNTS,
     "zookeeper": zookeeper.HUNTS,
