@@ -27,8 +27,8 @@ MOVED: Final = "moved"
 
 def some_plot(random: Random) -> Plot:
     """A standstill and each further switch cost time, so a seed with three nodes at a site has fewer of them."""
-    cause = random.choice([*ANYWHERE, *AT_THE_TARGET, *AT_THE_SOURCE, IDLE]) if random.random() < 0.45 else None
-    nodes = random.choices([(1, 1), (1, 3), (3, 1), (3, 3)], [20, 3, 3, 0] if cause else [9, 5, 5, 1])[0]
+    cause = random.choice([*ANYWHERE, *AT_THE_TARGET, *AT_THE_SOURCE, IDLE]) if random.random() < 0.4 else None
+    nodes = random.choices([(1, 1), (1, 3), (3, 1), (3, 3)], [20, 1, 1, 0] if cause else [26, 6, 6, 1])[0]
     nodes = (1, 3) if cause in AT_THE_TARGET else (3, 1) if cause in AT_THE_SOURCE else nodes
     rounds = 1 if cause and nodes != (1, 1) else random.choice([2, 2, 3, 4] if nodes == (1, 1) and not cause else [2])
     return Plot(

@@ -83,6 +83,7 @@ class Warden:
 
     def switched(self, active: Site, *, by_force: bool) -> None:
         sites = self._sites
+        self._untouched = set(self.rights)
         for right in self.rights:
             found = value_at(active, right)
             if not by_force:
@@ -90,9 +91,9 @@ class Warden:
             if right in self._tolerated and found is not None and found != self._wanted[right]:
                 # Making this site active grants what the operator has knowingly left here.
                 sites.history.requests.append(Request(sites.now, active.name, right.name, found, sites.now))
+                self._untouched.remove(right)
             self._homes[right], self._wanted[right] = active, found
         self._survived = dict(self._wanted)
-        self._untouched = set(self.rights)
         self._tolerated.clear()
         self._named.clear()
 
