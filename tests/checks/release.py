@@ -19,6 +19,7 @@ SEEDS = {
     "shares": "--seeds 100 --seconds 5",
     "jobs": "--seeds 300",
     "links": "--seeds 50",
+    "standby": "--seeds 200",
     "zookeeper": "--seeds 100",
     "journal": "--seeds 2000",
     "everything": "--seeds 50",

@@ -25,20 +25,23 @@ MOVED: Final = "moved"
 """The topic that is promoted alone."""
 
 
-def some_plot(random: Random) -> Plot:
-    """A standstill and each further switch cost time, so a seed with three nodes at a site has fewer of them."""
-    cause = random.choice([*ANYWHERE, *AT_THE_TARGET, *AT_THE_SOURCE, IDLE]) if random.random() < 0.4 else None
-    nodes = random.choices([(1, 1), (1, 3), (3, 1), (3, 3)], [20, 1, 1, 0] if cause else [26, 6, 6, 1])[0]
-    nodes = (1, 3) if cause in AT_THE_TARGET else (3, 1) if cause in AT_THE_SOURCE else nodes
-    rounds = 1 if cause and nodes != (1, 1) else random.choice([2, 2, 3, 4] if nodes == (1, 1) and not cause else [2])
-    return Plot(
-        nodes=nodes,
-        switches=() if random.random() < 0.2 else tuple([random.random() < 0.6 for _ in range(rounds)]),
+def with_standstill(plot: Plot, cause: str | None) -> Plot:
+    """The plot with the clusters that this cause needs."""
+    return plot._replace(
+        nodes=(1, 3) if cause in AT_THE_TARGET else (3, 1) if cause in AT_THE_SOURCE else plot.nodes,
         standstill=cause,
         replicas=1 if cause in ("no_leader_here", "no_leader_there") else 3,
         min_insync_replicas=3 if cause == "too_few_replicas" else 2,
-        hands_over_a_topic=random.random() < 0.15,
     )
+
+
+def some_plot(random: Random) -> Plot:
+    """Nodes, standstills and switches all cost processor time, so a seed with more of one has less of the others."""
+    cause = random.choice([*ANYWHERE, *AT_THE_TARGET, *AT_THE_SOURCE, IDLE]) if random.random() < 0.4 else None
+    nodes = random.choices([(1, 1), (1, 3), (3, 1), (3, 3)], [20, 1, 1, 0] if cause else [26, 6, 6, 1])[0]
+    plot = with_standstill(Plot(nodes=nodes, hands_over_a_topic=random.random() < 0.15), cause)
+    rounds = 1 if cause else random.choice([2, 2, 3, 4]) if nodes == (1, 1) else 2
+    return plot._replace(switches=() if random.random() < 0.2 else tuple([random.random() < 0.6 for _ in range(rounds)]))
 
 
 class Standby(Feature):
