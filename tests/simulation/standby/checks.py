@@ -38,7 +38,9 @@ def changes_were_requested(history: StandbyHistory) -> Iterator[str]:
     for change in history.changes:
         agreed = [each for each in history.agreements if each.right == change.right and each.at < change.at]
         since, allowed = (agreed[-1].at, [agreed[-1].value]) if agreed else (-inf, [])
-        asked = [each.value for each in history.requests if each.right == change.right and since <= each.at <= change.at]
+        asked = [
+            each.value for each in history.requests if each.right == change.right and since <= each.at <= change.at
+        ]
         # A link that has read an outdated value may return to the agreed one.
         if change.value not in asked + allowed:
             yield f"{change.site} sets {change.right} to {change.value} at {change.at:.3f}, without a request"

@@ -41,7 +41,9 @@ def some_plot(random: Random) -> Plot:
     nodes = random.choices([(1, 1), (1, 3), (3, 1), (3, 3)], [20, 1, 1, 0] if cause else [26, 6, 6, 1])[0]
     plot = with_standstill(Plot(nodes=nodes, hands_over_a_topic=random.random() < 0.15), cause)
     rounds = 1 if cause else random.choice([2, 2, 3, 4]) if nodes == (1, 1) else 2
-    return plot._replace(switches=() if random.random() < 0.2 else tuple([random.random() < 0.6 for _ in range(rounds)]))
+    return plot._replace(
+        switches=() if random.random() < 0.2 else tuple([random.random() < 0.6 for _ in range(rounds)])
+    )
 
 
 class Standby(Feature):
