@@ -15,6 +15,7 @@ from raftkafka.cli.json_text import json_text
 from raftkafka.cli.link.report import counted
 from raftkafka.cli.output import say, sentence
 from raftkafka.client.admin.admin import Admin
+from raftkafka.client.admin.batches import Batches
 from raftkafka.client.admin.configs import ConfigResource
 from raftkafka.client.admin.left_behind import NOTHING_COPIED, Cut, find_cut, left_behind, reported_cut
 from raftkafka.client.types import TopicPartition
@@ -63,7 +64,7 @@ class Salvage:
         self._returned = returned
         self._promoted = promoted
         self._ends = ends
-        self._log = returned.stored_batches()
+        self._log = Batches(returned)
         self._count = 0
         self._failures: set[TopicPartition] = set()
 
@@ -109,7 +110,7 @@ class Salvage:
         if not is_led:
             say(f"{place} has no leader at the promoted site, or is deleted there, so all its records are saved")
             return NOTHING_COPIED
-        cut = await find_cut(place, reported, end, promoted=self._promoted.stored_batches(), returned=self._log)
+        cut = await find_cut(place, reported, end, promoted=Batches(self._promoted), returned=self._log)
         if cut is None:
             say(f"{place} has other records than the promoted site had copied, so all its records are saved")
             return NOTHING_COPIED

@@ -8,7 +8,7 @@ from collections.abc import AsyncIterator, Sequence
 from functools import partial
 from typing import Final, NamedTuple
 
-from raftkafka.client.connection.router import Router
+from raftkafka.client.admin.admin import Admin
 from raftkafka.client.offsets import Row, ask_leaders, list_offsets
 from raftkafka.client.types import TopicPartition
 from raftkafka.model.api.fetch import Fetch, FetchPartition, FetchPartitionResponse, FetchResponse
@@ -21,7 +21,7 @@ FETCH_BYTES: Final = 4 << 20
 _RETRY_S: Final = 0.1
 
 
-class Batch(NamedTuple):
+class StoredBatch(NamedTuple):
     """The batch at `position` of `buffer`."""
 
     header: BatchHeader
@@ -32,9 +32,9 @@ class Batch(NamedTuple):
 class Batches:
     """The logs of one cluster. Methods raise ApiError."""
 
-    def __init__(self, router: Router, timeout_s: float) -> None:
-        self._router = router
-        self._timeout_s = timeout_s
+    def __init__(self, admin: Admin) -> None:
+        self._router = admin._router
+        self._timeout_s = admin._timeout_s
 
     async def bounds(self, place: TopicPartition) -> range:
         """From the log start to the high watermark."""
@@ -51,7 +51,7 @@ class Batches:
 
     async def between(
         self, place: TopicPartition, start: int, end: int, *, max_bytes: int = FETCH_BYTES
-    ) -> AsyncIterator[Batch]:
+    ) -> AsyncIterator[StoredBatch]:
         """The batches that have an offset from `start` to before `end`."""
         while start < end:
             fetched = await self._fetch(place, start, max_bytes)
@@ -60,7 +60,7 @@ class Batches:
                     return
                 if header.next_offset > start:
                     start = header.next_offset
-                    yield Batch(header, fetched, position)
+                    yield StoredBatch(header, fetched, position)
 
     async def _fetch(self, place: TopicPartition, offset: int, max_bytes: int) -> bytes | memoryview:
         now = asyncio.get_running_loop().time

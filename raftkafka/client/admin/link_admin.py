@@ -17,7 +17,6 @@ from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.features import LINK_MEMORY
 
 if TYPE_CHECKING:
-    from raftkafka.client.admin.batches import Batches
     from raftkafka.model.api.links import (
         AlterLink,
         AlterLinkResponse,
@@ -189,12 +188,6 @@ class LinkAdministration(ControllerCalls):
             if on_wait is not None:
                 on_wait(response.waiting_for)
             await sleep(_PAUSE_S)
-
-    def stored_batches(self) -> Batches:
-        """A reader of this cluster's logs, with which two sites can be compared after a failover."""
-        from raftkafka.client.admin.batches import Batches
-
-        return Batches(self._router, self._timeout_s)
 
     async def _has_notes(self) -> bool:
         """A node of an earlier release would close the connection if a request had a field that it does not know."""
