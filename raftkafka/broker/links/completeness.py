@@ -19,7 +19,8 @@ from raftkafka.storage.log import Log
 STEADY_MS: Final = 3_000
 """A copy that is not interrupted keeps up if it is this far behind, whatever `delete.retention.ms` is."""
 BACKLOG_MS: Final = 60_000
-"""The same for the offsets that the source had when the first copy began. Most of their gaps are older than the copy."""
+"""The same for the offsets that the source had when the first copy began, unless the link has a throttle. Most of their
+gaps are older than a copy at full speed."""
 CONFIGS_MS: Final = 30_000
 """After an interruption, the topic's configs here may be those from before it for this long."""
 MARKS: Final = 16
@@ -31,7 +32,7 @@ class Completeness:
     """What a leader knows about one log. It outlasts a `Copy`. `is_doubted` never becomes false again."""
 
     def __init__(self, log: Log) -> None:
-        self.is_doubted = False
+        self.is_doubted = self.has_throttle = False
         self._log = log
         self._since_ms: float = -inf
         self._marks: deque[tuple[int, int]] = deque(maxlen=2 * MARKS)
@@ -74,7 +75,8 @@ class Completeness:
         if self.is_doubted or not self._has_records:
             return
         if self._is_too_long(behind_ms) and not (self._is_steady and behind_ms <= STEADY_MS):
-            self.is_doubted = self._has_gap(batches, beyond=self._backlog_end if behind_ms <= BACKLOG_MS else 0)
+            trusts_backlog = behind_ms <= BACKLOG_MS and not self.has_throttle
+            self.is_doubted = self._has_gap(batches, beyond=self._backlog_end if trusts_backlog else 0)
         elif is_resuming and not self._is_steady and self._has_gap(batches, beyond=0):
             self._crossing = behind_ms, now_ms
 

@@ -16,6 +16,7 @@ from raftkafka.broker.links.copy import Copy
 from raftkafka.broker.links.log_ends import LogEnd, log_ends
 from raftkafka.broker.links.quiet_copies import QuietCopies
 from raftkafka.broker.links.remote import Remote
+from raftkafka.broker.links.standstill import FEW_REPLICAS
 from raftkafka.broker.membership.metadata_store import MetadataStore
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.partitions.replicas import ReplicaTable
@@ -97,6 +98,7 @@ class Copiers:
         link = image.links.get(copy.mirror.link)
         if link is None or link.state is not LinkState.ACTIVE or self._is_stopped:
             return
+        copy.completeness.has_throttle = bool(link.settings.throttled_rate)
         if link.name not in self._copiers:
             copier = self._copiers[link.name] = LinkCopier(Remote(link, self._sources), save_starts=self._save_starts)
             self._watches[link.name] = QuietCopies(copier.remote, copier.copies, self._clock.now_ms)
@@ -188,7 +190,7 @@ class Copiers:
         problem = (None if copy is None else self._problem(copy)) or (MISSES_TOMBSTONES if is_doubted else None)
         leader, start = partition.leader, partition.log.log_start_offset
         if leader is not None and not leader.can_commit:
-            problem = "it has too few in-sync replicas here"
+            problem = FEW_REPLICAS
         if leader is not None and start and final is None:
             start = Offset(max(0, min(start, partition.low_watermark(leader.isr.__contains__))))
         return LedMirror(

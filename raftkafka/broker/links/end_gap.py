@@ -7,9 +7,10 @@ same. Invariant (L1): no record is skipped. So all of this must hold:
 - A search by time, which fails instead of finding nothing if it cannot read, finds no record newer than the copied ones.
 - Fetches of this partition alone return nothing, and are not throttled, at the copy's end and at the source's last offset.
   Kafka answers them with the next batch of any size, in whichever local segment it is.
-- The source has no record at all. Or the topic has no tier, and a fetch with room returns the last copied batch and nothing
-  behind it, unless compaction has removed that batch too. This alone says little, because a fetch ends with its segment.
-  A source may hide its tier, so without compaction a long gap also needs timestamps that have risen up to that batch.
+- The topic has no tier, and a fetch with room returns the last copied batch and nothing behind it, unless the source no
+  longer has that batch. This alone says little, because a fetch ends with its segment.
+- A source may hide its tier, and a search finds no record that lacks a timestamp. So without compaction, a long gap also
+  needs timestamps that have risen up to that batch, and a search that finds them.
 - No transaction is open at the source, and it has no batch of one that is open here.
 """
 
@@ -77,11 +78,10 @@ class EndGap:
         for offset, max_bytes in ((self._end - 1, ROOM_BYTES), (self._first, 1)):
             if len((await self._fetch(stream, offset, max_bytes)).records):
                 return False
-        if await self._offset_at(0) >= 0:
-            if await self._is_tiered():
-                raise NoProofError("the topic has tiered storage there, which may be slow to return them")
-            if not await self._ends_with_last_batch(stream):
-                return False
+        if await self._is_tiered():
+            raise NoProofError("the topic has tiered storage there, which may be slow to return them")
+        if not await self._ends_with_last_batch(stream):
+            return False
         if await self._offset_at(LATEST, read_committed=True) < self._end:
             raise NoProofError("a transaction is open there")
         log = self._copy.partition.log
@@ -91,18 +91,19 @@ class EndGap:
 
     async def _ends_with_last_batch(self, stream: FetchStream) -> bool:
         compacts, last = self._copy.partition.log.config.compacts, await self._last_batch()
+        is_short, finds_records = self._end - self._first <= HIDDEN_MAX, await self._offset_at(0) >= 0
         if last is not None and last.last_offset >= self._copy.source_start:
             records = (await self._fetch(stream, last.last_offset, ROOM_BYTES)).records
             if (found := first_header(records)) is not None and not is_stand_in(last):
                 size = LENGTH_OVERHEAD + int.from_bytes(records[8:LENGTH_OVERHEAD])  # in all formats
                 if read_header(found[0]).last_offset != last.last_offset or len(records) > size:
                     return False
-                if compacts or self._end - self._first <= HIDDEN_MAX or self._newest_offset >= last.base_offset:
+                if compacts or is_short or (finds_records and self._newest_offset >= last.base_offset):
                     return True
                 raise NoProofError("the topic is not compacted, and its timestamps do not show where its records end")
             if await self._offset_at(max(last.max_timestamp, 0)) >= last.base_offset:
                 raise NoProofError("it does not return the records before them either")
-        if not compacts:
+        if not compacts and (finds_records or not is_short):
             raise NoProofError("it returns no record before them either, and the topic is not compacted")
         return True
 

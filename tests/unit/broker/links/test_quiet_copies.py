@@ -200,6 +200,19 @@ async def test_a_long_gap_without_compaction_needs_timestamps_that_rise(link, la
     assert (reached, problem is None) == (end if is_filled else 2, is_filled)
 
 
+@pytest.mark.parametrize("copied", [0, 2])
+@pytest.mark.parametrize("is_tiered", [False, True])
+async def test_withheld_records_that_no_search_by_time_finds_are_not_skipped(link, copied, is_tiered):
+    count = 5 if is_tiered else 99
+    link.source.topic_configs = {"remote.storage.enable": SourceConfig("true", True)} if is_tiered else {}
+    if copied:
+        await link.fetch(batch(0, copied, at_ms=-1))
+    link.source.withheld = range(copied + count)
+    await link.fetch(batch(copied, count, at_ms=-1))
+    end, problem = await link.rest(60)
+    assert (end, "does not skip them" in problem) == (copied, True)
+
+
 async def test_a_throttled_answer_proves_nothing(link):
     link.source.is_throttled = True
     await link.fetch(end=9)
@@ -308,9 +321,18 @@ async def test_an_idle_copy_stays_complete(link, retention_ms, idle_s):
     assert (await link.rest(), link.completeness.is_doubted) == ((9, None), False)
 
 
-@pytest.mark.parametrize(("retention_ms", "step_ms", "is_doubted"), [(0, 5_000, False), (HOUR_MS, HOUR_MS // 4, True)])
-async def test_only_a_first_copy_that_takes_very_long_is_doubted(link, retention_ms, step_ms, is_doubted):
+@pytest.mark.parametrize(
+    ("retention_ms", "step_ms", "has_throttle", "is_doubted"),
+    [
+        (0, 5_000, False, False),
+        (HOUR_MS, HOUR_MS // 4, False, True),
+        (0, 5_000, True, True),
+        (HOUR_MS, 5_000, True, False),
+    ],
+)
+async def test_a_first_copy_is_doubted_only_if_it_is_slow(link, retention_ms, step_ms, has_throttle, is_doubted):
     link.compacts(retention_ms)
+    link.completeness.has_throttle = has_throttle
     link.skipped_ms += 2 * HOUR_MS
     link.source.batches = [batch(each) for each in range(2, 20, 2)]
     for _ in link.source.batches:
