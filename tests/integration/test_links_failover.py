@@ -12,9 +12,10 @@ from dataclasses import replace
 
 import pytest
 
+from raftkafka.broker.links.promotion import KEEPS_DELETED_KEYS
+from raftkafka.broker.links.standstill import FEW_REPLICAS
 from raftkafka.client import Admin, NewPartitions, Producer, TopicPartition
 from raftkafka.metadata.commands import SetMirror
-from raftkafka.metadata.links import MISSES_TOMBSTONES
 from raftkafka.model.api.links import LinkState, MirrorState
 from raftkafka.model.api.topics import NewTopic
 from raftkafka.testing import Cluster
@@ -84,6 +85,11 @@ async def test_a_lost_node_keeps_only_its_own_topics_closed(loss):
         reasons = first.stderr.splitlines()[-1]
         assert f"'alone' is not open: partition 0 has no leader, and needs node {lost}" in reasons
         assert "'strict' is not open: partition 0 has 1 of 2 in-sync replicas" in reasons
+
+        async def names_the_remedy():
+            return any(FEW_REPLICAS in (t.problem or "") for t in (await sites.admin.describe_links("l"))[0].topics)
+
+        await eventually(names_the_remedy, "the status says what the replicas need")
         assert (await rk(here, "config", "set", "min.insync.replicas=1", "--topic", "strict")).returncode == 0
         assert rows((await rk(here, "link", "promote", "l", "--force", "--topic", "strict")).stdout) == {
             "strict": (3, 1)
@@ -121,7 +127,7 @@ async def test_a_promotion_names_the_topics_that_may_miss_tombstones(sites, forc
 
     await running.node.parts.controller.links._site.commit(doubt)
     notes = (await sites.promote(force=force)).notes
-    assert [each for each in notes if MISSES_TOMBSTONES in each] == [f"topic 't': {MISSES_TOMBSTONES}"]
+    assert [each for each in notes if "delete.retention.ms" in each] == [f"topic 't': {KEEPS_DELETED_KEYS}"]
 
 
 async def has_problem(sites, word):

@@ -23,7 +23,9 @@ WAIT_S: Final = 0.5
 HUNG_S: Final = 10.0
 """A fetch that fails after this long may have waited for the read of one partition."""
 
-DISK_FULL: Final = "the disk of its leader here is full; add space, or delete records at the source"
+DISK_FULL: Final = (
+    "the disk of its leader here is full; add space, or delete records at the source, which frees whole segments only"
+)
 
 
 @dataclass(slots=True)

@@ -24,7 +24,6 @@ from raftkafka.broker.turns import in_slices
 from raftkafka.metadata.decide import links as decide
 from raftkafka.metadata.decide import promotions
 from raftkafka.metadata.image import Topic
-from raftkafka.metadata.links import MISSES_TOMBSTONES
 from raftkafka.model.api.links import LinkState, MirrorState, PromotedPartition, PromoteLink, PromoteLinkResponse
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.slices import sliced, sliced_rows
@@ -38,6 +37,10 @@ POLL_S: Final = 0.05
 SEALED_S: Final = 3.0
 """How long a step is retried while the topics are sealed."""
 NOTES_MAX: Final = 100
+KEEPS_DELETED_KEYS: Final = (
+    "the link was behind for longer than delete.retention.ms, so keys that the source has deleted may be alive here; "
+    "write their tombstones again. Do not delete the topic: a promoted one is not copied again"
+)
 _TOO_SLOW: Final = "an attempt takes too long; if this repeats, promote fewer topics at a time, or select fewer groups"
 _FINAL: Final = frozenset(
     {
@@ -155,7 +158,7 @@ class Promotion(ABC):
     def _report(self, topics: Sequence[Topic]) -> PromoteLinkResponse:
         rows = [row for each in sliced(topics) for row in self._rows(each, self._ends_before)]
         opened = [each for each in sliced(topics) if not each.is_mirrored]
-        doubts = [f"topic {t.name!r}: {MISSES_TOMBSTONES}" for t in opened if t.mirror and t.mirror.misses_tombstones]
+        doubts = [f"topic {t.name!r}: {KEEPS_DELETED_KEYS}" for t in opened if t.mirror and t.mirror.misses_tombstones]
         notes = _limited(self._notes) + _limited(doubts)
         if not self._led and topics and len(opened) == len(topics):
             notes.append("the topics were already promoted")
