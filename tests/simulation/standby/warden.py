@@ -141,8 +141,9 @@ class Warden:
         for right in [each for each in self.rights if each in self._disputed and self._random.random() < 0.5]:
             self._sites.did("differences settled", right.name)
             if value_at(standby, right) is None and self._random.random() < 0.7:
+                # It stays disputed: the link goes on withholding it if it is granted again before the next round.
                 await self._request(self._homes[right], right, None)
             else:
                 await self._request(standby, right, self._wanted[right])
-            self._disputed.remove(right)
+                self._disputed.remove(right)
             self._tolerated.remove(right)
