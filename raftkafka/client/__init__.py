@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 if TYPE_CHECKING:
     from raftkafka.client.admin.admin import Admin
     from raftkafka.client.admin.configs import ConfigResource
+    from raftkafka.client.admin.link_admin import PartialPromotionError
     from raftkafka.client.admin.offset_resets import (
         ShiftBy,
         ToCurrent,
@@ -100,6 +101,7 @@ _HOMES = {
     "FatalProducerError": "raftkafka.client.producer.errors",
     "FencedInstanceIdError": "raftkafka.client.consumer.group.errors",
     "LinkSettings": "raftkafka.model.api.links",
+    "PartialPromotionError": "raftkafka.client.admin.link_admin",
     "SourceAccess": "raftkafka.model.api.links",
     "SourceTls": "raftkafka.model.api.links",
     "SourceTokens": "raftkafka.model.api.links",
@@ -176,6 +178,7 @@ __all__ = [
     "NothingToReadError",
     "OffsetAndMetadata",
     "OffsetAndTimestamp",
+    "PartialPromotionError",
     "PatternType",
     "Producer",
     "ProducerFencedError",

@@ -51,8 +51,9 @@ def test_a_topic_with_unknown_lag_does_not_hide_the_lag_of_the_others():
 
 
 def test_an_unknown_lag_is_not_exported_as_zero():
-    found = series(link("blind", topic("a", -1)), link("empty"))
+    found = series(link("blind", topic("a", -1)), link("empty", lag=0), link("refused", lag=-1))
     assert 'lag_records{link="blind"}' not in found
+    assert 'lag_records{link="refused"}' not in found
     assert found['lag_records{link="empty"}'] == 0
 
 
