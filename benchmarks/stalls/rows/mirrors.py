@@ -2,18 +2,20 @@
 
 from __future__ import annotations
 
+import asyncio
 import json
 from collections.abc import Awaitable, Callable
 from typing import Any
 
 from benchmarks.stalls import contents
 from benchmarks.stalls.links import demand
-from benchmarks.stalls.mirroring import DELETE, DESCRIBE, NAME, Mirroring
+from benchmarks.stalls.mirroring import ASKING_S, DELETE, DESCRIBE, NAME, Mirroring
 from benchmarks.stalls.row import Row, ask, in_protocols, job, nothing
 from benchmarks.stalls.rows.http import call
 from benchmarks.stalls.rows.records import values
-from benchmarks.stalls.scene import Scene
+from benchmarks.stalls.scene import PATIENCE_MS, Scene
 from raftkafka.model.api.cluster import Metadata
+from raftkafka.model.api.delete_records import DeleteRecords, DeleteRecordsPartition
 from raftkafka.model.api.links import (
     AlterLink,
     CheckLink,
@@ -109,6 +111,27 @@ async def _copy_records(scene: Scene) -> None:
         await scene.until_idle_and(mirroring.has_caught_up)
 
 
+async def _trim(scene: Scene) -> None:
+    """The source deletes all but the last batch of each partition."""
+    source = (mirroring := await _following(scene)).source
+    ends = values(await source.operator.ask(contents.list_offsets(source.partitions())), "offset")
+    await contents.write_all(source)
+    await mirroring.catch_up()
+    rows = [DeleteRecordsPartition(**each, offset=end) for each, end in zip(source.partitions(), ends, strict=True)]
+    await source.operator.ask(DeleteRecords(partitions=tuple(rows), timeout_ms=PATIENCE_MS))
+    request = DescribeMirrors(broker_id=1, link=NAME, topic_ids=tuple(await _topic_ids(scene)))
+    while sum(values(await (await scene.as_node(1)).ask(request), "log_start_offset")) < sum(ends):
+        await asyncio.sleep(ASKING_S)
+
+    def stored_bytes() -> int:
+        return sum(each.stat().st_size for each in scene.node.home.glob("logs/[!_]*/*.log"))
+
+    before = stored_bytes()
+    async with scene.measured():
+        await scene.node.order("duty", "retention")
+    demand(stored_bytes() < before, "no segment is trimmed")
+
+
 def _promotion(variant: str, *, force: bool) -> list[Row]:
     async def play(scene: Scene, protocol: str) -> None:
         mirroring = await _following(scene)
@@ -153,6 +176,7 @@ ROWS = [
         "copy of a partition",
         **_NO_TOPICS,
     ),
+    job("trimming of mirrors", _trim, "retention", **_NO_TOPICS),
     *ask(DescribeLinks, _on_link(DESCRIBE), **_NO_TOPICS),
     Row("http GET /links/{link}", _show_link, **_NO_TOPICS),
     Row("http GET /metrics, with a link", _scrape, **_NO_TOPICS),
