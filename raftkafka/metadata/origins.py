@@ -41,10 +41,11 @@ def _inheritances(image: Image, cluster_id: str) -> Iterator[CopiedRights]:
             yield image.copied_rights.get(name, NOTHING_COPIED)
 
 
-def is_handed_over(image: Image, link: str, acl: AclBinding) -> bool:
+def is_handed_over(image: Image, link: str, acl: AclBinding, *, by_any_link: bool = False) -> bool:
     """The ACLs that name a promoted topic are this cluster's. Its writers may then be locked out at the source."""
     if (acl.resource_type, acl.pattern_type) != (AclResourceType.TOPIC, PatternType.LITERAL):
         return False
     topic = image.topic_by_name(acl.resource_name)
-    is_promoted = topic is not None and topic.mirror is not None and topic.mirror.is_promoted
+    mirror = None if topic is None else topic.mirror
+    is_promoted = mirror is not None and mirror.is_promoted and (by_any_link or mirror.link == link)
     return is_promoted or acl.resource_name in image.copied_rights.get(link, NOTHING_COPIED).topics

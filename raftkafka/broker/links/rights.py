@@ -24,7 +24,7 @@ from raftkafka.metadata.commands import AddAcl, Command, RemoveAcl
 from raftkafka.metadata.decide import link_rights as decide
 from raftkafka.metadata.decide.links import has_mirror
 from raftkafka.metadata.image import Image
-from raftkafka.metadata.links import NOTHING_COPIED
+from raftkafka.metadata.links import NOTHING_COPIED, Right
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.features import LINK_MEMORY
@@ -34,6 +34,7 @@ from raftkafka.model.source_rights import SourceAcls, SourceQuotas
 
 VOTERS_MAX: Final = 5
 """Of the source's brokers, those with the lowest ids are asked."""
+ECHO_S: Final = 10.0
 
 _Theirs = SourceAcls | SourceQuotas
 
@@ -58,6 +59,7 @@ class Rights:
         self._remote = remote
         self._selection = selection
         self._notes: dict[_Kind, list[str]] = {_ACLS: [], _QUOTAS: []}
+        self._withheld_since: dict[_Kind, dict[Right, float]] = {_ACLS: {}, _QUOTAS: {}}
         self._turns = {_ACLS: asyncio.Lock(), _QUOTAS: asyncio.Lock()}
 
     @property
@@ -149,8 +151,20 @@ class Rights:
                 commands, told = await in_slices(self._planned, self._site.store.image, theirs)
             if commands:
                 await self._site.commit(partial(self._audited, theirs))
+        if not is_final:
+            told.withheld = await in_slices(self._lasting, kind, told.withheld, theirs)
         self._notes[kind] = words.extras(kind.noun, told)
         return await in_slices(words.problems, kind.noun, told)
+
+    def _lasting(self, kind: _Kind, withheld: list[Right], theirs: _Theirs) -> list[Right]:
+        """A source that follows this cluster too needs a round of its own to take a change."""
+        now, before = asyncio.get_running_loop().time(), self._withheld_since[kind]
+        since = self._withheld_since[kind] = {each: before.get(each, now) for each in sliced(withheld)}
+        return [
+            each
+            for each in sliced(withheld)
+            if now - since[each] >= ECHO_S or each not in theirs.copies or each in theirs.inherited
+        ]
 
     async def _read(self, kind: _Kind, cluster_id: str, node_id: int | None = None) -> _Theirs:
         source = await self._remote.open()

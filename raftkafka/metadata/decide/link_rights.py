@@ -59,8 +59,11 @@ def follow_acls(
     added first and removed last.
     """
 
+    # If the source has inherited from here, it has taken over since this cluster last did.
+    is_ours = partial(is_handed_over, image, link, by_any_link=not theirs.inherited)
+
     def follows(acl: AclBinding) -> bool:
-        return selects(acl) and not is_handed_over(image, link, acl)
+        return selects(acl) and not is_ours(acl)
 
     noted = image.copied_rights.get(link, NOTHING_COPIED).acls
     former = image.inherited_rights.get(theirs.cluster_id, NOTHING_COPIED).acls
@@ -70,7 +73,6 @@ def follow_acls(
             told.refused.append((acl, why))
             continue
         wanted[acl] = None
-        # What this cluster has inherited is out of date if the source has taken over again since.
         was_here = acl in noted or (acl in former and not theirs.inherited)
         if acl not in image.acls:
             is_withheld = acl in theirs.copies or (was_here and _is_revoked(image, acl))
@@ -80,7 +82,7 @@ def follow_acls(
         for each in sliced(new):
             del wanted[each]
         new = []
-    gone = [each for each in sliced(noted) if each not in wanted and not is_handed_over(image, link, each)]
+    gone = [each for each in sliced(noted) if each not in wanted and not is_ours(each)]
     revoked = [each for each in sliced(theirs.inherited) if each not in wanted and follows(each)]
     others = [each.acls for name, each in image.copied_rights.items() if name != link]
     dropped = dict.fromkeys(gone + revoked)
@@ -120,8 +122,8 @@ def follow_quotas(image: Image, link: str, theirs: SourceQuotas, told: Differenc
     held, copied = list[QuotaSubject](), list[QuotaSubject]()
     for subject, values in sliced([*wanted.items(), *[(each, {}) for each in dropped]]):
         before, count = _quotas_of(image, subject), len(commands)
-        if values and subject in theirs.copies:
-            told.withheld += [subject] * (before != values)
+        if is_withheld := bool(values) and subject in theirs.copies and before != values:
+            told.withheld.append(subject)
         else:
             changes = [
                 QuotaOperation(key=key, value=value) for key, value in values.items() if before.get(key) != value
@@ -133,7 +135,7 @@ def follow_quotas(image: Image, link: str, theirs: SourceQuotas, told: Differenc
             told.removed += [subject] * bool(before)
         elif before or len(commands) > count or subject in theirs.copies:
             held.append(subject)
-            copied += [subject] * (len(commands) > count or subject not in image.origins)
+            copied += [subject] * (len(commands) > count or (subject not in image.origins and not is_withheld))
     here = [*[client_subject(*each) for each in sliced(image.client_quotas)], *map(address_subject, image.ip_rates)]
     others: list[Collection[QuotaSubject]] = [wanted, dropped, *[each.quotas for each in image.copied_rights.values()]]
     told.extra += [each for each in sliced(here) if not any(each in one for one in others)]
@@ -179,7 +181,7 @@ def _originals(image: Image, rights: Sequence[Right], theirs: _Theirs) -> dict[R
     """Those whose origin can be noted as the source."""
     if image.feature_level < LINK_MEMORY:
         return {}
-    return {each: None for each in sliced(rights) if each not in theirs.copies}
+    return {each: None for each in sliced(rights) if each not in theirs.copies or each in theirs.inherited}
 
 
 def _noted(link: str, kind: str, rights: Sequence[Right], *, are_copied: bool) -> Iterator[Command]:

@@ -86,6 +86,7 @@ def make_world(seed: int, plot: Plot, *, beside: World | None = None) -> World:
             segment_bytes=random.choice([1, 4, 1_024]) << 10,
             index_interval_bytes=200,
             cleaner_backoff_ms=500,
+            retention_check_interval_ms=400,
             cleaner_min_cleanable_ratio=0.1,
             cleaner_delete_retention_ms=WEEK_MS,  # longer than a jump of the clock
         ),

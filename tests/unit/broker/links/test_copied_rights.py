@@ -217,6 +217,29 @@ def test_a_revocation_that_the_failover_has_lost_holds_and_reaches_the_other_sit
     assert not west.image.inherited_rights
 
 
+def test_a_lost_revocation_holds_at_a_site_that_has_only_inherited_the_right(east, west):
+    for here, source in [(west, east), (east, west)]:
+        here.take_over(source)
+        source.follow(here)
+    west.take_over(east)
+    east.follow(west)
+    west.revoke(THEIRS)
+    east.take_over(west)
+    west.follow(east)
+    assert (west.acls, west.told.withheld) == ({DENIAL}, [THEIRS])
+
+
+def test_an_earlier_promotion_shields_a_topic_until_the_source_has_taken_over(east, west):
+    east.promote_topic(Site("earlier"))
+    other = Site("other", SHARED)
+    east.follow(other)
+    assert SHARED not in east.acls
+    west.take_over(east)
+    west.revoke(THEIRS)
+    east.follow(west)
+    assert east.acls == {DENIAL}
+
+
 def test_following_the_old_site_again_brings_no_revoked_right_back(east, west):
     west.take_over(east)
     west.revoke(THEIRS)
