@@ -313,7 +313,9 @@ class ElectUncleanLeader:
 
 @frozen
 class SetLink:
-    """Stores a link. Refused unless its epoch follows the current one, or is 0 for a new link."""
+    """Stores a link. Refused unless its epoch follows the current one, or is 0 for a new link. From level 11 on, a
+    promotion makes the link's source the origin of its rights.
+    """
 
     since_level: ClassVar[int] = 8
 

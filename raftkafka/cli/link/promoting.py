@@ -51,5 +51,5 @@ def promote(
         raise
     except ApiError as error:
         if error.code in _OUTCOME_UNKNOWN:
-            raise ApiError(error.code, f"{error.message}; {hint}") from error
+            raise ApiError(error.code, f"{error.message.rstrip('.')}; {hint}") from error
         raise

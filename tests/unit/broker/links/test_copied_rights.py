@@ -229,6 +229,18 @@ def test_a_lost_revocation_holds_at_a_site_that_has_only_inherited_the_right(eas
     assert (west.acls, west.told.withheld) == ({DENIAL}, [THEIRS])
 
 
+def test_a_right_that_was_set_again_at_the_standby_does_not_undo_a_later_revocation(east, west):
+    west.revoke(THEIRS)
+    west.grant(THEIRS)
+    west.limit(70.0)
+    east.revoke(THEIRS)
+    east.limit(None)
+    west.take_over(east)
+    east.follow(west)
+    assert (east.acls, east.told.withheld) == ({DENIAL}, [THEIRS])
+    assert (east.quota, len(east.told_quotas.withheld)) == (None, 1)
+
+
 def test_an_earlier_promotion_shields_a_topic_until_the_source_has_taken_over(east, west):
     east.promote_topic(Site("earlier"))
     other = Site("other", SHARED)
