@@ -313,9 +313,7 @@ class ElectUncleanLeader:
 
 @frozen
 class SetLink:
-    """Stores a link. Refused unless its epoch follows the current one, or is 0 for a new link. From level 11 on, a
-    promotion makes the link's source the origin of its rights.
-    """
+    """Stores a link. Refused unless its epoch follows the current one, or is 0 for a new link."""
 
     since_level: ClassVar[int] = 8
 

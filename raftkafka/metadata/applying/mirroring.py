@@ -21,17 +21,7 @@ from raftkafka.metadata.commands import (
     SkipProducerIds,
 )
 from raftkafka.metadata.image import Topic
-from raftkafka.metadata.links import (
-    LINKS_MAX,
-    NO_RANGE,
-    NOTHING_COPIED,
-    CopiedRights,
-    Link,
-    Mirror,
-    Right,
-    address_subject,
-    client_subject,
-)
+from raftkafka.metadata.links import LINKS_MAX, NO_RANGE, NOTHING_COPIED, CopiedRights, Mirror, Right
 from raftkafka.model.api.links import LinkState
 from raftkafka.model.api.quotas import QuotaSubject
 from raftkafka.model.errors import ErrorCode
@@ -52,20 +42,7 @@ def set_link(draft: Draft, _: RaftIndex, command: SetLink) -> ErrorCode:
     if link.state is LinkState.PROMOTED and any(each.is_mirrored for each in _topics_of(draft, link.name)):
         return ErrorCode.POLICY_VIOLATION
     draft.links = _changed(draft.links, {link.name: link}, ())
-    if link.state is LinkState.PROMOTED and draft.feature_level >= LINK_MEMORY:
-        _count_as_copies(draft, link)
     return ErrorCode.NONE
-
-
-def _count_as_copies(draft: Draft, link: Link) -> None:
-    """A right that was set here before the promotion must not undo a later revocation at the source."""
-    noted = draft.copied_rights.get(link.name, NOTHING_COPIED)
-    quotas = [*[client_subject(*each) for each in sliced(draft.client_quotas)], *map(address_subject, draft.ip_rates)]
-    held: list[Right] = [each for each in sliced(noted.acls) if each in draft.acls]
-    held += [each for each in sliced(quotas) if each in noted.quotas]
-    for each in sliced(held):
-        if each not in draft.origins:
-            draft.set_origin(each, link.source_cluster_id)
 
 
 def remove_link(draft: Draft, _: RaftIndex, command: RemoveLink) -> ErrorCode:
