@@ -36,6 +36,7 @@ class Brokers:
         self._connections: dict[tuple[Address, bool], BrokerConnection] = {}
         self._optional: dict[tuple[Address, int], OptionalApi] = {}
         self._is_served: dict[int, bool] = {}
+        self._silent_since: dict[int, float] = {}
         self._is_closed = False
 
     def close(self) -> None:
@@ -104,7 +105,7 @@ class Brokers:
             return await shared.request(api, **fields)
         if key not in self._optional:
             own = BrokerConnection(address, self._options)
-            self._optional[key] = OptionalApi(api, own=own, shared=shared, is_served=self._is_served)
+            self._optional[key] = OptionalApi(api, own=own, shared=shared, is_served=self._is_served, silent_since=self._silent_since)
         return await self._optional[key].request(**fields)
 
     def _ask_last(self, address: Address) -> None:

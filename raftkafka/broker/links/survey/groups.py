@@ -8,7 +8,7 @@ from typing import Final, NamedTuple
 
 from raftkafka.broker.links.follower import Follower
 from raftkafka.broker.links.groups import Reading
-from raftkafka.broker.links.lacking import is_lacking
+from raftkafka.broker.links.setbacks import may_be_lacking
 from raftkafka.broker.links.site import Site
 from raftkafka.broker.links.survey.findings import Findings
 from raftkafka.metadata.decide import links as decide
@@ -83,7 +83,7 @@ def examine(found: Findings, follower: Follower, reading: Reading) -> None:
 
 def _unread(found: Findings, reading: Reading) -> None:
     for gap in reading.gaps:
-        if is_lacking(gap):
+        if may_be_lacking(gap):
             text = f"the source does not list its groups ({gap.code.name}), so only those that the patterns name in full follow"
             found.note("group", text)
         else:
@@ -92,7 +92,7 @@ def _unread(found: Findings, reading: Reading) -> None:
     for name, refusal in sliced(reading.refusals.items()):
         if refusal.code is ErrorCode.GROUP_AUTHORIZATION_FAILED:
             found.note("rights", "the link's user lacks the right Describe, so no offsets follow", group=name)
-        elif is_lacking(refusal):
+        elif may_be_lacking(refusal):
             found.note(
                 "group", f"the source does not tell its offsets ({refusal.code.name}), so none follow", group=name
             )
