@@ -27,6 +27,9 @@ STANDSTILL_S: Final = 20.0
 NAMES_SHOWN: Final = 20
 PROBLEM_CHARS: Final = 200
 """Of a single partition. Its topic has the first problem in full."""
+UNLISTED: Final = (
+    "the source does not list the topic: it was deleted there, or the link's user may no longer describe it"
+)
 
 
 def described(follower: Follower, request: DescribeLinks) -> DescribedLink:
@@ -71,18 +74,21 @@ def _topic(follower: Follower, topic: Topic, request: DescribeLinks) -> Mirrored
         why = None if mirror.state is MirrorState.STOPPED else _why_not_advancing(follower, topic, state)
         if why:
             troubles.append(f"partition {state.index}: {why}")
+        lag = progress.lag(key)
+        is_doubted = lag == 0 and (topic.name, state.index) in progress.failures
         rows.append(
             MirroredPartition(
                 partition=state.index,
                 end_offset=NO_OFFSET if led is None else led.high_watermark,
                 source_end_offset=Offset(progress.source_end(key)),
-                lag=-1 if mirror.state is MirrorState.STOPPED else progress.lag(key),
+                lag=-1 if mirror.state is MirrorState.STOPPED or is_doubted else lag,
                 problem=why[:PROBLEM_CHARS] if why and request.include_notes else None,
             )
         )
     is_interrupted = mirror.state is MirrorState.FORCING and not follower.promoting.locked()
+    suspicion = follower.stops.suspicions.get(topic.topic_id, ("",))[0]
     problems = [
-        mirror.reason or follower.stops.suspicions.get(topic.topic_id, ("",))[0],
+        mirror.reason or (suspicion and (UNLISTED if topic.name in follower.topics.unlisted else suspicion)),
         is_interrupted and "its promotion by force is not finished; repeat it",
         troubles and troubles[0] + (f" (one of {len(troubles)} partitions with a problem)" * (len(troubles) > 1)),
         mirror.misses_tombstones and MISSES_TOMBSTONES,
@@ -96,6 +102,20 @@ def _topic(follower: Follower, topic: Topic, request: DescribeLinks) -> Mirrored
         problem="; ".join([each for each in problems if isinstance(each, str) and each]) or None,
         partitions=tuple(rows) if request.include_partitions else (),
     )
+
+
+def standstills(follower: Follower) -> dict[str, str]:
+    """By topic, why one of its partitions has a lag that its leader cannot copy, or has long not copied. May pause."""
+    found, progress = {}, follower.progress
+    for topic in sliced(topics_of(follower.site.store.image, follower.link.name, MirrorState.COPYING)):
+        for state in sliced_rows(topic.partitions):
+            key = topic.topic_id, state.index
+            is_failing = key in progress.led and progress.led[key].problem and progress.lag(key) > 0
+            is_stuck = is_failing or progress.standstill_s(key) >= STANDSTILL_S
+            if is_stuck and (why := _why_not_advancing(follower, topic, state)):
+                found[topic.name] = why
+                break
+    return found
 
 
 def _why_not_advancing(follower: Follower, topic: Topic, state: PartitionState) -> str | None:

@@ -20,6 +20,7 @@ from raftkafka.broker.links.remarks import first
 from raftkafka.broker.links.remote import Remote
 from raftkafka.broker.links.rights import Rights
 from raftkafka.broker.links.selection import Selection
+from raftkafka.broker.links.setbacks import named
 from raftkafka.broker.links.site import Site
 from raftkafka.broker.links.stops import Stops
 from raftkafka.broker.links.topics import Topics
@@ -209,6 +210,9 @@ class Follower:
         topics = [each for each in mirrored if decide.is_copying(each)]
         self.progress.failures.clear()
         await self.stops.look(topics, cluster, held, await self.progress.read_source_ends(cluster, topics))
+        if self.link.state is LinkState.PAUSED and self.topics.incomplete:
+            lacking = named("topic", self.topics.incomplete)
+            return [*self.topics.problems, f"the link is paused, so it lacks partitions of {lacking}; resume it"]
         return self.topics.problems
 
     async def follow_groups(self) -> list[str]:

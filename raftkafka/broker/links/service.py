@@ -111,7 +111,8 @@ class Links:
     async def _serve(self, site: Site, request: LinkRequest) -> Response:
         match request:
             case CheckLink(settings=None):
-                return await self._examined(self._running(request.name).link, Survey.run)
+                running = self._running(request.name)
+                return await self._examined(running.link, lambda survey: survey.run(running=running))
             case CheckLink(settings=LinkSettings() as settings):
                 return await self._examined(self._new_link(request.name, settings, request.access), Survey.run)
             case CreateLink():

@@ -31,10 +31,13 @@ _Refusals = dict[str, ApiError]
 
 
 class Topics:
-    """`incomplete` names the topics of which the source has partitions without a copy here, and `refusals` say why."""
+    """`incomplete` names the topics of which the source has partitions without a copy here, and `refusals` say why.
+    `unlisted` names the mirrors that the source's metadata lacks.
+    """
 
     def __init__(self, site: Site, remote: Remote, selection: Selection, progress: Progress) -> None:
         self.incomplete: set[str] = set()
+        self.unlisted: set[str] = set()
         self.refusals: _Refusals = {}
         self.sees_offsets_topic = False
         self.configs = TopicConfigs(site, remote, progress)
@@ -116,10 +119,11 @@ class Topics:
         return new, grown
 
     def review(self, cluster: SourceCluster) -> None:
-        """Renew the notes on replicas, and drop what was said of topics that are no longer mirrored. May pause."""
+        """Renew `unlisted` and the notes on replicas. Drop what was said of topics that are not mirrored. May pause."""
         mirrors = [each for each in sliced(decide.topics_of(self._site.store.image, self._name)) if each.is_mirrored]
         said = self.configs.remarks.keys() | self.configs.problems.keys()
         self.configs.forget([name for name in sliced(said) if not ((t := self._mirror_of(name)) and t.is_mirrored)])
+        self.unlisted = {each.name for each in sliced(mirrors) if each.name not in cluster.topics}
         self._shortages = shortages(self._site, cluster, mirrors)
 
     async def follow(self, cluster: SourceCluster, *, continues_logs: bool = False) -> None:

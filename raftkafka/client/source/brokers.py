@@ -105,7 +105,9 @@ class Brokers:
             return await shared.request(api, **fields)
         if key not in self._optional:
             own = BrokerConnection(address, self._options)
-            self._optional[key] = OptionalApi(api, own=own, shared=shared, is_served=self._is_served, silent_since=self._silent_since)
+            self._optional[key] = OptionalApi(
+                api, own=own, shared=shared, is_served=self._is_served, silent_since=self._silent_since
+            )
         return await self._optional[key].request(**fields)
 
     def _ask_last(self, address: Address) -> None:

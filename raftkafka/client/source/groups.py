@@ -108,7 +108,9 @@ class Groups(Brokers):
         async def ask() -> None:
             nonlocal failure
             try:
-                responses.append(await self._watched(node_id, wire.LIST_GROUPS, partial(insist, lane, wire.LIST_GROUPS)))
+                responses.append(
+                    await self._watched(node_id, wire.LIST_GROUPS, partial(insist, lane, wire.LIST_GROUPS))
+                )
                 self._silent.pop(node_id, None)
             except ApiError as error:
                 failure = self._silent[node_id] = error
@@ -157,7 +159,9 @@ class Groups(Brokers):
             api = wire.DESCRIBE_SHARE_GROUP_OFFSETS if queue.has_share_groups else wire.OFFSET_FETCH
             lanes_max = max(1, LANES_MAX * len(names) // len(groups))
             try:
-                await self._watched(queue.node_id, api, partial(self._read, queue, names, stable_in, found, lanes_max=lanes_max))
+                await self._watched(
+                    queue.node_id, api, partial(self._read, queue, names, stable_in, found, lanes_max=lanes_max)
+                )
                 missing = ApiError(ErrorCode.NOT_COORDINATOR, f"broker {queue.node_id} has not answered in full")
             except ApiError as error:
                 missing = error

@@ -42,7 +42,13 @@ class OptionalApi:
     """
 
     def __init__(
-        self, api: wire.ClientApi, *, own: BrokerConnection, shared: BrokerConnection, is_served: dict[int, bool], silent_since: dict[int, float]
+        self,
+        api: wire.ClientApi,
+        *,
+        own: BrokerConnection,
+        shared: BrokerConnection,
+        is_served: dict[int, bool],
+        silent_since: dict[int, float],
     ) -> None:
         self._api = api
         self._own = own

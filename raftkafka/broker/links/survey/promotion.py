@@ -9,6 +9,7 @@ import asyncio
 from asyncio.tasks import sleep
 from typing import Final
 
+from raftkafka.broker.links.description import standstills
 from raftkafka.broker.links.follower import Follower
 from raftkafka.broker.links.progress import places_of
 from raftkafka.broker.links.promotion import ANSWER_S
@@ -49,6 +50,13 @@ def examine_link(found: Findings, follower: Follower) -> None:
     offsets = image.topic_by_name(OFFSETS_TOPIC)
     if link.settings.groups and offsets is not None and _lacks_leader(image, offsets):
         found.note("promotion", "a group coordinator here is not available, and a promotion waits for it")
+
+
+def examine_standstills(found: Findings, running: Follower) -> None:
+    """May pause."""
+    if running.link.state is LinkState.ACTIVE:
+        for name, why in sliced(standstills(running).items()):
+            found.note("promotion", f"does not catch up, and a promotion waits for that: {why}", topic=name)
 
 
 def _obstacles(image: Image, topic: Topic) -> list[str]:

@@ -55,8 +55,10 @@ class Survey:
             raise ApiError(ErrorCode.INVALID_REQUEST, f"{servers} is this cluster, and a cluster cannot follow itself")
         return cluster
 
-    async def run(self, existing: list[str] | None = None) -> CheckLinkResponse:
-        """A creation passes `existing`, which receives the selected topics that this cluster has too. Raises ApiError."""
+    async def run(self, existing: list[str] | None = None, *, running: Follower | None = None) -> CheckLinkResponse:
+        """A creation passes `existing`, which receives the selected topics that this cluster has too. `running` is the
+        follower of a link that exists. Raises ApiError.
+        """
         cluster = await self.reach()
         selected = await in_slices(self._follower.topics.selected, cluster)
         if existing is not None:
@@ -66,6 +68,8 @@ class Survey:
         if not self._found:
             group_count = await self._examine(cluster, selected, groups_s=LONG_S if existing is None else USUAL_S)
         await in_slices(promotion.examine_link, self._found, self._follower)
+        if running is not None:
+            await in_slices(promotion.examine_standstills, self._found, running)
         return CheckLinkResponse(
             source_cluster_id=cluster.cluster_id,
             topic_count=len(selected),

@@ -9,6 +9,7 @@ from raftkafka.broker.links.follower import Follower
 from raftkafka.broker.links.survey.findings import Findings
 from raftkafka.broker.turns import in_slices
 from raftkafka.metadata.decide import links as decide
+from raftkafka.model.api.links import MirrorState
 from raftkafka.model.api.offsets import EARLIEST
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.slices import sliced
@@ -49,10 +50,14 @@ async def examine(found: Findings, follower: Follower, cluster: SourceCluster, t
 
 
 async def _absent(found: Findings, follower: Follower, cluster: SourceCluster, topics: Sequence[SourceTopic]) -> None:
-    absent = [each for each in follower.selection.named_topics if each not in cluster.topics]
+    mirrors = {each.name: None for each in await follower.mirrors(MirrorState.COPYING)}
+    absent = [each for each in dict.fromkeys(follower.selection.named_topics) | mirrors if each not in cluster.topics]
     for each in (await follower.remote.metadata(absent)).topics.values():
         if each.error_code is ErrorCode.TOPIC_AUTHORIZATION_FAILED:
             found.refused(each.name, ApiError(each.error_code), "Read")  # it implies Describe
+        elif each.name in mirrors:
+            text = "is missing at the source, so a promotion is refused; promote it by force, or delete it here"
+            found.note("promotion", text, topic=each.name)
         elif "." not in each.name or not topics:
             found.note("topic", "does not exist at the source, and follows once it does", topic=each.name)
     if not topics and not absent:

@@ -50,12 +50,16 @@ class Theirs:
 
 
 class ScriptedSource:
-    """It has no cluster id and no leader epochs. By API name, `faults` are CLOSES, SILENT, an error or a delay."""
+    """It has no cluster id and no leader epochs. By API name, `faults` are CLOSES, SILENT, an error or a delay.
+    `hidden` topics are described only by name.
+    """
 
     def __init__(self) -> None:
         self.topics: dict[str, Theirs] = {}
         self.brokers = [1, 2, 3, 4]
         self.faults: dict[str, object] = {}
+        self.hidden: set[str] = set()
+        self.end = 0
         self.asked: Counter[str] = Counter()
 
     def connection(self, address, options, **_):
@@ -83,7 +87,11 @@ class ScriptedSource:
         return OtherCluster([Address("source", 1)], options)
 
     def metadata(self, topics, **_):
-        names = self.topics if topics is None else [each["name"] for each in topics]
+        names = (
+            [each for each in self.topics if each not in self.hidden]
+            if topics is None
+            else [each["name"] for each in topics]
+        )
         return {
             "cluster_id": None,
             "brokers": [{"node_id": each, "host": "source", "port": each} for each in self.brokers],
@@ -103,7 +111,7 @@ class ScriptedSource:
         }
 
     def listoffsets(self, topics, **_):
-        end = {"error_code": ErrorCode.NONE, "offset": 0}
+        end = {"error_code": ErrorCode.NONE, "offset": self.end}
         return {"topics": [{**each, "partitions": [row | end for row in each["partitions"]]} for each in topics]}
 
     def describeconfigs(self, resources):
