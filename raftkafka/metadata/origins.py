@@ -19,7 +19,7 @@ def copies_of(image: Image, cluster_id: str) -> Iterator[Right]:
 
 def inherited_acls(image: Image, cluster_id: str) -> Iterator[AclBinding]:
     """The ACLs of that cluster that a promotion has made this cluster's, including those that were removed since."""
-    for rights in _inheritances(image, cluster_id):
+    for rights in inheritances(image, cluster_id):
         # One that has an origin but is not here was about to be added.
         yield from [each for each in sliced(rights.acls) if each in image.acls or each not in image.origins]
     for name, link in image.links.items():
@@ -30,11 +30,12 @@ def inherited_acls(image: Image, cluster_id: str) -> Iterator[AclBinding]:
 
 def inherited_quotas(image: Image, cluster_id: str) -> Iterator[QuotaSubject]:
     """As `inherited_acls`."""
-    for rights in _inheritances(image, cluster_id):
+    for rights in inheritances(image, cluster_id):
         yield from sliced(rights.quotas)
 
 
-def _inheritances(image: Image, cluster_id: str) -> Iterator[CopiedRights]:
+def inheritances(image: Image, cluster_id: str) -> Iterator[CopiedRights]:
+    """From the links to that cluster that were promoted, whether or not they are deleted."""
     yield image.inherited_rights.get(cluster_id, NOTHING_COPIED)
     for name, link in image.links.items():
         if link.source_cluster_id == cluster_id and link.state is LinkState.PROMOTED:

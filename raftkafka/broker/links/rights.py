@@ -137,6 +137,9 @@ class Rights:
             try:
                 theirs = await self._read(kind, link.source_cluster_id)
             except ApiError as error:
+                if error.code is ErrorCode.CLUSTER_AUTHORIZATION_FAILED:
+                    text = f"{error.message}; grant the link's user {kind.right} on the source's cluster"
+                    raise ApiError(error.code, f"{text}, or use rk link alter --no-{kind.name}") from error
                 if not is_lacking(error):
                     raise
                 has_copied = getattr(self._site.store.image.copied_rights.get(link.name, NOTHING_COPIED), kind.name)

@@ -12,12 +12,14 @@ from functools import partial
 from typing import Any, Final, Generic, TypeVar
 
 from raftkafka.metadata.commands import AddAcl, Command, ForgetInherited, NoteCopiedRights, NoteOrigin, RemoveAcl
+from raftkafka.metadata.decide.links import topics_of
 from raftkafka.metadata.decide.quotas import decide_alter_quotas, entity_of
 from raftkafka.metadata.image import Image
 from raftkafka.metadata.ip_rates import EVERY_ADDRESS, KEY
 from raftkafka.metadata.links import NOTHING_COPIED, Right, address_subject, client_subject
-from raftkafka.metadata.origins import is_handed_over
+from raftkafka.metadata.origins import inheritances, is_handed_over
 from raftkafka.metadata.rights import ACLS_MAX, why_not_acl
+from raftkafka.model.api.links import LinkState
 from raftkafka.model.api.quotas import (
     IP,
     AlterClientQuotas,
@@ -67,13 +69,14 @@ def follow_acls(
 
     noted = image.copied_rights.get(link, NOTHING_COPIED).acls
     former = image.inherited_rights.get(theirs.cluster_id, NOTHING_COPIED).acls
+    inherited = [each.acls for each in inheritances(image, theirs.cluster_id)]
     wanted, new = dict[AclBinding, None](), list[AclBinding]()
     for acl in filter(follows, sliced(theirs.acls)):
         if (why := why_not_acl(acl)) is not None:
             told.refused.append((acl, why))
             continue
         wanted[acl] = None
-        was_here = acl in noted or (acl in former and not theirs.inherited)
+        was_here = acl in noted or (not theirs.inherited and any(acl in each for each in inherited))
         if acl not in image.acls:
             is_withheld = acl in theirs.copies or (was_here and _is_revoked(image, acl))
             (told.withheld if is_withheld else new).append(acl)
@@ -84,13 +87,13 @@ def follow_acls(
         new = []
     gone = [each for each in sliced(noted) if each not in wanted and not is_ours(each)]
     revoked = [each for each in sliced(theirs.inherited) if each not in wanted and follows(each)]
-    others = [each.acls for name, each in image.copied_rights.items() if name != link]
+    others, promoted = _of_other_links(image, link)
     dropped = dict.fromkeys(gone + revoked)
     for acl in sliced(image.acls):
         if acl not in wanted and not any(acl in each for each in others):
-            if acl in dropped:
+            if acl in dropped and (acl in theirs.inherited or not any(acl in each for each in promoted)):
                 told.removed.append(acl)
-            elif follows(acl):
+            elif follows(acl) or (acl in theirs.inherited and acl not in theirs.acls):
                 told.extra.append(acl)
     held = new + [each for each in sliced(wanted) if each in image.acls]
     copied = _originals(image, [each for each in sliced(held) if each not in image.origins], theirs)
@@ -104,6 +107,18 @@ def follow_acls(
     stays = dict.fromkeys(sliced(told.extra))
     settled = [each for each in sliced(former) if follows(each) and each not in stays]
     yield from _commands(partial(ForgetInherited, cluster_id=theirs.cluster_id), "acls", settled)
+
+
+def _of_other_links(image: Image, link: str) -> tuple[list[Container[AclBinding]], list[Container[AclBinding]]]:
+    """The ACLs that other links still follow, and those that the topics of promoted links may need."""
+    followed, promoted = list[Container[AclBinding]](), list[Container[AclBinding]]()
+    for name, other in image.links.items():
+        acls = image.copied_rights.get(name, NOTHING_COPIED).acls
+        if other.state is not LinkState.PROMOTED:
+            followed += [acls] * (name != link and other.settings.copies_acls)
+        elif acls and topics_of(image, name):
+            promoted.append(acls)
+    return followed, promoted
 
 
 def _is_revoked(image: Image, absent: AclBinding) -> bool:
@@ -137,7 +152,9 @@ def follow_quotas(image: Image, link: str, theirs: SourceQuotas, told: Differenc
             held.append(subject)
             copied += [subject] * (len(commands) > count or (subject not in image.origins and not is_withheld))
     here = [*[client_subject(*each) for each in sliced(image.client_quotas)], *map(address_subject, image.ip_rates)]
-    others: list[Collection[QuotaSubject]] = [wanted, dropped, *[each.quotas for each in image.copied_rights.values()]]
+    running = [name for name, each in image.links.items() if each.state is not LinkState.PROMOTED]
+    others: list[Collection[QuotaSubject]] = [wanted, dropped]
+    others += [image.copied_rights.get(name, NOTHING_COPIED).quotas for name in running]
     told.extra += [each for each in sliced(here) if not any(each in one for one in others)]
     yield from _noted(link, "quotas", _unnoted(held, [noted], theirs), are_copied=True)
     yield from commands

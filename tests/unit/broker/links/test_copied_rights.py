@@ -13,6 +13,7 @@ from raftkafka.metadata.commands import (
     AddAcl,
     AlterClientQuotas,
     DeleteTopic,
+    NoteOrigin,
     RemoveAcl,
     RemoveLink,
     SetIpRate,
@@ -103,10 +104,10 @@ class Site:
         if deletes_link:
             self.apply(RemoveLink(name=source.name))
 
-    def promote_topic(self, source):
+    def promote_topic(self, source, name="t"):
         mirror = Mirror(link=source.name, state=MirrorState.PROMOTED)
-        topic = Topic(name="t", topic_id=b"t" * 16, configs={}, partitions=(), mirror=mirror)
-        self.image = replace(self.image, topics={topic.topic_id: topic}, topic_ids={"t": topic.topic_id})
+        topic = Topic(name=name, topic_id=b"t" * 16, configs={}, partitions=(), mirror=mirror)
+        self.image = replace(self.image, topics={topic.topic_id: topic}, topic_ids={name: topic.topic_id})
 
 
 @pytest.fixture
@@ -271,6 +272,7 @@ def test_inherited_rights_outside_the_patterns_stay(east, west):
     west.revoke(THEIRS)
     east.follow(west, lambda _: False)
     assert THEIRS in east.acls
+    assert east.told.extra == [THEIRS]
 
 
 @pytest.mark.parametrize("has_looked", [False, True])
@@ -320,3 +322,44 @@ def test_only_so_many_sources_are_remembered():
         here.follow(source := Site(str(number), THEIRS))
         here.take_over(source)
     assert list(here.image.inherited_rights) == [str(each + 1) for each in range(LINKS_MAX)]
+
+
+@pytest.mark.parametrize("has_topics", [False, True])
+def test_a_promoted_link_that_was_not_deleted_keeps_no_revoked_right(east, west, has_topics):
+    site = Site("north")
+    west.take_over(east, deletes_link=False)
+    if has_topics:
+        west.promote_topic(east, name="other")
+    site.follow(west)
+    site.take_over(west)
+    site.revoke(THEIRS)
+    west.follow(site)
+    assert west.acls == {DENIAL}
+
+
+@pytest.mark.parametrize("has_topics", [False, True])
+def test_a_promoted_link_keeps_what_another_source_drops_only_for_its_topics(east, west, has_topics):
+    west.take_over(east, deletes_link=False)
+    if has_topics:
+        west.promote_topic(east, name="other")
+    west.follow(north := Site("north", THEIRS, DENIAL))
+    north.revoke(THEIRS)
+    west.follow(north)
+    assert (THEIRS in west.acls, west.told.extra) == (has_topics, [THEIRS] * has_topics)
+
+
+def test_a_second_link_to_the_old_site_brings_no_revoked_right_back(east, west):
+    west.apply(SetLink(link=replace(west.image.links["east"], name="first")))
+    west.apply(NoteOrigin(link="first", acls=(THEIRS,)))
+    west.apply(SetLink(link=replace(west.image.links["first"], state=LinkState.PROMOTED, epoch=1)))
+    west.apply(RemoveLink(name="east"))
+    west.revoke(THEIRS)
+    west.follow(east)
+    assert (west.acls, west.told.withheld) == ({DENIAL}, [THEIRS])
+
+
+def test_a_check_names_the_acls_of_a_topic_that_was_once_promoted_here(east):
+    east.promote_topic(Site("earlier"))
+    told, theirs = Differences(), SourceAcls(cluster_id="west", inherited={THEIRS: None})
+    list(follow_acls(east.image, "new", theirs, lambda _: True, told))
+    assert (told.removed, told.extra) == ([THEIRS], [DENIAL])
