@@ -30,7 +30,7 @@ REVOKED = [*GRANTED, Change(11, "east", "r", None)]
 BACK = Change(20, "east", "r", 1)
 SOUND = StandbyHistory(requests=[GRANT, REVOCATION], changes=REVOKED, agreements=[Agreement(6, "r", 1)])
 UNLIKE = Comparison("once everything is calm", "west", "r", wanted=None, found=1)
-STILL = Sight(100, "link", ("t", 0), missing_s=60, still_s=60, lag=5, reason=None, office_s=100)
+STILL = Sight(100, "link", ("t", 0), missing_s=60, still_s=60, lag=5, reason=None)
 
 WRONG = {
     "a step that does not end": ("L10", {"behind": ["a planned switch"]}),
@@ -63,7 +63,6 @@ ALLOWED = {
     "a named loss": {"losses": [Loss("r", None, 1, is_named=True)]},
     "a standstill with a reason": {"sights": [STILL._replace(lag=0, reason="the link is paused")]},
     "a slow copy": {"sights": [STILL._replace(still_s=10)]},
-    "a new controller": {"sights": [STILL._replace(office_s=10)]},
     "a record of a moment ago": {"sights": [STILL._replace(missing_s=2, still_s=2, lag=0)]},
     "a problem just after a fault": {"alarms": [Alarm(100, "link", 5, "a problem")]},
 }  # fmt: skip

@@ -1,15 +1,16 @@
 """Describes a link from the image and from what its follower has seen last.
 
-Layer 3. Invariants (L12): a lag of 0 means that nothing is missing, and a partition that stands still has a problem.
+Layer 3. Invariants (L15, L16): a lag of 0 means that nothing is missing, and a partition that stands still has a problem.
 """
 
 from __future__ import annotations
 
+from math import inf
 from typing import Final
 
 from raftkafka.broker.links.follower import Follower
 from raftkafka.broker.links.progress import CURRENT_S
-from raftkafka.metadata.decide.links import topics_of
+from raftkafka.metadata.decide.links import is_copying, topics_of
 from raftkafka.metadata.image import PartitionState, Topic
 from raftkafka.metadata.links import MISSES_TOMBSTONES, NOTHING_COPIED
 from raftkafka.model.api.links import (
@@ -125,10 +126,14 @@ def _why_not_advancing(follower: Follower, topic: Topic, state: PartitionState) 
         return "it has no leader here" if state.leader == NO_NODE else "its leader here has not reported"
     if why := led.divergence or led.problem or progress.failures.get((topic.name, state.index)):
         return str(why)
-    if progress.standstill_s(key) < STANDSTILL_S:
+    if (still_s := progress.standstill_s(key)) < STANDSTILL_S:
         return None
+    if progress.lag(key) < 0:
+        return "the source does not tell its end offset, so the lag is unknown" if is_copying(topic) else None
     if link.state is LinkState.PAUSED:
         return "the link is paused; resume it"
+    if still_s == inf:
+        return "the controller has changed, and has not seen the copy advance yet"
     still = f"the copy stands still at offset {led.high_watermark}"
     if rate := link.settings.throttled_rate:
         return f"{still}; the link is throttled to {rate} bytes/s, which may be too little"

@@ -29,6 +29,8 @@ IDLE_WEIGHT: Final = 0.05
 """The share of the throttled rate that a node without lag gets, against 1 for a node with lag."""
 CURRENT_S: Final = 15.0
 """An older end offset of the source does not prove that nothing is missing."""
+DOUBT_S: Final = 60.0
+"""A partition that a new controller first sees later than this is taken for a new one."""
 
 Key = tuple[TopicId, int]
 Led = dict[Key, LedMirror]
@@ -61,7 +63,8 @@ class Progress:
         self._remote = remote
         self._lagging: set[NodeId] = set()
         self._stood: dict[Key, tuple[int, float]] = {}
-        """The high watermark of each partition that has a lag, and the loop's time since which it has had both."""
+        """The high watermark of each partition, and the loop's time since which it has had that and no lag of 0."""
+        self._doubts_until = -inf
         self._now = asyncio.get_running_loop().time
 
     def source_end(self, key: Key) -> int:
@@ -72,6 +75,11 @@ class Progress:
     def succeed(self, before: Progress) -> None:
         """Keep what was seen under the link's earlier settings."""
         self.source_ends, self._stood = before.source_ends, before._stood
+        self._doubts_until = before._doubts_until
+
+    def doubt(self) -> None:
+        """A new controller cannot know how long a partition has stood still, so it assumes the worst until it advances."""
+        self._doubts_until = self._now() + DOUBT_S
 
     def lag(self, key: Key) -> int:
         """-1 if it is unknown."""
@@ -83,8 +91,8 @@ class Progress:
         return 0 if self._now() - seen.seen_at < CURRENT_S else -1
 
     def standstill_s(self, key: Key) -> float:
-        """How long the partition has had a lag without advancing."""
-        return self._now() - self._stood[key][1] if key in self._stood else 0.0
+        """How long the partition has had a lag, or an unknown one, without advancing. Infinite if nobody has watched it."""
+        return max(0.0, self._now() - self._stood[key][1]) if key in self._stood and self.lag(key) else 0.0
 
     def keep_only(self, topics: Sequence[Topic]) -> None:
         """May pause."""
@@ -161,18 +169,20 @@ class Progress:
                     if row.source_end_offset >= 0 and key not in self.source_ends:
                         self.source_ends[key] = SourceEnd(row.source_end_offset, self._now(), -inf)
                     found[key] = self.led[key] = row
-                    if self.lag(key) <= 0:
-                        self._stood.pop(key, None)
-                        continue
-                    has_lag = True
-                    if key not in self._stood or self._stood[key][0] < row.high_watermark:
-                        self._stood[key] = row.high_watermark, self._now()
+                    has_lag = self._note_advance(key, row.high_watermark) > 0 or has_lag
             (self._lagging.add if has_lag else self._lagging.discard)(node_id)
         for topic in sliced(topics):
             for state in topic.partitions:
                 if (topic.topic_id, state.index) not in found:
                     self.led.pop((topic.topic_id, state.index), None)
         return found
+
+    def _note_advance(self, key: Key, end: int) -> int:
+        """Return the lag."""
+        now, lag = self._now(), self.lag(key)
+        before, since = self._stood.get(key, (end, -inf if now < self._doubts_until else now))
+        self._stood[key] = max(before, end), inf if not lag else now if end > before else min(since, now)
+        return lag
 
 
 def _by_node(topics: Sequence[Topic], nodes_of: Callable[[PartitionState], Sequence[NodeId]]) -> _ByNode:

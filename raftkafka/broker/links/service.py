@@ -48,6 +48,7 @@ from raftkafka.model.features import LINKS
 SURVEY_S: Final = 20.0
 FIRST_TOPICS_S: Final = 5.0
 """How long a creation waits for the first mirrors."""
+FIRST_ACLS_S: Final = 2.0
 
 _T = TypeVar("_T")
 
@@ -62,6 +63,8 @@ class Links:
     def begin(self) -> None:
         self._is_active = True
         self._follow(self._site.store.image)
+        for each in self._followers.values():
+            each.progress.doubt()
 
     def end(self) -> None:
         self._is_active = False
@@ -185,6 +188,9 @@ class Links:
         with suppress(ApiError, TimeoutError):  # the follower goes on, and reports what fails
             async with asyncio.timeout(FIRST_TOPICS_S):
                 await follower.follow_topics(continues_logs=True)
+        with suppress(ApiError, TimeoutError):  # a site that returns must not keep revoked rights for a whole round
+            async with asyncio.timeout(FIRST_ACLS_S):
+                await follower.rights.follow_acls()
         for name in existing:
             # Only this request takes over a topic with records, so the client must repeat it.
             if not decide.has_mirror(site.store.image, link.name, name):

@@ -10,8 +10,6 @@ from typing import Final
 from tests.simulation.standby.history import Comparison, StandbyHistory
 
 STILL_S: Final = 60.0
-OFFICE_S: Final = 25.0
-"""A new controller has to watch a partition for this long before it can tell a standstill from a lag."""
 FRESH_S: Final = 15.0
 """A lag of 0 may overlook the records of this time."""
 CALM_S: Final = 30.0
@@ -66,7 +64,7 @@ def losses_are_named(history: StandbyHistory) -> Iterator[str]:
 
 def standstills_have_reasons(history: StandbyHistory) -> Iterator[str]:
     for each in history.sights:
-        if each.still_s >= STILL_S and each.office_s >= OFFICE_S and not each.reason:
+        if each.still_s >= STILL_S and not each.reason:
             yield f"at {each.at:.3f}, {each.place} of {each.link} has stood still for {each.still_s:.0f} s without a reason"
 
 

@@ -63,7 +63,7 @@ class Loss(NamedTuple):
 
 class Sight(NamedTuple):
     """A partition in a link's status. The copy has lacked some record for `missing_s`, and has also not grown for
-    `still_s`. `lag` and `reason` are what the status says, whose controller has been in office for `office_s`.
+    `still_s`. `lag` and `reason` are what the status says.
     """
 
     at: float
@@ -73,7 +73,6 @@ class Sight(NamedTuple):
     still_s: float
     lag: int
     reason: str | None
-    office_s: float
 
 
 class Alarm(NamedTuple):

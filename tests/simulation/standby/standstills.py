@@ -13,13 +13,13 @@ from unittest.mock import patch
 from raftkafka.client.source.fetching import SessionStream
 from tests.simulation.links.sites import insist
 from tests.simulation.loop import OWNER
-from tests.simulation.standby.checks import CALM_S, OFFICE_S, STILL_S
+from tests.simulation.standby.checks import CALM_S, STILL_S
 from tests.simulation.standby.load import Load
 from tests.simulation.standby.rights import quota_of, value_at
 from tests.simulation.standby.sites import Link, Site, Sites
 from tests.simulation.world import SimNode
 
-LONGEST_S: Final = STILL_S + OFFICE_S + 15
+LONGEST_S: Final = STILL_S + 25
 IDLE: Final = "idle"
 """No cause: a healthy link rests or trickles for so long that a false alarm would show."""
 ANYWHERE: Final = ("sites_cut", "source_down", "no_records", "hung_fetch", "full_disk", "throttle", "quota", "pause")
@@ -78,7 +78,7 @@ class Standstills:
 
     def _is_seen(self, link: Link, first: int) -> bool:
         latest = self._sites.history.sights[first:][-4:]
-        return any(each.link == link.name and each.still_s >= STILL_S and each.office_s >= OFFICE_S for each in latest)
+        return any(each.link == link.name and each.still_s >= STILL_S for each in latest)
 
     async def _write(self, link: Link) -> None:
         async with self._sites.step("writing"):

@@ -11,9 +11,8 @@ from typing import Final
 from raftkafka.model.api.links import DescribedLink, LinkState, MirrorState
 from tests.simulation.links.history import Place
 from tests.simulation.links.sites import places_of
-from tests.simulation.standby.checks import OFFICE_S, STILL_S
 from tests.simulation.standby.history import Alarm, Sight
-from tests.simulation.standby.sites import Link, Site, Sites
+from tests.simulation.standby.sites import Link, Sites
 from tests.simulation.standby.warden import Warden
 from tests.simulation.world import World
 
@@ -44,8 +43,6 @@ class Watch:
         self._warden = warden
         self._random = random
         self._copies: dict[str, dict[Place, _Copy]] = defaultdict(dict)
-        self._offices: dict[Site, tuple[object, float]] = {}
-        """The process of each controller, and since when it has been that."""
         self._lagged_at = 0.0
 
     async def keep_sampling(self) -> None:
@@ -61,10 +58,7 @@ class Watch:
                 await self.look(link)
 
     def _sample(self, link: Link) -> None:
-        now, node = self._sites.now, link.target.controller
-        process = node and node.process
-        if link.target not in self._offices or self._offices[link.target][0] is not process:
-            self._offices[link.target] = process, now
+        now = self._sites.now
         for place in places_of(link.source.world, *link.topics):
             copy = self._copies[link.name].setdefault(place, _Copy())
             if (here := _end(link.target.world, place)) != copy.end:
@@ -97,12 +91,9 @@ class Watch:
         for place, copy in self._copies[link.name].items():
             since = copy.missing[0][0] if copy.missing else asked_at
             waits = asked_at - since, asked_at - max(since, copy.moved_at)
-            office_s = asked_at - self._offices[link.target][1]
-            sight = Sight(asked_at, link.name, place, *waits, *self._told(status, place), office_s)
+            sight = Sight(asked_at, link.name, place, *waits, *self._told(status, place))
             sites.history.sights.append(sight)
             sites.east.world.tell(str(sight))
-            is_early = sight.still_s >= STILL_S and office_s < OFFICE_S and not sight.reason
-            sites.actions["standstills that a new controller has not yet named"] += is_early
         calm_s = 0.0 if sites.calm_since is None else asked_at - max(sites.calm_since, self._lagged_at)
         sites.history.alarms += [Alarm(asked_at, link.name, calm_s, each) for each in self.alarms(status)]
         return status
