@@ -12,7 +12,7 @@ below that level do not know it.
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import ClassVar
+from typing import Annotated, ClassVar
 
 from raftkafka.metadata.links import Link, Mirror
 from raftkafka.metadata.upkeep import Upkeep
@@ -23,7 +23,7 @@ from raftkafka.metadata.znodes.commands import (
 from raftkafka.model.api.broker_lifecycle import HeldLogs, IsrMember, ListenerEndpoint
 from raftkafka.model.api.quotas import QuotaSubject
 from raftkafka.model.features import SUPPORTED, FeatureRange
-from raftkafka.model.fields import Size
+from raftkafka.model.fields import LAST_UNLESS_DEFAULT, Size
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import (
     NO_BROKER_EPOCH,
@@ -375,6 +375,8 @@ class NoteOrigin:
     link: str
     acls: tuple[AclBinding, ...] = ()
     quotas: tuple[QuotaSubject, ...] = ()
+    founded_ms: Annotated[int, LAST_UNLESS_DEFAULT] = 0
+    """When the source was founded, if it tells."""
 
 
 @frozen

@@ -276,7 +276,7 @@ class Image(_Derived):
     inherited_rights: Mapping[str, CopiedRights] = field(default_factory=lambda: _NOTHING_COPIED)
     """What deleted links had copied when they handed over topics, by the id of their source."""
     origins: Mapping[Right, str] = field(default_factory=lambda: _NO_ORIGINS)
-    """The id of the cluster that a right was copied from. The entry goes when the right is changed or removed."""
+    """Where a right was copied from (`links.origin_of`). The entry goes when the right is changed or removed."""
 
     @staticmethod
     def empty() -> Image:

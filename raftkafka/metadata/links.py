@@ -85,6 +85,16 @@ class Mirror:
         return self.state is MirrorState.PROMOTED
 
 
+def origin_of(cluster_id: str, founded_ms: int) -> str:
+    """Names one life of a cluster, because a site may be rebuilt with its old id. `founded_ms` is 0 if it is unknown."""
+    return f"{cluster_id}@{founded_ms}" if founded_ms else cluster_id
+
+
+def cluster_of(origin: str) -> str:
+    cluster_id, at, founded_ms = origin.rpartition("@")
+    return cluster_id if at and founded_ms.isdecimal() else origin
+
+
 def client_subject(user: str | None, client_id: str | None) -> QuotaSubject:
     """The arguments are those of a `QuotaEntity`."""
     named = [(kind, name) for kind, name in ((CLIENT_ID, client_id), (USER, user)) if name is not None]

@@ -5,16 +5,27 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from raftkafka.metadata.image import Image
-from raftkafka.metadata.links import NOTHING_COPIED, CopiedRights, Right
+from raftkafka.metadata.links import NOTHING_COPIED, CopiedRights, Right, cluster_of, origin_of
+from raftkafka.metadata.znodes.kafka_znodes import CLUSTER_ID
 from raftkafka.model.api.links import LinkState
 from raftkafka.model.api.quotas import QuotaSubject
 from raftkafka.model.rights import AclBinding, AclResourceType, PatternType
 from raftkafka.model.slices import sliced
 
 
-def copies_of(image: Image, cluster_id: str) -> Iterator[Right]:
-    """The rights that are here as that cluster had them, and that no client has changed since."""
-    return (each for each, origin in sliced(image.origins.items()) if origin == cluster_id)
+def founded_ms(image: Image) -> int:
+    node = image.znodes.get(CLUSTER_ID)
+    return 0 if node is None else node.ctime_ms
+
+
+def own_origin(image: Image) -> str:
+    return origin_of(image.cluster_id, founded_ms(image))
+
+
+def copies_of(image: Image, follower: str) -> Iterator[Right]:
+    """The rights that are here as that origin had them, and that no client has changed since."""
+    names = follower, cluster_of(follower)
+    return (each for each, origin in sliced(image.origins.items()) if origin in names)
 
 
 def inherited_acls(image: Image, cluster_id: str) -> Iterator[AclBinding]:

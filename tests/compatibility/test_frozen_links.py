@@ -9,6 +9,7 @@ from raftkafka.adapters.peers.sources import KafkaSources
 from raftkafka.adapters.raft.snapshot import SnapshotStore
 from raftkafka.client import Admin, ApiError, Producer
 from raftkafka.metadata import snapshot
+from raftkafka.metadata.links import origin_of
 from raftkafka.model.api.links import LinkState, SourceAccess
 from raftkafka.model.api.quotas import QuotaAlteration, QuotaOperation
 from raftkafka.model.errors import ErrorCode
@@ -41,7 +42,7 @@ async def test_credentials_topics_and_copied_rights_survive(archive, new_cluster
     source, *followers = clusters
     for each in followers:
         await check_stored(each, port)
-        await check_memory(each)
+        await check_memory(each, source)
 
     async with Admin(source.bootstrap) as admin, Producer(source.bootstrap) as producer:
         for topic in fill.STATES:
@@ -67,15 +68,19 @@ async def check_stored(cluster, port):
         assert await fill.committed(admin) == {fill.READ: fill.OFFSET}
 
 
-async def check_memory(cluster):
+async def check_memory(cluster, source):
     async with Admin(cluster.bootstrap) as admin:
         if (await admin.describe_cluster()).feature_level < fill.MEMORY_LEVEL:
             return
         [former] = await admin.describe_links(fill.FORMER_LINK)
     assert any(repr(fill.HANDED_OVER) in each for each in former.notes)
     sources = KafkaSources(b"")
+    with closing(await sources.open(source.bootstrap, sources.seal(SourceAccess()))) as reader:
+        founded_ms = (await reader.acls("any")).founded_ms
+    assert founded_ms > 0
+    origin = origin_of(former.source_cluster_id, founded_ms)
     with closing(await sources.open(cluster.bootstrap, sources.seal(SourceAccess()))) as reader:
-        acls, quotas = await reader.acls(former.source_cluster_id), await reader.quotas(former.source_cluster_id)
+        acls, quotas = await reader.acls(origin), await reader.quotas(origin)
     assert (list(acls.copies), list(acls.inherited)) == ([fill.COPIED_ACL], [fill.INHERITED_ACL])
     assert list(quotas.copies) == [fill.QUOTA_ENTITY]
 

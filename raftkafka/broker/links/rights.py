@@ -25,6 +25,7 @@ from raftkafka.metadata.decide import link_rights as decide
 from raftkafka.metadata.decide.links import has_mirror
 from raftkafka.metadata.image import Image
 from raftkafka.metadata.links import NOTHING_COPIED, Right
+from raftkafka.metadata.origins import own_origin
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.features import LINK_MEMORY
@@ -172,7 +173,7 @@ class Rights:
     async def _read(self, kind: _Kind, cluster_id: str, node_id: int | None = None) -> _Theirs:
         source = await self._remote.open()
         read: Callable[..., Awaitable[_Theirs]] = source.acls if kind is _ACLS else source.quotas
-        return replace(await read(self._site.store.image.cluster_id, node_id=node_id), cluster_id=cluster_id)
+        return replace(await read(own_origin(self._site.store.image), node_id=node_id), cluster_id=cluster_id)
 
     async def _agreed(self, kind: _Kind, cluster_id: str) -> _Theirs:
         """The answer that most brokers give. The metadata also shows that these are the link's own source."""

@@ -19,6 +19,7 @@ from raftkafka.broker.links.promotion import Promotion
 from raftkafka.broker.links.verification import not_yet
 from raftkafka.broker.turns import in_slices
 from raftkafka.metadata.decide import promotions
+from raftkafka.metadata.decide.link_rights import count_as_copies
 from raftkafka.metadata.decide.links import is_copying
 from raftkafka.metadata.image import Topic
 from raftkafka.model.api.links import LinkState, MirrorState, PromoteLinkResponse
@@ -51,6 +52,8 @@ class Takeover(Promotion):
         await in_slices(self._note_source_ends, topics)
         if is_new:
             self._silent_s = self._follower.remote.silent_s
+        if is_new and not self._request.topics:
+            await self._commit(partial(count_as_copies, link=self._request.name))
         sealed = await self._move(topics, MirrorState.FORCING)
         led, obstacles = await self._final_reports(sealed, answered)
         ready = [each for each in sealed if each.topic_id not in obstacles]

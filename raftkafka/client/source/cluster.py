@@ -92,6 +92,7 @@ def _acls(response: wire.Message) -> SourceAcls:
         for each in sliced(resource["acls"])
     ]
     return SourceAcls(
+        founded_ms=response["founded_ms"],
         acls=dict.fromkeys(sliced(acls)),
         copies={AclBinding(**each): None for each in sliced(response["copies"])},
         inherited={AclBinding(**each): None for each in sliced(response["inherited"])},
@@ -103,6 +104,7 @@ def _quotas(response: wire.Message) -> SourceQuotas:
         return subject_of([QuotaEntityPart(**each) for each in parts])
 
     return SourceQuotas(
+        founded_ms=response["founded_ms"],
         quotas={
             DescribedQuota(
                 entity=subject(each["entity"]),

@@ -21,7 +21,16 @@ from raftkafka.metadata.commands import (
     SkipProducerIds,
 )
 from raftkafka.metadata.image import Topic
-from raftkafka.metadata.links import LINKS_MAX, NO_RANGE, NOTHING_COPIED, CopiedRights, Mirror, Right
+from raftkafka.metadata.links import (
+    LINKS_MAX,
+    NO_RANGE,
+    NOTHING_COPIED,
+    CopiedRights,
+    Mirror,
+    Right,
+    cluster_of,
+    origin_of,
+)
 from raftkafka.model.api.links import LinkState
 from raftkafka.model.api.quotas import QuotaSubject
 from raftkafka.model.errors import ErrorCode
@@ -105,7 +114,7 @@ def note_origin(draft: Draft, _: RaftIndex, command: NoteOrigin) -> ErrorCode:
     draft.copied_rights = _stored(draft.copied_rights, link.name, after)
     rights: list[Right] = [*command.acls, *command.quotas]
     for each in sliced(rights):
-        draft.set_origin(each, link.source_cluster_id)
+        draft.set_origin(each, origin_of(link.source_cluster_id, command.founded_ms))
     return ErrorCode.NONE
 
 
@@ -135,7 +144,7 @@ def _inherit(draft: Draft, source: str, copied: CopiedRights) -> None:
 def _forget_origins(draft: Draft, link: str, rights: Iterable[Right]) -> None:
     source = draft.links[link].source_cluster_id
     for each in sliced(rights):
-        if draft.origins.get(each) == source:
+        if each in draft.origins and cluster_of(draft.origins[each]) == source:
             draft.set_origin(each, None)
 
 

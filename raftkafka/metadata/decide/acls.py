@@ -11,7 +11,8 @@ from raftkafka.metadata.commands import AddAcl, RemoveAcl
 from raftkafka.metadata.decide import Decision
 from raftkafka.metadata.idle_acls import why_idle
 from raftkafka.metadata.image import Image
-from raftkafka.metadata.origins import copies_of, inherited_acls
+from raftkafka.metadata.links import cluster_of
+from raftkafka.metadata.origins import copies_of, founded_ms, inherited_acls
 from raftkafka.metadata.rights import ACLS_MAX, why_not_acl
 from raftkafka.model.acl_table import AclTable
 from raftkafka.model.api.acls import (
@@ -88,7 +89,10 @@ def describe_acls(image: Image, request: DescribeAcls) -> DescribeAclsResponse:
         return DescribeAclsResponse(acls=acls)
     copies = [each for each in copies_of(image, request.follower) if isinstance(each, AclBinding)]
     return DescribeAclsResponse(
-        acls=acls, copies=tuple(copies), inherited=tuple(inherited_acls(image, request.follower))
+        acls=acls,
+        copies=tuple(copies),
+        inherited=tuple(inherited_acls(image, cluster_of(request.follower))),
+        founded_ms=founded_ms(image),
     )
 
 

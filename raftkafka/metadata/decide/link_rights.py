@@ -96,8 +96,8 @@ def follow_acls(
             elif follows(acl) or (acl in theirs.inherited and acl not in theirs.acls):
                 told.extra.append(acl)
     held = new + [each for each in sliced(wanted) if each in image.acls]
-    copied = _originals(image, [each for each in sliced(held) if each not in image.origins], theirs)
-    yield from _commands(partial(NoteOrigin, link=link), "acls", list(copied))
+    copied = _originals(image, [each for each in sliced(held) if _lacks_origin(image, each, theirs)], theirs)
+    yield from _commands(partial(NoteOrigin, link=link, founded_ms=theirs.founded_ms), "acls", list(copied))
     yield from _noted(link, "acls", _unnoted(wanted, [noted, copied], theirs), are_copied=True)
     for permission in (AclPermission.DENY, AclPermission.ALLOW):
         yield from [AddAcl(acl=each) for each in sliced(new) if each.permission_type == permission]
@@ -150,7 +150,7 @@ def follow_quotas(image: Image, link: str, theirs: SourceQuotas, told: Differenc
             told.removed += [subject] * bool(before)
         elif before or len(commands) > count or subject in theirs.copies:
             held.append(subject)
-            copied += [subject] * (len(commands) > count or (subject not in image.origins and not is_withheld))
+            copied += [subject] * (len(commands) > count or (_lacks_origin(image, subject, theirs) and not is_withheld))
     here = [*[client_subject(*each) for each in sliced(image.client_quotas)], *map(address_subject, image.ip_rates)]
     running = [name for name, each in image.links.items() if each.state is not LinkState.PROMOTED]
     others: list[Collection[QuotaSubject]] = [wanted, dropped]
@@ -159,11 +159,23 @@ def follow_quotas(image: Image, link: str, theirs: SourceQuotas, told: Differenc
     yield from _noted(link, "quotas", _unnoted(held, [noted], theirs), are_copied=True)
     yield from commands
     # Afterwards, because any change of a quota ends its origin.
-    yield from _commands(partial(NoteOrigin, link=link), "quotas", list(_originals(image, copied, theirs)))
+    yield from _commands(
+        partial(NoteOrigin, link=link, founded_ms=theirs.founded_ms), "quotas", list(_originals(image, copied, theirs))
+    )
     yield from _noted(link, "quotas", gone, are_copied=False)
     former = image.inherited_rights.get(theirs.cluster_id, NOTHING_COPIED).quotas
     settled = [each for each in sliced(former) if each in wanted or each in dropped or not _quotas_of(image, each)]
     yield from _commands(partial(ForgetInherited, cluster_id=theirs.cluster_id), "quotas", settled)
+
+
+def count_as_copies(image: Image, link: str) -> Iterator[Command]:
+    """For a promotion by force. A right that was set here before must not undo a later revocation at the source."""
+    if image.feature_level >= LINK_MEMORY:
+        noted = image.copied_rights.get(link, NOTHING_COPIED)
+        acls = [each for each in sliced(noted.acls) if each in image.acls and each not in image.origins]
+        quotas = [each for each in sliced(noted.quotas) if _quotas_of(image, each) and each not in image.origins]
+        yield from _commands(partial(NoteOrigin, link=link), "acls", acls)
+        yield from _commands(partial(NoteOrigin, link=link), "quotas", quotas)
 
 
 def _quotas_of(image: Image, subject: QuotaSubject) -> Mapping[str, float]:
@@ -192,6 +204,11 @@ def _unnoted(rights: Collection[Right], noted: Sequence[Container[Any]], theirs:
     """What the source has copied from here stays this cluster's own, until the source has inherited it."""
     unnoted = [each for each in sliced(rights) if not any(each in one for one in noted)]
     return [each for each in sliced(unnoted) if each not in theirs.copies or each in theirs.inherited]
+
+
+def _lacks_origin(image: Image, right: Right, theirs: _Theirs) -> bool:
+    """Or it was noted before the source told when it was founded."""
+    return right not in image.origins or bool(theirs.founded_ms and image.origins[right] == theirs.cluster_id)
 
 
 def _originals(image: Image, rights: Sequence[Right], theirs: _Theirs) -> dict[Right, None]:

@@ -14,7 +14,8 @@ from raftkafka.metadata.commands import SetIpRate
 from raftkafka.metadata.decide import Decision
 from raftkafka.metadata.image import ANY_NAME, NO_NAME, Image, QuotaEntity
 from raftkafka.metadata.ip_rates import ADDRESSES_MAX, EVERY_ADDRESS, KEY, why_not_rate
-from raftkafka.metadata.origins import copies_of, inherited_quotas
+from raftkafka.metadata.links import cluster_of
+from raftkafka.metadata.origins import copies_of, founded_ms, inherited_quotas
 from raftkafka.metadata.quotas import ENTITIES_MAX, KEYS, NAME_CHARS_MAX, why_not_entity, why_not_value
 from raftkafka.model.api.quotas import (
     CLIENT_ID,
@@ -197,7 +198,8 @@ def describe_quotas(image: Image, request: DescribeClientQuotas) -> DescribeClie
     return DescribeClientQuotasResponse(
         entries=(*entries, *rates),
         copies=tuple([each for each in copies_of(image, request.follower) if isinstance(each, tuple)]),
-        inherited=tuple(inherited_quotas(image, request.follower)),
+        inherited=tuple(inherited_quotas(image, cluster_of(request.follower))),
+        founded_ms=founded_ms(image),
     )
 
 

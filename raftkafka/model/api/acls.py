@@ -17,7 +17,7 @@ class DescribeAcls(Request):
 
     filter: AclFilter
     follower: Annotated[str, KAFKA_ONLY] = ""
-    """The cluster id of a link that asks for the origins too (`model/source_rights.py`)."""
+    """Names the cluster of a link that asks for the origins too (`model/source_rights.py`)."""
 
 
 @frozen
@@ -30,6 +30,7 @@ class DescribeAclsResponse(Response):
     throttle_time_ms: int = 0
     copies: Annotated[tuple[AclBinding, ...], KAFKA_ONLY] = ()
     inherited: Annotated[tuple[AclBinding, ...], KAFKA_ONLY] = ()
+    founded_ms: Annotated[int, KAFKA_ONLY] = 0
 
 
 @frozen

@@ -99,7 +99,7 @@ class DescribeClientQuotas(Request):
     components: tuple[QuotaFilter, ...] = ()
     strict: bool = False
     follower: Annotated[str, KAFKA_ONLY] = ""
-    """The cluster id of a link that asks for the origins too (`model/source_rights.py`)."""
+    """Names the cluster of a link that asks for the origins too (`model/source_rights.py`)."""
 
 
 @frozen
@@ -122,3 +122,4 @@ class DescribeClientQuotasResponse(Response):
     throttle_time_ms: int = 0
     copies: Annotated[tuple[QuotaSubject, ...], KAFKA_ONLY] = ()
     inherited: Annotated[tuple[QuotaSubject, ...], KAFKA_ONLY] = ()
+    founded_ms: Annotated[int, KAFKA_ONLY] = 0

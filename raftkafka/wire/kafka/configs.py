@@ -233,6 +233,7 @@ DESCRIBE_CLIENT_QUOTAS: Final = Api(
         ),
         Field("copies", array(_ENTITY.kind), since=1, tag=OWN_TAG, default=()),
         Field("inherited", array(_ENTITY.kind), since=1, tag=OWN_TAG + 1, default=()),
+        Field("founded_ms", INT64, since=1, tag=OWN_TAG + 2, default=0),
     ),
 )
 ALTER_CLIENT_QUOTAS: Final = Api(

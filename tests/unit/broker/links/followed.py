@@ -124,7 +124,7 @@ class ScriptedSource:
         return {"resources": [described(each["resource_name"]) for each in resources]}
 
     def describeacls(self, **_):
-        return {"error_code": ErrorCode.NONE, "resources": [], "copies": [], "inherited": []}
+        return {"error_code": ErrorCode.NONE, "resources": [], "copies": [], "inherited": [], "founded_ms": 0}
 
 
 class Followed(Cluster):

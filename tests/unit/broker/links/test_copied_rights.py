@@ -13,17 +13,20 @@ from raftkafka.metadata.commands import (
     AddAcl,
     AlterClientQuotas,
     DeleteTopic,
+    InitializeCluster,
     NoteOrigin,
+    NoteTime,
     RemoveAcl,
     RemoveLink,
     SetIpRate,
     SetLink,
 )
 from raftkafka.metadata.decide.acls import describe_acls
-from raftkafka.metadata.decide.link_rights import Differences, follow_acls, follow_quotas
+from raftkafka.metadata.decide.link_rights import Differences, count_as_copies, follow_acls, follow_quotas
 from raftkafka.metadata.decide.quotas import describe_quotas
 from raftkafka.metadata.image import Image, QuotaEntity, Topic
 from raftkafka.metadata.links import LINKS_MAX, Link, Mirror
+from raftkafka.metadata.origins import own_origin
 from raftkafka.model.api.acls import DescribeAcls
 from raftkafka.model.api.links import LinkSettings, LinkState, MirrorState
 from raftkafka.model.api.quotas import DescribeClientQuotas, subject_of
@@ -44,9 +47,9 @@ RATE = "producer_byte_rate"
 class Site:
     """A link has the name of its source."""
 
-    def __init__(self, name, *acls, level=LINK_MEMORY):
-        self.name = name
-        self.image = replace(Image.empty(), cluster_id=name, feature_level=level)
+    def __init__(self, name, *acls, level=LINK_MEMORY, founded_ms=1):
+        self.name, self.image = name, Image.empty()
+        self.apply(NoteTime(time_ms=founded_ms), InitializeCluster(cluster_id=name, feature_level=level))
         self.grant(*acls)
 
     @property
@@ -76,13 +79,14 @@ class Site:
         if source.name not in self.image.links:
             details = {"settings": LinkSettings(bootstrap_servers=""), "sealed_access": b"", "security_protocol": ""}
             self.apply(SetLink(link=Link(name=source.name, source_cluster_id=source.name, **details)))
-        acls = describe_acls(source.image, DescribeAcls(filter=AclFilter(), follower=self.name))
-        quotas = describe_quotas(source.image, DescribeClientQuotas(follower=self.name))
+        acls = describe_acls(source.image, DescribeAcls(filter=AclFilter(), follower=own_origin(self.image)))
+        quotas = describe_quotas(source.image, DescribeClientQuotas(follower=own_origin(self.image)))
         entries = [replace(each, entity=subject_of(each.entity)) for each in quotas.entries]
 
         def told(answer):
             return {
                 "cluster_id": source.name,
+                "founded_ms": answer.founded_ms,
                 **{n: dict.fromkeys(getattr(answer, n)) for n in ("copies", "inherited")},
             }
 
@@ -236,10 +240,18 @@ def test_a_right_that_was_set_again_at_the_standby_does_not_undo_a_later_revocat
     west.limit(70.0)
     east.revoke(THEIRS)
     east.limit(None)
+    west.apply(*count_as_copies(west.image, "east"))
     west.take_over(east)
     east.follow(west)
     assert (east.acls, east.told.withheld) == ({DENIAL}, [THEIRS])
     assert (east.quota, len(east.told_quotas.withheld)) == (None, 1)
+
+
+def test_a_site_that_is_rebuilt_with_its_old_id_gets_all_rights(east, west):
+    west.take_over(east)
+    rebuilt = Site("east", founded_ms=2)
+    rebuilt.follow(west)
+    assert (rebuilt.acls, rebuilt.quota) == ({THEIRS, DENIAL}, 100)
 
 
 def test_an_earlier_promotion_shields_a_topic_until_the_source_has_taken_over(east, west):
