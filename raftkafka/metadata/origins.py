@@ -47,7 +47,8 @@ def inherited_quotas(image: Image, cluster_id: str) -> Iterator[QuotaSubject]:
 
 def inheritances(image: Image, cluster_id: str) -> Iterator[CopiedRights]:
     """From the links to that cluster that were promoted, whether or not they are deleted."""
-    yield image.inherited_rights.get(cluster_id, NOTHING_COPIED)
+    if cluster_id in image.inherited_rights:
+        yield image.inherited_rights[cluster_id]
     for name, link in image.links.items():
         if link.source_cluster_id == cluster_id and link.state is LinkState.PROMOTED:
             yield image.copied_rights.get(name, NOTHING_COPIED)

@@ -24,6 +24,8 @@ class SourceAcls:
     acls: Mapping[AclBinding, None] = field(default_factory=dict)
     copies: Mapping[AclBinding, None] = field(default_factory=dict)
     inherited: Mapping[AclBinding, None] = field(default_factory=dict)
+    has_taken_over: bool = False
+    """Whether the source has promoted a link from the asking cluster, even one without ACLs."""
 
 
 @frozen

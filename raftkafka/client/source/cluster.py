@@ -92,6 +92,7 @@ def _acls(response: wire.Message) -> SourceAcls:
         for each in sliced(resource["acls"])
     ]
     return SourceAcls(
+        has_taken_over=response["has_taken_over"],
         founded_ms=response["founded_ms"],
         acls=dict.fromkeys(sliced(acls)),
         copies={AclBinding(**each): None for each in sliced(response["copies"])},

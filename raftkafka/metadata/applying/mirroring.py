@@ -134,11 +134,11 @@ def remember_handed_over(draft: Draft, deleted: Topic) -> None:
 
 
 def _inherit(draft: Draft, source: str, copied: CopiedRights) -> None:
-    """The sources that were inherited from longest ago are forgotten."""
+    """An entry without rights still shows the promotion. The sources that were inherited from longest ago are forgotten."""
     merged = _with(draft.inherited_rights.get(source, NOTHING_COPIED), copied.acls, copied.quotas)
     others = [each for each in draft.inherited_rights if each != source]
     kept = _changed(draft.inherited_rights, {}, [source, *others[: 1 - LINKS_MAX]])
-    draft.inherited_rights = _stored(kept, source, merged)
+    draft.inherited_rights = _changed(kept, {source: merged}, ())
 
 
 def _forget_origins(draft: Draft, link: str, rights: Iterable[Right]) -> None:

@@ -12,7 +12,7 @@ from raftkafka.metadata.decide import Decision
 from raftkafka.metadata.idle_acls import why_idle
 from raftkafka.metadata.image import Image
 from raftkafka.metadata.links import cluster_of
-from raftkafka.metadata.origins import copies_of, founded_ms, inherited_acls
+from raftkafka.metadata.origins import copies_of, founded_ms, inheritances, inherited_acls
 from raftkafka.metadata.rights import ACLS_MAX, why_not_acl
 from raftkafka.model.acl_table import AclTable
 from raftkafka.model.api.acls import (
@@ -93,6 +93,7 @@ def describe_acls(image: Image, request: DescribeAcls) -> DescribeAclsResponse:
         copies=tuple(copies),
         inherited=tuple(inherited_acls(image, cluster_of(request.follower))),
         founded_ms=founded_ms(image),
+        has_taken_over=bool(list(inheritances(image, cluster_of(request.follower)))),
     )
 
 

@@ -61,8 +61,9 @@ def follow_acls(
     added first and removed last.
     """
 
-    # If the source has inherited from here, it has taken over since this cluster last did.
-    is_ours = partial(is_handed_over, image, link, by_any_link=not theirs.inherited)
+    # If the source has taken over, what this cluster has inherited from it before is out of date.
+    is_superseded = theirs.has_taken_over or bool(theirs.inherited)
+    is_ours = partial(is_handed_over, image, link, by_any_link=not is_superseded)
 
     def follows(acl: AclBinding) -> bool:
         return selects(acl) and not is_ours(acl)
@@ -76,7 +77,7 @@ def follow_acls(
             told.refused.append((acl, why))
             continue
         wanted[acl] = None
-        was_here = acl in noted or (not theirs.inherited and any(acl in each for each in inherited))
+        was_here = acl in noted or (not is_superseded and any(acl in each for each in inherited))
         if acl not in image.acls:
             is_withheld = acl in theirs.copies or (was_here and _is_revoked(image, acl))
             (told.withheld if is_withheld else new).append(acl)
@@ -107,6 +108,8 @@ def follow_acls(
     stays = dict.fromkeys(sliced(told.extra))
     settled = [each for each in sliced(former) if follows(each) and each not in stays]
     yield from _commands(partial(ForgetInherited, cluster_id=theirs.cluster_id), "acls", settled)
+    if image.inherited_rights.get(theirs.cluster_id) == NOTHING_COPIED:
+        yield ForgetInherited(cluster_id=theirs.cluster_id)
 
 
 def _of_other_links(image: Image, link: str) -> tuple[list[Container[AclBinding]], list[Container[AclBinding]]]:

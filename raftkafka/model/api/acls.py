@@ -31,6 +31,7 @@ class DescribeAclsResponse(Response):
     copies: Annotated[tuple[AclBinding, ...], KAFKA_ONLY] = ()
     inherited: Annotated[tuple[AclBinding, ...], KAFKA_ONLY] = ()
     founded_ms: Annotated[int, KAFKA_ONLY] = 0
+    has_taken_over: Annotated[bool, KAFKA_ONLY] = False
 
 
 @frozen

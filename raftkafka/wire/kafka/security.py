@@ -30,7 +30,7 @@ from raftkafka.model.errors import ErrorCode
 from raftkafka.model.rights import AclBinding, AclFilter, PatternType
 from raftkafka.model.slices import sliced
 from raftkafka.wire.kafka.api import Api, TopicNames, With
-from raftkafka.wire.kafka.layout import BYTES, ERROR, INT8, INT32, INT64, OWN_TAG, STRING, Field, Structure, array
+from raftkafka.wire.kafka.layout import BOOL, BYTES, ERROR, INT8, INT32, INT64, OWN_TAG, STRING, Field, Structure, array
 
 _PATTERN: Final = Field("pattern_type", INT8, since=1, default=PatternType.LITERAL)
 _FILTER: Final = (
@@ -89,6 +89,7 @@ DESCRIBE_ACLS: Final = Api(
         Field("copies", array(Structure(AclBinding, *_ACL).kind), since=2, tag=OWN_TAG, default=()),
         Field("inherited", array(Structure(AclBinding, *_ACL).kind), since=2, tag=OWN_TAG + 1, default=()),
         Field("founded_ms", INT64, since=2, tag=OWN_TAG + 2, default=0),
+        Field("has_taken_over", BOOL, since=2, tag=OWN_TAG + 3, default=False),
     ),
     asks=lambda asked, names, version: DescribeAcls(follower=asked.pop("follower"), filter=AclFilter(**asked)),
     answers=_described,

@@ -124,7 +124,14 @@ class ScriptedSource:
         return {"resources": [described(each["resource_name"]) for each in resources]}
 
     def describeacls(self, **_):
-        return {"error_code": ErrorCode.NONE, "resources": [], "copies": [], "inherited": [], "founded_ms": 0}
+        return {
+            "error_code": ErrorCode.NONE,
+            "resources": [],
+            "copies": [],
+            "inherited": [],
+            "founded_ms": 0,
+            "has_taken_over": False,
+        }
 
 
 class Followed(Cluster):

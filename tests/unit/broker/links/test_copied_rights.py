@@ -91,7 +91,7 @@ class Site:
             }
 
         self.told, self.told_quotas = Differences(), Differences()
-        their_acls = SourceAcls(acls=dict.fromkeys(acls.acls), **told(acls))
+        their_acls = SourceAcls(acls=dict.fromkeys(acls.acls), has_taken_over=acls.has_taken_over, **told(acls))
         their_quotas = SourceQuotas(quotas=dict.fromkeys(entries), **told(quotas))
         return [
             *follow_acls(self.image, source.name, their_acls, selects, self.told),
@@ -252,6 +252,20 @@ def test_a_site_that_is_rebuilt_with_its_old_id_gets_all_rights(east, west):
     rebuilt = Site("east", founded_ms=2)
     rebuilt.follow(west)
     assert (rebuilt.acls, rebuilt.quota) == ({THEIRS, DENIAL}, 100)
+
+
+def test_a_right_may_be_granted_again_at_a_site_that_has_inherited_nothing():
+    east, west = Site("east", THEIRS), Site("west")
+    west.follow(east)
+    west.take_over(east)
+    west.revoke(THEIRS)
+    east.follow(west)
+    east.take_over(west)
+    east.grant(THEIRS)
+    west.follow(east)
+    assert west.acls == {THEIRS}
+    east.follow(west)
+    assert not east.image.inherited_rights
 
 
 def test_an_earlier_promotion_shields_a_topic_until_the_source_has_taken_over(east, west):
