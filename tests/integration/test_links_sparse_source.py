@@ -88,7 +88,7 @@ async def test_a_topic_is_copied_grown_and_promoted_with_a_note(new_cluster, sin
         await single.stop()
 
 
-async def test_a_mirror_gains_replicas_with_its_source(new_cluster):
+async def test_a_mirror_with_fewer_replicas_is_named_until_the_operator_adds_them(new_cluster):
     source, cluster = new_cluster(2), new_cluster(2)
     for each in (source, cluster):
         each.start()
@@ -100,6 +100,13 @@ async def test_a_mirror_gains_replicas_with_its_source(new_cluster):
         await admin.create_link(LINK, LinkSettings(bootstrap_servers=source.bootstrap))
         await caught_up(source, cluster, "orders")
         await theirs.alter_partition_reassignments({TopicPartition(topic="orders", partition=0): (1, 2)})
+
+        async def is_named():
+            [link] = await admin.describe_links(LINK)
+            return any("1 replica here and 2 at the source" in each for each in link.notes)
+
+        await eventually(is_named, "the status names the missing replica")
+        await admin.alter_partition_reassignments({TopicPartition(topic="orders", partition=0): (1, 2)})
 
         async def has_two_in_sync():
             (topic,) = await admin.describe_topics(["orders"])
