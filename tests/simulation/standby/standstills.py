@@ -10,6 +10,7 @@ from random import Random
 from typing import Any, Final
 from unittest.mock import patch
 
+from raftkafka.client.source.connection import _THROTTLE_S_MAX
 from raftkafka.client.source.fetching import SessionStream
 from tests.simulation.links.sites import insist
 from tests.simulation.loop import OWNER
@@ -184,3 +185,4 @@ class Standstills:
             await insist(lambda: quota.set(link.source.admin, None))
             while value_at(link.target, quota):
                 await asyncio.sleep(0.5)
+        await asyncio.sleep(_THROTTLE_S_MAX)  # the link keeps the last pause that the source has asked for
