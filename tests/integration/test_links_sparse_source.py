@@ -89,7 +89,7 @@ async def test_a_topic_is_copied_grown_and_promoted_with_a_note(new_cluster, sin
 
 
 async def test_a_mirror_with_fewer_replicas_is_named_until_the_operator_adds_them(new_cluster):
-    source, cluster = new_cluster(2), new_cluster(2)
+    source, cluster = new_cluster(2), new_cluster(2, {"default.replication.factor": "1"})
     for each in (source, cluster):
         each.start()
         await each.ready()

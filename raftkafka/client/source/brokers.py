@@ -165,7 +165,7 @@ def _topic(found: wire.Message, brokers: Collection[int]) -> SourceTopic:
 def _replication_factor(partitions: Sequence[wire.Message], brokers: Collection[int]) -> int:
     """A partition that moves lists its old and its new replicas, and only lagging replicas on live brokers betray that.
 
-    Without a partition at rest, the result is rather too low than too high: a mirror gains replicas, but never drops one.
+    Without a partition at rest, the result is rather too low than too high: the status names a replica that a mirror lacks.
     """
     at_rest, others = [], []
     for each in sliced_rows(partitions):
