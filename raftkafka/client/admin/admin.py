@@ -546,6 +546,7 @@ class Admin(
                     if may_repeat and code is not ErrorCode.NONE:
                         raise ApiError(code)
                     return response
+                self._router.ask_elsewhere()  # this node may be cut off from the controller
             await sleep(_RETRY_S)
 
 

@@ -216,6 +216,10 @@ class Router:
         self._last_was_in_vain = getattr(response, "error_code", ErrorCode.NONE) is not ErrorCode.NONE
         return response
 
+    def ask_elsewhere(self) -> None:
+        """The last response to `ask_any` was of no use, so the next request does not prefer the connected nodes."""
+        self._last_was_in_vain = True
+
     async def _answering(self, address: Address) -> Channel:
         """Return a connection to a responsive node. The kernel accepts connections even for a suspended process."""
         channel = await self._pool.get(address, CONTROL)
