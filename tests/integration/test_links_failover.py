@@ -98,6 +98,13 @@ async def test_a_lost_node_keeps_only_its_own_topics_closed(loss):
         [link] = await sites.admin.describe_links("l")
         assert link.state is LinkState.PAUSED
         assert {each.name for each in link.topics if each.state is MirrorState.FORCING} == {"alone"}
+
+        async def leads_again():
+            [link] = await sites.admin.describe_links("l", include_partitions=True)
+            return next(each.partitions[0].end_offset for each in link.topics if each.name == "alone") >= 0
+
+        # Until the node has learned of the promotion, it goes on copying, and would rightly take the commit.
+        await eventually(leads_again, "the lost node leads its topic")
         await producer.commit_transaction()
         await sites.write(here, "new", topic="led")
 

@@ -125,6 +125,22 @@ async def test_a_cluster_without_a_controller_is_waited_for(cluster):
     assert not answers
 
 
+async def test_a_change_leaves_a_node_that_is_cut_off_from_the_controller(cluster):
+    asked = []
+
+    def script(node, request):
+        if not isinstance(request, CreatePartitions):
+            return NotImplemented
+        asked.append(node)
+        code = ErrorCode.NOT_CONTROLLER if node == asked[0] else ErrorCode.NONE
+        return CreatePartitionsResponse(topics=(GrownTopic(name="a", error_code=code),))
+
+    cluster.script = script
+    async with admin_of(cluster) as admin:
+        await admin.create_partitions([NewPartitions(name="a", count=3)])
+    assert asked[-1] != asked[0]
+
+
 async def test_reading_goes_on_past_dead_nodes_and_gives_up_in_time(cluster):
     cluster.add_topic("t", 3)
     cluster.dead = {1, 2}
