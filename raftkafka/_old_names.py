@@ -91,6 +91,8 @@ MODULES: Final = {
     "testing.callers": "testing.connection_origin",
     "testing.gates": "testing.proxies",
     "testing.making": "testing.node_files",
+    "testing.registry": "testing.schema_registry",
+    "testing.registry.errors": "schemas.errors",
 }
 """Maps an old module or package (with its submodules) to the new one; both are relative to `raftkafka`."""
 

@@ -25,6 +25,12 @@ TRANSACTIONS_TOPIC: Final = "__transaction_state"
 
 INTERNAL_TOPICS: Final = frozenset({OFFSETS_TOPIC, TRANSACTIONS_TOPIC})
 
+SCHEMAS_TOPIC: Final = "_schemas"
+"""The log of a schema registry. It is an ordinary topic unless the registry of the nodes is on."""
+
+SUBJECT_PREFIX: Final = f"{SCHEMAS_TOPIC}:"
+"""An ACL names the subject `orders-value` as the topic `_schemas:orders-value`, a name that no topic can have."""
+
 
 def why_illegal(name: str) -> str | None:
     """None for a legal topic name, else what is wrong with it, in Kafka's words."""

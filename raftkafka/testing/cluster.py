@@ -361,7 +361,7 @@ class Cluster:
         if topics:
             await self._of_contents.create_topics(topics, {})
         if self._wants_registry:
-            from raftkafka.testing.registry import SchemaRegistry
+            from raftkafka.testing.schema_registry import SchemaRegistry
 
             self._registry_url = (await self._services.enter_async_context(SchemaRegistry(self.bootstrap))).url
 

@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Final, Self, TypeVar, Unpack, cast
 
 from raftkafka.client.admin.group_admin import GroupAdministration
 from raftkafka.client.admin.link_admin import LinkAdministration
+from raftkafka.client.admin.registry_admin import RegistryAdministration
 from raftkafka.client.admin.security_admin import SecurityAdministration
 from raftkafka.client.admin.share_admin import ShareAdministration
 from raftkafka.client.admin.transaction_admin import TransactionAdministration
@@ -80,6 +81,7 @@ _RETRY_S: Final = 0.05
 class Admin(
     GroupAdministration,
     LinkAdministration,
+    RegistryAdministration,
     SecurityAdministration,
     ShareAdministration,
     TransactionAdministration,

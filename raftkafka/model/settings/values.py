@@ -341,6 +341,8 @@ class Settings:
     http_allowed_hosts: tuple[str, ...] = ()  # http.allowed.hosts; empty: the names of the listeners
     http_auth_token_file: Path | None = None  # http.auth.token.file; the node reads it into http_auth_token
     http_auth_token: bytes = b""  # the file's content; empty: open on loopback, closed elsewhere
+    schema_registry_listener: Listener | None = None  # schema.registry.listener
+    schema_registry_url: str = ""  # schema.registry.url; empty: none
     audit_log_file: Path | None = None  # audit.log.file; None: the node's log
     num_partitions: int = 1  # num.partitions
     default_replication_factor: int = 1  # default.replication.factor

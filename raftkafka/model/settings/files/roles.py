@@ -53,9 +53,12 @@ def _with_security(
         if listener.name != CONTROLLER_ONLY:
             security.add(listener.name)
     _add_controller(security, settings, keys, controllers)
-    if settings.http_listener is not None:
-        default = "SSL" if settings.http_listener.name == "HTTPS" else "PLAINTEXT"
-        security.add(settings.http_listener.name, key="http.listener", default=default)
+    for key, http in (
+        ("http.listener", settings.http_listener),
+        ("schema.registry.listener", settings.schema_registry_listener),
+    ):
+        if http is not None:
+            security.add(http.name, key=key, default="SSL" if http.name == "HTTPS" else "PLAINTEXT")
     if settings.zookeeper.listener is not None:
         security.add(settings.zookeeper.listener.name, key="zookeeper.listener", default="PLAINTEXT")
     security.finish()

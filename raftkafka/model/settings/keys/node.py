@@ -78,6 +78,21 @@ KEYS: Final = (
         "file with the access token (at least 16 bytes) for the API and the console; without a token, both are served on loopback only",
         ours=True,
     ),
+    # Schemas
+    row(
+        "schema.registry.listener",
+        "schema_registry_listener",
+        parsers.optional_listener,
+        "address of the [schema registry](../guides/schema-registry.md), such as `HTTP://localhost:8081`; default: no registry",
+        ours=True,
+    ),
+    row(
+        "schema.registry.url",
+        "schema_registry_url",
+        str,
+        "another schema registry, from which the console and `rk` take the schemas of records",
+        ours=True,
+    ),
     # Authorization
     row(
         "audit.log.file",

@@ -1,0 +1,56 @@
+"""The cluster's schema registry, reached with the client's own connection and login. Layer 3."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from typing import Final
+
+from raftkafka.client.admin.controller_calls import ControllerCalls
+from raftkafka.client.types import NotReachableError
+from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.ids import NodeId
+
+_PURPOSE: Final = "registry"
+_OFF: Final = "This cluster has no schema registry. Set schema.registry.listener or schema.registry.url on its nodes."
+
+
+class RegistryAdministration(ControllerCalls):
+    _timeout_s: float
+    _registry_node: NodeId | None = None
+    """The node that has answered last. Not every node needs to have the registry on."""
+
+    async def ask_registry(self, method: str, target: str, body: bytes = b"") -> tuple[int, bytes]:
+        """Send one request of Confluent's REST API, and return the HTTP status and the body of its response.
+
+        `target` is the encoded path with its query. Raises ApiError: UNSUPPORTED_VERSION if no node has a registry.
+        """
+        from raftkafka.model.api.cluster import Metadata, MetadataResponse
+        from raftkafka.model.api.registry import AskRegistry, AskRegistryResponse
+
+        router, request = self._router, AskRegistry(method=method, target=target, body=body)
+        if not router.view.brokers:
+            await self._read(Metadata(topics=()), MetadataResponse)
+            await router.wait_until(lambda: bool(router.view.brokers), timeout_s=self._timeout_s)
+        unreached: NotReachableError | None = None
+        for node in sorted(router.view.brokers, key=lambda each: each != self._registry_node):
+            try:
+                channel = await router.channel(node, purpose=_PURPOSE)
+            except NotReachableError as error:
+                unreached = error
+                continue
+            self._registry_node = None
+            with suppress(_LacksRegistryError):
+                try:
+                    response = await channel.request(request, timeout_s=self._timeout_s)
+                    assert isinstance(response, AskRegistryResponse)
+                    if response.error_code is not ErrorCode.NONE:
+                        raise ApiError(response.error_code, response.error_message or "")
+                except ApiError as error:
+                    raise (_LacksRegistryError if error.code is ErrorCode.UNSUPPORTED_VERSION else error) from None
+                self._registry_node = node
+                return response.status, response.body
+        raise unreached or ApiError(ErrorCode.UNSUPPORTED_VERSION, _OFF)
+
+
+class _LacksRegistryError(Exception):
+    pass

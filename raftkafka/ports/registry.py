@@ -1,0 +1,32 @@
+"""A schema registry as the broker sees it, and the rights of its callers. Layer 1, pure."""
+
+from __future__ import annotations
+
+from typing import Protocol
+
+from raftkafka.model.api.registry import AskRegistry, AskRegistryResponse
+from raftkafka.model.rights import AclOperation
+
+
+class SubjectRights(Protocol):
+    """The rights of one caller. The empty subject stands for the registry as a whole."""
+
+    @property
+    def user(self) -> str: ...
+
+    @property
+    def host(self) -> str: ...
+
+    def may(self, operation: AclOperation, subject: str) -> bool:
+        """Check without writing to the audit log. Used to filter lists."""
+        ...
+
+    def admits(self, operation: AclOperation, subject: str) -> bool:
+        """Like `may`, but a refusal is written to the audit log."""
+        ...
+
+
+class Registry(Protocol):
+    async def answer(self, request: AskRegistry, rights: SubjectRights) -> AskRegistryResponse:
+        """A refused request gets a status and a body like any other."""
+        ...

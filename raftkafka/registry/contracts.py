@@ -1,0 +1,79 @@
+"""The metadata and rule sets of schemas. The registry stores and merges rules; clients run them. Layer 4."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import Final
+
+from raftkafka.registry.values import Schema
+from raftkafka.schemas.documents import RULE_PHASES, Json
+from raftkafka.schemas.errors import Code, RegistryError
+
+VERSION_PROPERTY: Final = "confluent:version"
+
+
+def inherited(schema: Schema, previous: Schema | None, config: Json) -> Schema:
+    """Take omitted metadata and rules from the previous version, then merge the config's defaults and overrides."""
+    metadata = previous.metadata if previous and schema.metadata is None else schema.metadata
+    rule_set = previous.rule_set if previous and schema.rule_set is None else schema.rule_set
+    return replace(
+        schema,
+        metadata=_merged_metadata(config.get("defaultMetadata"), metadata, config.get("overrideMetadata")),
+        rule_set=_merged_rules(config.get("defaultRuleSet"), rule_set, config.get("overrideRuleSet")),
+    )
+
+
+def numbered(schema: Schema, number: int) -> Schema:
+    return replace(schema, metadata=_merged_metadata(schema.metadata, {"properties": {VERSION_PROPERTY: str(number)}}))
+
+
+def matches(wanted: Schema, stored: Schema) -> bool:
+    """Whether metadata and rules are equal. The version property counts only if `wanted` has it."""
+    if VERSION_PROPERTY not in wanted.properties:
+        wanted, stored = numbered(wanted, 0), numbered(stored, 0)
+    wanted, stored = inherited(wanted, None, {}), inherited(stored, None, {})
+    return (wanted.metadata, wanted.rule_set) == (stored.metadata, stored.rule_set)
+
+
+def check_rules(rule_set: Json | None) -> None:
+    for phase in RULE_PHASES:
+        rules = (rule_set or {}).get(phase, [])
+        names = {rule.get("name") for rule in rules}
+        if not all(names) or len(names) < len(rules):
+            raise RegistryError(Code.INVALID_RULE_SET, f"Each rule in {phase} needs a unique name")
+        modes = ("UPGRADE", "DOWNGRADE", "UPDOWN") if phase == "migrationRules" else ("WRITE", "READ", "WRITEREAD")
+        for rule in rules:
+            for key, allowed in (("mode", modes), ("kind", ("TRANSFORM", "CONDITION"))):
+                if key in rule and rule[key] not in allowed:
+                    message = f"The {key} of rule '{rule['name']}' must be one of {', '.join(allowed)}"
+                    raise RegistryError(Code.INVALID_RULE_SET, message)
+
+
+def _merged_metadata(*layers: Json | None) -> Json | None:
+    tags: Json = {}
+    properties: Json = {}
+    sensitive: set[str] = set()
+    for layer in filter(None, layers):
+        tags |= {path: sorted(set(names)) for path, names in layer.get("tags", {}).items()}
+        properties |= layer.get("properties", {})
+        sensitive.update(layer.get("sensitive", ()))
+    merged = {
+        "tags": dict(sorted(tags.items())),
+        "properties": dict(sorted(properties.items())),
+        "sensitive": sorted(sensitive),
+    }
+    return {key: value for key, value in merged.items() if value} or None
+
+
+def _merged_rules(*layers: Json | None) -> Json | None:
+    """A later rule replaces an earlier one of the same name."""
+    merged: Json = {}
+    for layer in filter(None, layers):
+        for phase in RULE_PHASES:
+            if rules := layer.get(phase):
+                names = {rule.get("name") for rule in rules}
+                kept = [rule for rule in merged.get(phase, ()) if rule.get("name") not in names]
+                merged[phase] = kept + [rule | {"disabled": rule.get("disabled", False)} for rule in rules]
+        if "enableAt" in layer:
+            merged["enableAt"] = layer["enableAt"]
+    return merged or None

@@ -1,0 +1,69 @@
+"""The table of routes. Paths are split before they are decoded, because a subject may contain a slash. Layer 4."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Final
+from urllib.parse import unquote
+
+from raftkafka.registry import associations, deletion, queries, registration, settings
+from raftkafka.registry.call import Call
+from raftkafka.registry.state import State
+from raftkafka.schemas import formats
+from raftkafka.schemas.errors import Code, RegistryError
+
+Handler = Callable[[State, Call], object]
+"""Returns a JSON value, bytes to send as they are, or None for 204 No Content."""
+
+_CONFIG: Final[dict[str, Handler]] = {
+    "GET": settings.config,
+    "PUT": settings.set_config,
+    "DELETE": settings.delete_config,
+}
+_MODE: Final[dict[str, Handler]] = {"GET": settings.mode, "PUT": settings.set_mode, "DELETE": settings.delete_mode}
+_ROUTES: Final[dict[str, dict[str, Handler]]] = {
+    "": {"GET": lambda _state, _call: {}},
+    "contexts": {"GET": queries.contexts},
+    "schemas": {"GET": queries.schemas},
+    "schemas/types": {"GET": lambda _state, _call: list(formats.MODULES)},
+    "schemas/ids/:id": {"GET": queries.by_id},
+    "schemas/ids/:id/schema": {"GET": lambda state, call: queries.by_id(state, call)["schema"].encode()},
+    "schemas/ids/:id/subjects": {"GET": queries.subjects_of_id},
+    "schemas/ids/:id/versions": {"GET": queries.versions_of_id},
+    "schemas/guids/:guid": {"GET": queries.by_guid},
+    "subjects": {"GET": queries.subjects},
+    "subjects/:subject": {"POST": registration.lookup, "DELETE": deletion.delete_subject},
+    "subjects/:subject/metadata": {"GET": queries.latest_with_metadata},
+    "subjects/:subject/versions": {"GET": queries.versions, "POST": registration.register},
+    "subjects/:subject/versions/:version": {"GET": queries.version, "DELETE": deletion.delete_version},
+    "subjects/:subject/versions/:version/schema": {
+        "GET": lambda state, call: queries.version(state, call)["schema"].encode()
+    },
+    "subjects/:subject/versions/:version/referencedby": {"GET": queries.referenced_by},
+    "compatibility/subjects/:subject/versions": {"POST": registration.check},
+    "compatibility/subjects/:subject/versions/:version": {"POST": registration.check},
+    "config": _CONFIG,
+    "config/:subject": _CONFIG,
+    "mode": _MODE,
+    "mode/:subject": _MODE,
+    "associations": {"POST": associations.create},
+    "associations/subjects/:subject": {"GET": associations.find},
+    "associations/resources/:resourceId": {"GET": associations.find, "DELETE": associations.delete},
+    "associations/resources/:resourceNamespace/:resourceName": {"GET": associations.find},
+}
+
+
+def route(method: str, raw_path: str) -> tuple[Handler, dict[str, str]]:
+    """The handler of a request, and the parameters in its path."""
+    segments = [unquote(each) for each in raw_path.strip("/").split("/")]
+    prefix = ["contexts", ":context"] if segments[0] == "contexts" and len(segments) > 2 else []
+    for template, handlers in _ROUTES.items():
+        names = prefix + template.split("/")
+        if len(names) != len(segments):
+            continue
+        pairs = list(zip(names, segments, strict=True))
+        if all(segment if name.startswith(":") else segment == name for name, segment in pairs):
+            if method not in handlers:
+                raise RegistryError(Code.METHOD_NOT_ALLOWED, "HTTP 405 Method Not Allowed")
+            return handlers[method], {name[1:]: segment for name, segment in pairs if name.startswith(":")}
+    raise RegistryError(Code.NOT_FOUND, "HTTP 404 Not Found")

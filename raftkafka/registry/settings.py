@@ -1,0 +1,90 @@
+"""Handlers for the config and the mode of the registry, a context or a subject. Layer 4."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from raftkafka.registry import records
+from raftkafka.registry.call import Call
+from raftkafka.registry.compatibility import LEVELS
+from raftkafka.registry.contracts import check_rules
+from raftkafka.registry.deletion import check_unreferenced
+from raftkafka.registry.state import State
+from raftkafka.schemas.documents import CONFIG, Json
+from raftkafka.schemas.errors import Code, RegistryError
+
+_MODES: Final = ("READWRITE", "READONLY", "READONLY_OVERRIDE", "IMPORT")
+
+
+def config(state: State, call: Call) -> Json:
+    effective = state.config(call.scope)
+    if _inherits(call):
+        return effective
+    if call.scope not in state.configs:
+        raise RegistryError(
+            Code.NO_SUBJECT_CONFIG, f"Subject '{call.scope}' does not have subject-level compatibility configured"
+        )
+    return {"compatibilityLevel": effective["compatibilityLevel"]} | state.configs[call.scope]
+
+
+def set_config(state: State, call: Call) -> Json:
+    """Keys that the request omits keep their values."""
+    request = call.body(CONFIG | {"compatibility": str, "compatibilityLevel": str})
+    updated = state.configs.get(call.scope, {}) | request
+    if (level := updated.pop("compatibility", request.get("compatibilityLevel"))) is not None:
+        if level.upper() not in LEVELS:
+            raise RegistryError(
+                Code.INVALID_COMPATIBILITY, f"Invalid compatibility level. Use one of {', '.join(LEVELS)}"
+            )
+        updated["compatibilityLevel"] = level.upper()
+    check_rules(request.get("defaultRuleSet"))
+    check_rules(request.get("overrideRuleSet"))
+    state.check_writable(call.scope)
+    state.propose(records.of_subject("CONFIG", call.scope, updated))
+    return request
+
+
+def delete_config(state: State, call: Call) -> Json:
+    _check_set(state.configs, call)
+    state.check_writable(call.scope)
+    previous = config(state, call)
+    state.propose(records.of_subject("CONFIG", call.scope, None))
+    return previous
+
+
+def mode(state: State, call: Call) -> Json:
+    if not _inherits(call) and call.scope not in state.modes:
+        raise RegistryError(Code.NO_SUBJECT_MODE, f"Subject '{call.scope}' does not have subject-level mode configured")
+    return {"mode": state.mode(call.scope)}
+
+
+def set_mode(state: State, call: Call) -> Json:
+    wanted = call.body({"mode": str}).get("mode", "").upper()
+    if wanted not in _MODES:
+        raise RegistryError(Code.INVALID_MODE, f"Invalid mode. Use one of {', '.join(_MODES)}")
+    if wanted == "IMPORT" and state.mode(call.scope) != "IMPORT" and not call.flag("force"):
+        versions = state.in_scope(call.scope)
+        if not all(each.deleted for each in versions):
+            raise RegistryError(Code.NOT_PERMITTED, "Cannot import into existing subjects without force=true")
+        # Soft-deleted versions would hold ids that the import may need.
+        check_unreferenced(state, versions, permanent=True)
+        for version in versions:
+            state.propose(records.tombstone(version))
+    state.propose(records.of_subject("MODE", call.scope, {"mode": wanted}))
+    return {"mode": wanted}
+
+
+def delete_mode(state: State, call: Call) -> Json:
+    _check_set(state.modes, call)
+    previous = mode(state, call)
+    state.propose(records.of_subject("MODE", call.scope, None))
+    return previous
+
+
+def _inherits(call: Call) -> bool:
+    return "subject" not in call.path or call.flag("defaultToGlobal")
+
+
+def _check_set(table: dict[str, Json], call: Call) -> None:
+    if "subject" in call.path and call.scope not in table:
+        raise RegistryError(Code.SUBJECT_NOT_FOUND, f"Subject '{call.scope}' not found.")

@@ -1,0 +1,82 @@
+"""The JSON documents of requests and stored records, and the check of their types. Layer 4.
+
+A shape is a type, `[shape]` for an array, `{str: shape}` for a map, or `{name: shape}` for an object. A name that ends in "!" is required.
+"""
+
+from __future__ import annotations
+
+import json
+from typing import Any, Final, NoReturn
+
+Json = dict[str, Any]
+
+_METADATA: Final = {"tags": {str: [str]}, "properties": {str: str}, "sensitive": [str]}
+_RULE: Final = {
+    **dict.fromkeys(("name", "doc", "kind", "mode", "type", "expr", "onSuccess", "onFailure"), str),
+    "tags": [str],
+    "params": {str: str},
+    "disabled": bool,
+}
+RULE_PHASES: Final = ("migrationRules", "domainRules", "encodingRules")
+_RULE_SET: Final = {**{phase: [_RULE] for phase in RULE_PHASES}, "enableAt": str}
+SCHEMA: Final[Json] = {
+    "schema": str,
+    "schemaType": str,
+    "references": [{"name!": str, "subject!": str, "version!": int}],
+    "metadata": _METADATA,
+    "ruleSet": _RULE_SET,
+    "id": int,
+    "version": int,
+}
+CONFIG: Final[Json] = {
+    **dict.fromkeys(("alias", "compatibilityGroup", "compatibilityPolicy"), str),
+    **dict.fromkeys(("normalize", "validateFields", "validateNewSchemas", "validateRules"), bool),
+    **dict.fromkeys(("defaultMetadata", "overrideMetadata"), _METADATA),
+    **dict.fromkeys(("defaultRuleSet", "overrideRuleSet"), _RULE_SET),
+}
+_NAMES: Final = {str: "a string", int: "a 32-bit integer", bool: "true or false", list: "an array", dict: "an object"}
+
+
+def checked(value: Any, shape: Any, where: str) -> Any:
+    """A copy of `value` without nulls and unknown fields. Raises ValueError if it does not have the shape."""
+    kind = shape if isinstance(shape, type) else type(shape)
+    # Confluent's server converts between scalars, and hand-written requests rely on that.
+    if kind is str and isinstance(value, int | float):
+        value = compact(value)
+    elif kind in (int, bool) and isinstance(value, str) and (value.isdecimal() or value in ("-1", "true", "false")):
+        value = json.loads(value)
+    actual = type(value)
+    if actual is not kind or (kind is int and abs(value) >= 1 << 31):
+        raise ValueError(f"{where} must be {_NAMES[kind]}")
+    if kind is list:
+        return [checked(item, shape[0], f"{where}[{index}]") for index, item in enumerate(value)]
+    if kind is not dict:
+        return value
+    if str in shape:
+        return {key: checked(item, shape[str], f"{where}.{key}") for key, item in sorted(value.items())}
+    fields = {}
+    for entry, inner in shape.items():
+        name = entry.removesuffix("!")
+        if value.get(name) is not None or name != entry:
+            fields[name] = checked(value.get(name), inner, f"{where}.{name}")
+    return fields
+
+
+def decoded(text: str | bytes) -> Any:
+    """Parse strict JSON. Raises ValueError."""
+    try:
+        value = json.loads(text, parse_constant=_refuse)
+        compact(value).encode()  # an escaped lone surrogate parses, but cannot be stored
+    except RecursionError:
+        raise ValueError("the JSON is nested too deeply") from None
+    except ValueError as error:
+        raise ValueError(f"malformed JSON: {error}") from None
+    return value
+
+
+def compact(value: object, *, sort: bool = False) -> str:
+    return json.dumps(value, separators=(",", ":"), ensure_ascii=False, allow_nan=False, sort_keys=sort)
+
+
+def _refuse(constant: str) -> NoReturn:
+    raise ValueError(f"{constant} is not a number")

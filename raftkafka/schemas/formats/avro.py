@@ -1,0 +1,97 @@
+"""Avro schemas. Apache Avro's library validates them and decides their compatibility. Layer 4."""
+
+from __future__ import annotations
+
+from typing import Any, Final, Self
+
+from avro.compatibility import ReaderWriterCompatibilityChecker
+from avro.errors import AvroException
+from avro.schema import make_avsc_object
+
+from raftkafka.schemas.documents import Json, compact, decoded
+from raftkafka.schemas.errors import InvalidSchemaError
+from raftkafka.schemas.formats import Imports, Problem
+from raftkafka.schemas.formats.avro_types import Types, full_name
+
+_NO_NAMESPACE: Final = "__none__"
+"""The library cannot refer to a type without a namespace from inside a namespace."""
+
+
+class ParsedSchema:
+    def __init__(self, text: str, imports: Imports) -> None:
+        self._types = Types()
+        for source in dict.fromkeys(source for _, source in imports):
+            self._types.read(decoded(source))
+        self._imported = frozenset(self._types.named)
+        self._root = self._types.read(decoded(text))
+        try:
+            self._schema = make_avsc_object(self._for_library(self._root, set()), validate_names=False)
+        except AvroException as error:
+            # Each enclosing type wraps the error and repeats its own definition.
+            cause: BaseException = error
+            while cause.__context__ is not None:
+                cause = cause.__context__
+            raise ValueError(str(cause).replace(f"{_NO_NAMESPACE}.", "")) from None
+
+    def text(self, *, normalize: bool) -> str:
+        # Like Confluent's registry, accept a wrong default unless the schema is normalized.
+        if normalize:
+            self._check_defaults()
+        return compact(self._types.written(self._root, set(self._imported), sort=normalize))
+
+    def check_new(self, *, defaults: bool) -> None:
+        for name, definition in self._types.named.items():
+            for each in () if name in self._imported else (name, *definition.get("symbols", ())):
+                if not all(part.isascii() and part.isidentifier() for part in each.split(".")):
+                    raise InvalidSchemaError(f"{each} is not a valid Avro name; validateNewSchemas=false allows it")
+        if defaults:
+            self._check_defaults()
+
+    def _check_defaults(self) -> None:
+        if fields := self._types.invalid_defaults():
+            raise InvalidSchemaError(f"the default of field {fields[0]} does not match its type")
+
+    def formatted(self, form: str) -> str | None:
+        return compact(self._types.written(self._root, set(), sort=False)) if form == "resolved" else None
+
+    def problems_reading(self, writer: Self) -> list[Problem]:
+        checker = ReaderWriterCompatibilityChecker()  # type: ignore[no-untyped-call]
+        result = checker.get_compatibility(self._schema, writer._schema)
+        # The library returns locations and messages as sets, without their link to a type of problem.
+        path = ", ".join(sorted(result.locations - {"/"})) or "/"
+        detail = "; ".join(sorted(result.messages)).replace(f"{_NO_NAMESPACE}.", "")
+        return [Problem(each.name.upper(), path, detail) for each in dict.fromkeys(result.incompatibilities)]
+
+    def _for_library(self, node: Any, defined: set[str]) -> Any:
+        """The type with full names and aliases, and without logical types.
+
+        Logical types do not affect compatibility, and the library warns about unknown ones, which fails strict test suites.
+        """
+        if isinstance(node, list):
+            return [self._for_library(each, defined) for each in node]
+        if isinstance(node, dict):
+            inner = {"array": "items", "map": "values"}.get(node["type"])
+            return {"type": node["type"], inner: self._for_library(node[inner], defined)} if inner else node["type"]
+        name = full_name(node, _NO_NAMESPACE)
+        if node in defined:
+            return name
+        defined.add(node)
+        definition = self._types.named[node]
+        result: Json = {key: definition[key] for key in ("type", "size", "symbols", "default") if key in definition}
+        result["name"] = name
+        if definition["type"] == "enum":
+            result["symbols"] = [_in_ascii(each) for each in result["symbols"]]
+            result |= {"default": _in_ascii(result["default"])} if "default" in result else {}
+        aliases = [full_name(each, node.rpartition(".")[0]) for each in definition.get("aliases", ())]
+        result["aliases"] = [full_name(each, _NO_NAMESPACE) for each in aliases]
+        if definition["type"] in ("record", "error"):
+            result["type"] = "record"
+            result["fields"] = [
+                each | {"type": self._for_library(each["type"], defined)} for each in definition["fields"]
+            ]
+        return result
+
+
+def _in_ascii(symbol: str) -> str:
+    """The library accepts only ASCII in the symbols of a nested enum."""
+    return "".join(each if each.isascii() else f"_u{ord(each):x}_" for each in symbol)

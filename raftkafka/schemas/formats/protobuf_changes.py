@@ -1,0 +1,116 @@
+"""Decides whether a reader's Protobuf schema can read the messages of a writer's, by Confluent's rules. Layer 4.
+
+Fields match by number and messages by name. Names of fields, enums and services do not reach the wire, so they may change.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Sequence
+from typing import Final
+
+from google.protobuf.descriptor_pb2 import DescriptorProto, FileDescriptorProto
+from google.protobuf.descriptor_pb2 import FieldDescriptorProto as Field
+
+from raftkafka.schemas.formats import Problem
+from raftkafka.schemas.formats.protobuf_text import oneof_of, type_of
+
+_TEXT: Final = {Field.TYPE_STRING, Field.TYPE_BYTES}
+_INTERCHANGEABLE: Final = (
+    {Field.TYPE_INT32, Field.TYPE_UINT32, Field.TYPE_INT64, Field.TYPE_UINT64, Field.TYPE_BOOL, Field.TYPE_ENUM},
+    {Field.TYPE_SINT32, Field.TYPE_SINT64},
+    {Field.TYPE_FIXED32, Field.TYPE_SFIXED32},
+    {Field.TYPE_FIXED64, Field.TYPE_SFIXED64},
+    {Field.TYPE_FLOAT},
+    {Field.TYPE_DOUBLE},
+    _TEXT,
+)
+
+
+def messages_in(messages: Iterable[DescriptorProto], scope: str = "") -> Iterator[tuple[str, DescriptorProto]]:
+    """Each message and its nested messages, with their names within the package."""
+    for message in messages:
+        yield scope + message.name, message
+        yield from messages_in(message.nested_type, f"{scope}{message.name}.")
+
+
+class _Side:
+    """The writer's or the reader's schema: its own file first, then its imports."""
+
+    def __init__(self, files: Sequence[FileDescriptorProto]) -> None:
+        self.file = files[0]
+        self.own = dict(messages_in(self.file.message_type))
+        self.types = {
+            f".{file.package}.{name}" if file.package else f".{name}": (name, message)
+            for file in files
+            for name, message in messages_in(file.message_type)
+        }
+
+    def kind(self, field: Field) -> str:
+        if field.type_name not in self.types:
+            return "scalar"
+        return "map" if self.types[field.type_name][1].options.map_entry else "message"
+
+    def has_label(self, field: Field) -> bool:
+        return field.label != Field.LABEL_OPTIONAL or field.proto3_optional or self.file.syntax in ("", "proto2")
+
+
+class Comparison:
+    def __init__(self, writer: Sequence[FileDescriptorProto], reader: Sequence[FileDescriptorProto]) -> None:
+        self._writer, self._reader = _Side(writer), _Side(reader)
+        self._compared: set[tuple[str, str]] = set()
+
+    def problems(self) -> Iterator[Problem]:
+        if self._writer.file.package != self._reader.file.package:
+            yield Problem("PACKAGE_CHANGED", "#/")
+        for name, message in self._writer.own.items():
+            if message.options.map_entry:
+                continue
+            if name in self._reader.own:
+                yield from self._message(message, self._reader.own[name], f"#/{name}")
+            else:
+                yield Problem("MESSAGE_REMOVED", f"#/{name}")
+
+    def _message(self, writer: DescriptorProto, reader: DescriptorProto, path: str) -> Iterator[Problem]:
+        written, read = ({field.number: field for field in each.field} for each in (writer, reader))
+        surviving = {oneof_of(writer, field) for field in writer.field if field.number in read}
+        surviving |= {oneof_of(reader, field) for field in reader.field}
+        for number, field in (written | read).items():
+            if number in written and number in read:
+                yield from self._field(written[number], field, f"{path}/{number}")
+            elif field.label == Field.LABEL_REQUIRED:
+                yield Problem(
+                    f"REQUIRED_FIELD_{'ADDED' if number in read else 'REMOVED'}", f"{path}/{number}", field.name
+                )
+            elif number in written and oneof_of(writer, field) in surviving - {None}:
+                yield Problem("ONEOF_FIELD_REMOVED", f"{path}/{number}", field.name)
+        # A oneof keeps only one of the fields that the writer may set together.
+        for oneof in reader.oneof_decl:
+            sources = [
+                oneof_of(writer, field)
+                for number, field in written.items()
+                if number in read and oneof_of(reader, read[number]) == oneof.name
+            ]
+            if sources.count(None) > 1:
+                yield Problem("MULTIPLE_FIELDS_MOVED_TO_ONEOF", f"{path}/{oneof.name}")
+            elif len(set(sources)) > 1:
+                yield Problem("FIELD_MOVED_TO_EXISTING_ONEOF", f"{path}/{oneof.name}")
+
+    def _field(self, writer: Field, reader: Field, path: str) -> Iterator[Problem]:
+        kind, detail = self._reader.kind(reader), f"reader: {type_of(reader)}, writer: {type_of(writer)}"
+        if kind != self._writer.kind(writer):
+            yield Problem("FIELD_KIND_CHANGED", path, detail)
+        elif kind == "scalar":
+            labelled = self._writer.has_label(writer) and self._reader.has_label(reader)
+            if not any({writer.type, reader.type} <= each for each in _INTERCHANGEABLE):
+                yield Problem("FIELD_SCALAR_KIND_CHANGED", path, detail)
+            elif labelled and writer.label != reader.label and reader.type not in _TEXT:
+                yield Problem("FIELD_NUMERIC_LABEL_CHANGED", path, reader.name)
+        else:
+            name, written = self._writer.types[writer.type_name]
+            read_name, read = self._reader.types[reader.type_name]
+            own = self._writer.own.get(name) == written and self._reader.own.get(name) == read
+            if kind == "message" and name != read_name:
+                yield Problem("FIELD_NAMED_TYPE_CHANGED", path, detail)
+            elif (kind == "map" or not own) and (writer.type_name, reader.type_name) not in self._compared:
+                self._compared.add((writer.type_name, reader.type_name))
+                yield from self._message(written, read, path)

@@ -1,0 +1,186 @@
+"""Prints a FileDescriptorProto as .proto text, the form in which `_schemas` stores it. Layer 4.
+
+Messages keep their order, including those that maps and groups declare: a serialized record names its message by index.
+"""
+
+from __future__ import annotations
+
+import io
+import re
+from collections.abc import Iterable, Sequence
+
+from google.protobuf import descriptor_pb2 as pb
+from google.protobuf import message_factory, text_encoding, text_format
+from google.protobuf.descriptor_pb2 import FieldDescriptorProto as Field
+from google.protobuf.descriptor_pool import DescriptorPool
+from google.protobuf.message import Message
+
+
+def oneof_of(message: pb.DescriptorProto, field: Field) -> str | None:
+    """The name of the field's oneof, unless protoc generated that oneof for an optional field."""
+    if field.HasField("oneof_index") and not field.proto3_optional:
+        return message.oneof_decl[field.oneof_index].name
+    return None
+
+
+def type_of(field: Field) -> str:
+    return field.type_name or Field.Type.Name(field.type).removeprefix("TYPE_").lower()
+
+
+class Printer:
+    """Prints a schema. `pool` holds the file and its imports. `normalize` sorts imports, fields and enum values."""
+
+    def __init__(self, file: pb.FileDescriptorProto, pool: DescriptorPool, *, normalize: bool) -> None:
+        self._file = file
+        self._pool = pool
+        self._normalize = normalize
+        self._syntax = file.syntax or "proto2"
+
+    def text(self) -> str:
+        file = self._file
+        edition = pb.Edition.Name(file.edition).removeprefix("EDITION_")
+        head = [f'edition = "{edition}";' if self._syntax == "editions" else f'syntax = "{self._syntax}";']
+        if file.package:
+            head.append(f"package {file.package};")
+        imports = [
+            f"import {'public ' * (index in file.public_dependency)}{_quoted(name)};"
+            for index, name in enumerate(file.dependency)
+        ]
+        top = pb.DescriptorProto(nested_type=file.message_type, enum_type=file.enum_type, extension=file.extension)
+        sections = [
+            head,
+            sorted(imports) if self._normalize else imports,
+            self._statements(file.options),
+            self._body(top, f".{file.package}" if file.package else ""),
+            *map(self._service, file.service),
+        ]
+        return "\n\n".join("\n".join(each) for each in sections if each) + "\n"
+
+    def _body(self, message: pb.DescriptorProto, scope: str) -> list[str]:
+        nested = {f"{scope}.{each.name}": each for each in message.nested_type}
+        groups = {each.type_name for each in (*message.field, *message.extension) if each.type == Field.TYPE_GROUP}
+        implicit = {name: each for name, each in nested.items() if each.options.map_entry or name in groups}
+        waiting = list(nested)
+        lines = self._statements(message.options) + self._reserved(message, end_excess=1)
+
+        def declare(count: int) -> None:
+            for name in waiting[:count]:
+                if name not in implicit:
+                    lines.extend(_block(f"message {nested[name].name}", self._body(nested[name], name)))
+            del waiting[:count]
+
+        for header, options, fields in self._declarations(
+            message, sort=self._normalize and not groups, implicit=implicit
+        ):
+            for field in fields:
+                if field.type_name in implicit and field.type_name in waiting:
+                    declare(waiting.index(field.type_name))
+            inner = options + [line for field in fields for line in self._field(field, implicit.get(field.type_name))]
+            lines += _block(header, inner) if header else inner
+        for each in message.extension_range:
+            lines.append(f"extensions {_range(each.start, each.end - 1)}{_bracketed(self._options(each.options))};")
+        declare(len(waiting))
+        return lines + [line for each in message.enum_type for line in self._enum(each)]
+
+    def _declarations(
+        self, message: pb.DescriptorProto, *, sort: bool, implicit: dict[str, pb.DescriptorProto]
+    ) -> list[tuple[str, list[str], list[Field]]]:
+        """The header, options and fields of each oneof and extension. A plain field has an empty header."""
+        fields = list(message.field)
+        if sort:
+            # Maps keep their relative order, because each one declares a message.
+            maps = iter([each for each in fields if each.type_name in implicit])
+            fields = [
+                next(maps) if each.type_name in implicit else each
+                for each in sorted(fields, key=lambda each: each.number)
+            ]
+        blocks: dict[str, tuple[str, list[str], list[Field]]] = {}
+        for field in fields:
+            if oneof := oneof_of(message, field):
+                options = self._statements(message.oneof_decl[field.oneof_index].options)
+                blocks.setdefault(oneof, (f"oneof {oneof}", options, []))[2].append(field)
+            else:
+                blocks[field.name] = ("", [], [field])
+        return [*blocks.values(), *((f"extend {each.extendee}", [], [each]) for each in message.extension)]
+
+    def _field(self, field: Field, declared: pb.DescriptorProto | None) -> list[str]:
+        options = self._options(field.options)
+        if field.json_name not in ("", re.sub(r"_+(.?)", lambda found: found[1].upper(), field.name)):
+            options.insert(0, f"json_name = {_quoted(field.json_name)}")
+        if field.HasField("default_value"):
+            # A descriptor holds the default of a bytes field in escaped form.
+            literals = {Field.TYPE_STRING: _quoted(field.default_value), Field.TYPE_BYTES: f'"{field.default_value}"'}
+            options.insert(0, f"default = {literals.get(field.type, field.default_value)}")
+        tail = f"= {field.number}{_bracketed(options)}"
+        label = ""
+        if (
+            field.label == Field.LABEL_REPEATED
+            or field.proto3_optional
+            or (self._syntax == "proto2" and not field.HasField("oneof_index"))
+        ):
+            label = Field.Label.Name(field.label).removeprefix("LABEL_").lower() + " "
+        if declared is None:
+            return [f"{label}{type_of(field)} {field.name} {tail};"]
+        if declared.options.map_entry:
+            return [f"map<{', '.join(map(type_of, declared.field))}> {field.name} {tail};"]
+        return _block(f"{label}group {declared.name} {tail}", self._body(declared, field.type_name))
+
+    def _enum(self, enum: pb.EnumDescriptorProto) -> list[str]:
+        values = list(enum.value)
+        if self._normalize:
+            # The first value is the default.
+            values[1:] = sorted(values[1:], key=lambda each: each.number)
+        lines = [f"{each.name} = {each.number}{_bracketed(self._options(each.options))};" for each in values]
+        return _block(f"enum {enum.name}", self._statements(enum.options) + self._reserved(enum, end_excess=0) + lines)
+
+    def _service(self, service: pb.ServiceDescriptorProto) -> list[str]:
+        lines = self._statements(service.options)
+        for method in service.method:
+            request = "stream " * method.client_streaming + method.input_type
+            response = "stream " * method.server_streaming + method.output_type
+            header = f"rpc {method.name} ({request}) returns ({response})"
+            options = self._statements(method.options)
+            lines += _block(header, options) if options else [f"{header};"]
+        return _block(f"service {service.name}", lines)
+
+    def _reserved(self, owner: pb.DescriptorProto | pb.EnumDescriptorProto, *, end_excess: int) -> list[str]:
+        """The end of a range is exclusive in a message, and inclusive in an enum."""
+        entries = [_range(each.start, each.end - end_excess) for each in owner.reserved_range]
+        entries += [name if self._syntax == "editions" else _quoted(name) for name in owner.reserved_name]
+        return [f"reserved {each};" for each in (sorted(entries) if self._normalize else entries)]
+
+    def _statements(self, options: Message) -> list[str]:
+        return [f"option {each};" for each in self._options(options)]
+
+    def _options(self, options: Message) -> list[str]:
+        if not (serialized := options.SerializeToString()):
+            return []
+        try:
+            # Only the schema's own pool knows its custom options.
+            kind = message_factory.GetMessageClass(self._pool.FindMessageTypeByName(options.DESCRIPTOR.full_name))
+        except KeyError:
+            kind = type(options)
+        result = []
+        for field, values in kind.FromString(serialized).ListFields():
+            name = f"({field.full_name})" if field.is_extension else field.name
+            for value in [values] if isinstance(values, str | bytes | int | float | Message) else values:
+                out = io.StringIO()
+                text_format.PrintFieldValue(field, value, out, as_utf8=True, as_one_line=True)
+                result.append(f"{name} = {out.getvalue().strip()}")
+        return result
+
+
+def _block(header: str, lines: Iterable[str]) -> list[str]:
+    return [f"{header} {{", *(f"  {line}" for line in lines), "}"]
+
+
+def _bracketed(options: Sequence[str]) -> str:
+    return f" [{', '.join(options)}]" if options else ""
+
+
+def _range(first: int, last: int) -> str:
+    return str(first) if first == last else f"{first} to {last}"
+
+
+def _quoted(text: str) -> str:
+    return f'"{text_encoding.CEscape(text.encode(), as_utf8=False)}"'

@@ -1,0 +1,34 @@
+"""What the sandbox runs for `schemas.parser`. Layer 4."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Any
+
+from raftkafka.schemas.errors import InvalidSchemaError
+from raftkafka.schemas.formats import Parsed, Problem, parse
+
+
+def parsed(source: Sequence[Any]) -> Parsed:
+    """`source` has the fields of a `Source`."""
+    schema_type, text, imports = source
+    return parse(schema_type, text, tuple(map(tuple, imports)))
+
+
+def text(source: Sequence[Any], normalize: bool) -> str:
+    return parsed(source).text(normalize=normalize)
+
+
+def check_new(source: Sequence[Any], defaults: bool) -> None:
+    parsed(source).check_new(defaults=defaults)
+
+
+def formatted(source: Sequence[Any], form: str) -> str | None:
+    return parsed(source).formatted(form)
+
+
+def problems(reader: Sequence[Any], writer: Sequence[Any]) -> list[Problem]:
+    try:
+        return parsed(reader).problems_reading(parsed(writer))
+    except RecursionError:
+        raise InvalidSchemaError("it is nested too deeply to compare") from None

@@ -1,0 +1,116 @@
+"""The topic `_schemas`, and the registry's startup and shutdown."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import threading
+
+import httpx2
+import psutil
+import pytest
+
+from raftkafka.client import Admin, Consumer, Producer, TopicPartition
+from raftkafka.registry import store
+from raftkafka.testing import Cluster, ClusterError
+from raftkafka.testing.schema_registry import SchemaRegistry
+
+PARTITION = TopicPartition("_schemas", 0)
+
+
+async def ask(registry, path, schema=None):
+    async with httpx2.AsyncClient(base_url=registry.url, timeout=60, verify=False) as http:
+        return (await (http.post(path, json={"schema": schema}) if schema else http.get(path))).json()
+
+
+async def test_records_have_confluents_format_and_a_new_registry_replays_them():
+    async with Cluster() as cluster:
+        async with SchemaRegistry(cluster.bootstrap) as registry:
+            registered = await ask(registry, "/subjects/a/versions", '"int"')
+        async with SchemaRegistry(cluster.bootstrap) as registry:
+            assert await ask(registry, "/subjects/a/versions/1") == registered
+        async with Consumer(cluster.bootstrap, auto_offset_reset="earliest") as consumer:
+            consumer.assign([PARTITION])
+            [record] = (await consumer.poll(30_000))[PARTITION]
+    assert record.key == b'{"keytype":"SCHEMA","subject":"a","version":1,"magic":1}'
+    assert json.loads(record.value) == {"subject": "a", "version": 1, "id": 1, "schema": '"int"', "deleted": False}
+
+
+async def test_the_topic_of_another_registry_is_served(caplog):
+    def version(subject, schema_id):
+        name = {"subject": subject, "version": 3}
+        return {"keytype": "SCHEMA", **name}, {**name, "id": schema_id, "schema": '{"type": "int"}', "ts": 1 << 40}
+
+    records = [
+        version("before-the-start", 1),
+        ({"keytype": "NOOP"}, None),
+        version("kept", 40),
+        version("hidden", 41),
+        ({"keytype": "DELETE_SUBJECT", "subject": "hidden"}, {"version": 3}),
+        version("purged", 42),
+        (version("purged", 42)[0], None),
+        (version("masked", 1)[0], "xxx"),
+        ({"keytype": "CONFIG", "subject": None}, {"compatibilityLevel": "NONE"}),
+    ]
+    async with Cluster(topics=["_schemas"]) as cluster:
+        async with Producer(cluster.bootstrap) as producer, Admin(cluster.bootstrap) as admin:
+            for key, value in records:
+                await producer.send_and_wait(
+                    "_schemas", value and json.dumps(value).encode(), key=json.dumps(key).encode()
+                )
+            await admin.delete_records({PARTITION: 1})
+        async with SchemaRegistry(cluster.bootstrap) as registry:
+            assert await ask(registry, "/subjects") == ["kept"]
+            assert await ask(registry, "/subjects?deleted=true") == ["hidden", "kept"]
+            assert (await ask(registry, "/subjects/kept/versions", '"int"'))["id"] == 40
+            added = await ask(registry, "/subjects/kept/versions", '"string"')
+    assert (added["id"], added["version"]) == (43, 4)
+    assert "first at offset 7: value must be an object" in caplog.text
+
+
+@pytest.mark.release
+async def test_only_writes_need_a_broker(monkeypatch):
+    async with Cluster() as cluster, SchemaRegistry(cluster.bootstrap) as registry:
+        first = await ask(registry, "/subjects/a/versions", '"int"')
+        await cluster.kill(1)
+        assert await ask(registry, "/subjects/a/versions", '"int"') == first
+        with monkeypatch.context() as patch:
+            patch.setattr(store, "TIMEOUT_S", 0.05)
+            assert (await ask(registry, "/subjects/a/versions", '"long"'))["error_code"] == 50002
+            with pytest.raises(ClusterError, match="the schema registry cannot start"):
+                await SchemaRegistry(cluster.bootstrap).__aenter__()
+        await cluster.restart(1)
+        assert (await ask(registry, "/subjects/a/versions", '"long"'))["id"] == 2
+
+
+async def test_it_ends_without_a_broker_and_leaves_nothing():
+    def resources():
+        return asyncio.all_tasks() | set(psutil.Process().net_connections())
+
+    before = resources()
+    async with Cluster() as cluster, SchemaRegistry(cluster.bootstrap) as registry:
+        await ask(registry, "/subjects/a/versions", '"int"')
+        await cluster.kill(1)
+        async with httpx2.AsyncClient(timeout=httpx2.Timeout(60, read=0.05), verify=False) as http:
+            with pytest.raises(httpx2.ReadTimeout):
+                await http.put(f"{registry.url}/config", json={"compatibility": "NONE"})
+    assert resources() <= before
+    assert not [each for each in threading.enumerate() if each.name.startswith("schema-registry")]
+
+
+@pytest.mark.release
+async def test_it_keeps_its_schemas_when_the_clock_advances():
+    async with Cluster() as cluster, SchemaRegistry(cluster.bootstrap) as registry:
+        await ask(registry, "/subjects/a/versions", '"int"')
+        await cluster.advance(30 * 86_400)
+        await ask(registry, "/subjects/a/versions", '"long"')
+        async with SchemaRegistry(cluster.bootstrap) as second:
+            assert await ask(second, "/subjects/a/versions") == [1, 2]
+
+
+@pytest.mark.release
+async def test_it_survives_the_death_of_the_leader():
+    async with Cluster(nodes=3) as cluster, SchemaRegistry(cluster.bootstrap) as registry:
+        await ask(registry, "/subjects/a/versions", '"int"')
+        await cluster.kill(await cluster.leader("_schemas"))
+        assert (await ask(registry, "/subjects/a/versions", '"long"'))["version"] == 2
