@@ -121,6 +121,10 @@ class TaskKind(StrEnum):
     LINK_FETCHER = "link fetcher", Unit.LINK
     LINK_COPY = "copy of a partition", Unit.PARTITION
 
+    # The schema registry
+    SCHEMA_FOLLOWER = "follower of the schemas", Unit.TASK, _RESTARTS
+    SCHEMA_READS = "reads of the schemas", Unit.REQUEST, _RESTARTS
+
     # The ZooKeeper port
     ZOOKEEPER_CLIENT = "zookeeper clients", Unit.CONNECTION
     ZOOKEEPER_SESSIONS = "zookeeper sessions", Unit.TASK, _RESTARTS

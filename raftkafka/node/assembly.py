@@ -8,6 +8,7 @@ from __future__ import annotations
 import asyncio
 import secrets
 from collections.abc import Callable
+from dataclasses import replace
 from random import Random
 from typing import TYPE_CHECKING
 
@@ -60,6 +61,7 @@ from raftkafka.ports.disk import Disk
 
 if TYPE_CHECKING:
     from raftkafka.listeners.http.server import HttpServer
+    from raftkafka.node.parts.registry import RegistryPart
 
 
 @frozen
@@ -87,6 +89,7 @@ class Parts:
     transactions: TransactionCoordinator
     servers: tuple[BrokerServer, ...]
     http: HttpServer | None
+    registry: RegistryPart | None
     zookeeper: tuple[ZooKeeperService, ZooKeeperServer] | None
     housekeeping: Housekeeping
     loop_delay: LoopDelayMeter
@@ -165,6 +168,12 @@ def _expose(
 ) -> Parts:
     """Give the broker its listeners, metrics and periodic tasks."""
     raft, services, replication = member.raft, broker.services, broker.replication
+    registry = None
+    if given.settings.schema_registry_listener is not None or given.settings.schema_registry_url:
+        from raftkafka.node.parts.registry import RegistryPart
+
+        registry = RegistryPart(given, services, security)
+        services = replace(services, ask_registry=registry.callers.ask)
     servers = build_listeners(
         given,
         services,
@@ -214,6 +223,7 @@ def _expose(
             own_port=lambda: servers[0].port,
             security=security,
         ),
+        registry=registry,
         zookeeper=zookeeper,
         housekeeping=build_housekeeping(given, member, services, replication.isr),
         loop_delay=LoopDelayMeter(given.probe),

@@ -156,6 +156,8 @@ class Node:
                 await server.start()
             if parts.http is not None:
                 await parts.http.start()
+            if parts.registry is not None:
+                await parts.registry.start()
             if parts.zookeeper is not None:
                 await parts.zookeeper[1].start()
             await parts.consensus.start()
@@ -177,6 +179,8 @@ class Node:
         if parts.http is not None:
             said = "metrics, health and the console" if serves_console(self.settings) else ONLY_METRICS
             _log.info("%s on http port %d", said, parts.http.port)
+        if parts.registry is not None and parts.registry.server is not None:
+            _log.info("the schema registry on port %d", parts.registry.server.port)
         if parts.zookeeper is not None:
             _log.info("tools that know only ZooKeeper connect to port %d", parts.zookeeper[1].port)
         self._background.start(TaskKind.START_NOTICES, self._say_what_is_missing)
@@ -222,6 +226,8 @@ class Node:
             await server.stop()
         if parts.http is not None:
             await parts.http.stop()
+        if parts.registry is not None:
+            await parts.registry.stop()
         if parts.zookeeper is not None:
             service, port = parts.zookeeper
             await port.stop()

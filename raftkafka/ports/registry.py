@@ -25,6 +25,10 @@ class SubjectRights(Protocol):
         """Like `may`, but a refusal is written to the audit log."""
         ...
 
+    def note_change(self) -> None:
+        """Write to the audit log that the request has changed the registry."""
+        ...
+
 
 class Registry(Protocol):
     async def answer(self, request: AskRegistry, rights: SubjectRights) -> AskRegistryResponse:

@@ -25,6 +25,8 @@ class State:
     associations: dict[tuple[str, ...], Json] = field(default_factory=dict)
     last_ids: dict[str, int] = field(default_factory=dict)
     """By context. Deletion does not lower them, because clients cache schemas by id."""
+    link: str | None = None
+    """The link that mirrors `_schemas`, and so makes the registry read-only."""
     proposed: list[Record] = field(default_factory=list)
 
     def draft(self) -> State:

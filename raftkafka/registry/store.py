@@ -1,142 +1,159 @@
-"""The topic `_schemas`: writes records to it and replays it into the state. Layer 4.
+"""Keeps the state equal to `_schemas`, and writes to that topic. Layer 4.
 
-The state holds only records that were read back from the topic, so a second registry would reach the same state.
+Invariants: the state holds only records that were read from the leader. A caller of `catch_up` is served by a read that
+was sent after its call.
 """
 
 from __future__ import annotations
 
 import asyncio
 import logging
-from asyncio.tasks import sleep
-from collections.abc import AsyncIterator, Sequence
-from contextlib import AsyncExitStack, asynccontextmanager
+from collections.abc import Awaitable, Callable, Sequence
+from dataclasses import dataclass, field
 from typing import Final
 
-from raftkafka.client import Admin, Consumer, Producer, TopicPartition
-from raftkafka.model.errors import ApiError, ErrorCode, RaftKafkaError
-from raftkafka.registry.records import NOOP, Record, decode
+from raftkafka.broker import background
+from raftkafka.broker.task_kinds import TaskKind
+from raftkafka.broker.turns import in_slices
+from raftkafka.model.api.registry import SyncSchemas, SyncSchemasResponse
+from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode, RaftKafkaError
+from raftkafka.model.ids import NO_TOPIC_ID, TopicId
+from raftkafka.model.slices import sliced
+from raftkafka.model.topics import SCHEMAS_TOPIC
+from raftkafka.record.header import iter_headers
+from raftkafka.record.iterate import decode_pairs
+from raftkafka.registry.records import Record, decode
 from raftkafka.registry.state import State
 from raftkafka.schemas.documents import compact
 from raftkafka.schemas.errors import Code, RegistryError
 
-TOPIC: Final = "_schemas"
 RECORD_MAX_BYTES: Final = 1_000_000
-TIMEOUT_S: Final = 15.0
-"""Long enough for the election of a new leader."""
-_CLIENT_ID: Final = "raftkafka-testing"
-_PARTITION: Final = TopicPartition(TOPIC, 0)
-_REPLICAS_MAX: Final = 3
-_POLL_MS: Final = 200
+BEHIND_MAX_S: Final = 3_600.0
+"""A state that is older is read anew, because compaction may have removed tombstones that it has not seen."""
 _LOG: Final = logging.getLogger("raftkafka.registry")
+
+Sync = Callable[[SyncSchemas], Awaitable[SyncSchemasResponse]]
+
+
+@dataclass(slots=True, kw_only=True)
+class Copy:
+    """The state after the records below `offset`."""
+
+    state: State = field(default_factory=State)
+    topic_id: TopicId = NO_TOPIC_ID
+    offset: int = 0
+
+    @property
+    def place(self) -> tuple[TopicId, int]:
+        return self.topic_id, self.offset
 
 
 class Store:
-    def __init__(self, bootstrap: str) -> None:
-        self.state = State()
-        self._bootstrap = bootstrap
-        self._producer = Producer(bootstrap, client_id=_CLIENT_ID, allow_auto_create_topics=False, busy_poll_us=0)
-        self._consumer = Consumer(
-            bootstrap,
-            client_id=_CLIENT_ID,
-            allow_auto_create_topics=False,
-            busy_poll_us=0,
-            auto_offset_reset="earliest",
-        )
-        self._position = 0
-        self._advanced = asyncio.Event()
-        self._writer = asyncio.Lock()
-        self._in_doubt = False
-        """The last write timed out or was cancelled, and may still reach the topic."""
+    def __init__(self, sync: Sync) -> None:
+        self.copy = Copy()
+        self.problem: str | None = None
+        """Why the last read has failed; None if it has not."""
+        self._sync = sync
+        self._now = asyncio.get_running_loop().time
+        self.current_at = self._now()
+        self._filling = self.copy
+        """Replaces `copy` once it has reached the end, so that a state never goes back."""
+        self._applying = asyncio.Lock()
+        self._next: asyncio.Future[bool] | None = None
+        self._reader = background.Single(TaskKind.SCHEMA_READS, self._read)
 
-    async def open(self, cleanup: AsyncExitStack) -> None:
-        """Create the topic if it is missing, and replay it. Closing `cleanup` does not wait for a broker."""
-        async with _bounded():
-            await self._create_topic()
-            await cleanup.enter_async_context(self._consumer)
-            cleanup.push_async_callback(self._producer.stop, flush=False)
-            self._consumer.assign([_PARTITION])
-            follower = asyncio.create_task(self._follow(), name="schema registry")
-            cleanup.push_async_callback(asyncio.wait, [follower])
-            cleanup.callback(follower.cancel)
-            await self._catch_up()
+    def catch_up(self) -> asyncio.Future[bool]:
+        """One attempt; true once the state has every acknowledged write. Callers share the future, and must not cancel it."""
+        if self._next is None:
+            self._next = asyncio.get_running_loop().create_future()
+        self._reader.start()
+        return self._next
 
-    @asynccontextmanager
-    async def writing(self) -> AsyncIterator[None]:
-        """Admit one writer at a time, once the state includes every earlier write."""
-        async with _bounded(), self._writer:
-            await self._producer.start()
-            await (self.write([NOOP]) if self._in_doubt else self._catch_up())
-            yield
+    async def write(self, records: Sequence[Record], decided_at: tuple[TopicId, int]) -> bool:
+        """False if the log has grown since that place. Raises RegistryError; any other RaftKafkaError leaves it open."""
+        changes = await in_slices(_encoded, records)
+        request = SyncSchemas(topic_id=decided_at[0], offset=decided_at[1], changes=changes)
+        response = await self._ask(request)
+        await self._adopt(request, response)
+        return response.is_written
 
-    async def write(self, records: Sequence[Record]) -> None:
-        """Return when the state includes the records. Call it within `writing`."""
-        encoded = [
-            (compact(key).encode(), None if value is None else compact(value).encode()) for key, value in records
-        ]
-        if any(len(key) + len(value or b"") > RECORD_MAX_BYTES for key, value in encoded):
-            raise RegistryError(Code.SCHEMA_TOO_LARGE, f"The record is larger than {RECORD_MAX_BYTES} bytes")
-        self._in_doubt = True
-        sent = [self._producer.send(TOPIC, value, key=key, partition=0) for key, value in encoded]
-        for written in await asyncio.gather(*sent):
-            await self._reach(written.offset + 1)
-        self._in_doubt = False
+    async def stop(self) -> None:
+        await self._reader.stop()
 
-    async def _create_topic(self) -> None:
-        async with Admin(self._bootstrap, client_id=_CLIENT_ID) as admin:
-            replicas = min(len((await admin.describe_cluster()).brokers), _REPLICAS_MAX)
+    async def _ask(self, request: SyncSchemas) -> SyncSchemasResponse:
+        response = await self._sync(request)
+        if response.error_code is not ErrorCode.NONE:
+            raise ApiError(response.error_code, response.error_message or "")
+        return response
+
+    async def _read(self) -> None:
+        while self._next is not None:
+            waited, self._next = self._next, None
+            problem: str | None = "the reader has failed; see the node's log"
             try:
-                await admin.create_topic(
-                    TOPIC, num_partitions=1, replication_factor=replicas, configs={"cleanup.policy": "compact"}
-                )
-            except ApiError as error:
-                if error.code is not ErrorCode.TOPIC_ALREADY_EXISTS:
-                    raise
-
-    async def _catch_up(self) -> None:
-        await self._reach((await self._consumer.end_offsets([_PARTITION]))[_PARTITION])
-
-    async def _reach(self, offset: int) -> None:
-        while self._position < offset:
-            self._advanced.clear()
-            await self._advanced.wait()
-
-    async def _follow(self) -> None:
-        while True:
-            try:
-                await self._replay_next()
-                # The position also passes offsets that compaction or a capture left without a record.
-                self._position = await self._consumer.position(_PARTITION)
-                self._advanced.set()
+                await self._read_to_end()
+                problem = None
             except RaftKafkaError as error:
-                # Tests kill brokers on purpose. A request that needs the topic reports the outage.
-                _LOG.debug("cannot read %s: %s", TOPIC, error)
-                await sleep(_POLL_MS / 1000)
+                problem = str(error)
+            finally:
+                self.problem = problem
+                waited.set_result(problem is None)
 
-    async def _replay_next(self) -> None:
-        records = (await self._consumer.poll(_POLL_MS)).get(_PARTITION, [])
-        skipped = []
-        for record in records:
-            try:
-                self.state.apply(decode(record.key, record.value))
-            except ValueError as error:
-                skipped.append(f"offset {record.offset}: {error}")
-        if skipped:
-            _LOG.warning(
-                "skipping %d malformed or masked record(s) of %s, first at %s", len(skipped), TOPIC, skipped[0]
-            )
+    async def _read_to_end(self) -> None:
+        if self._now() - self.current_at > BEHIND_MAX_S and self._filling is self.copy:
+            self._filling = Copy()
+        while True:
+            request = SyncSchemas(topic_id=self._filling.topic_id, offset=self._filling.offset)
+            response = await self._ask(request)
+            await self._adopt(request, response)
+            if self._filling.topic_id == response.topic_id and self._filling.offset >= response.end_offset:
+                self.copy, self.current_at = self._filling, self._now()
+                return
+
+    async def _adopt(self, request: SyncSchemas, response: SyncSchemasResponse) -> None:
+        """A read and a write may overlap. A cancelled caller must not leave the work to run without the lock."""
+
+        async def adopt() -> None:
+            async with self._applying:
+                copy = self._filling
+                if response.starts_over and copy.place == (request.topic_id, request.offset):
+                    copy = self._filling = Copy(topic_id=response.topic_id)
+                elif response.starts_over or copy.topic_id != request.topic_id or copy.offset < request.offset:
+                    return
+                await in_slices(_replay, copy, response)
+
+        await asyncio.shield(adopt())
 
 
-@asynccontextmanager
-async def _bounded() -> AsyncIterator[None]:
-    """Limit the wait for the brokers, and translate their errors."""
-    try:
-        async with asyncio.timeout(TIMEOUT_S):
-            yield
-    except TimeoutError:
-        raise RegistryError(
-            Code.STORE_TIMED_OUT, f"Timed out after {TIMEOUT_S:g} s waiting for topic {TOPIC}"
-        ) from None
-    except RegistryError:
-        raise
-    except RaftKafkaError as error:
-        raise RegistryError(Code.STORE_FAILED, f"Cannot use topic {TOPIC}: {error}") from error
+def _encoded(records: Sequence[Record]) -> tuple[tuple[bytes, bytes | None], ...]:
+    rows = [
+        (compact(key).encode(), None if value is None else compact(value).encode()) for key, value in sliced(records)
+    ]
+    if any(len(key) + len(value or b"") > RECORD_MAX_BYTES for key, value in rows):
+        raise RegistryError(Code.SCHEMA_TOO_LARGE, f"The record is larger than {RECORD_MAX_BYTES} bytes")
+    return tuple(rows)
+
+
+def _replay(copy: Copy, response: SyncSchemasResponse) -> None:
+    """May pause."""
+    skipped = []
+    for position, header in sliced(iter_headers(response.batches)):
+        try:
+            rows = [] if header.is_control else decode_pairs(response.batches, position)
+        except CorruptionError as error:
+            raise ApiError(
+                ErrorCode.CORRUPT_MESSAGE, f"{SCHEMAS_TOPIC} at offset {header.base_offset}: {error}"
+            ) from None
+        for offset, key, value in sliced(rows):
+            if offset >= copy.offset:
+                try:
+                    copy.state.apply(decode(key, value))
+                except ValueError as error:
+                    skipped.append(f"offset {offset}: {error}")
+                copy.offset = offset + 1
+    if response.next_offset >= copy.offset:
+        copy.offset, copy.state.link = response.next_offset, response.link
+    if skipped:
+        _LOG.warning(
+            "skipping %d malformed or masked record(s) of %s, first at %s", len(skipped), SCHEMAS_TOPIC, skipped[0]
+        )

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import json
 from enum import IntEnum
 
+from raftkafka.model.api.registry import AskRegistryResponse
 from raftkafka.model.errors import RaftKafkaError
 
 
@@ -71,3 +73,8 @@ class InvalidSchemaError(RegistryError):
 
 class LimitError(InvalidSchemaError):
     """A task of the sandbox needed too much time or memory."""
+
+
+def refusal(error: RegistryError) -> AskRegistryResponse:
+    body = json.dumps({"error_code": error.code, "message": str(error)}, separators=(",", ":"))
+    return AskRegistryResponse(status=error.code.status, body=body.encode())

@@ -23,3 +23,7 @@ class Sandbox:
 
     async def stop(self) -> None:
         """End the child processes."""
+
+
+def require_libraries() -> None:
+    """Raises StartupError if a format's library is not installed. Imports none of them."""

@@ -44,15 +44,15 @@ class ClientLogins:
         check_token: CheckToken | None = None,
     ) -> None:
         self.settings = settings
-        self._check_token = check_token
+        self.check_token = check_token
         self.passwords = Passwords(store, dict(settings.plain_users), cover=cover)
 
     def begin(self, mechanism: str) -> Login:
         if mechanism == PLAIN:
             return PlainLogin(self.passwords)
         if mechanism == OAUTHBEARER:
-            assert self._check_token is not None, "the settings must name the issuer's keys"
-            return TokenLogin(self._check_token)
+            assert self.check_token is not None, "the settings must name the issuer's keys"
+            return TokenLogin(self.check_token)
         return ScramLogin(SCRAM_MECHANISMS[mechanism], self.passwords)
 
 

@@ -77,6 +77,7 @@ from raftkafka.model.api.producers import AllocateProducerIds, DescribeProducers
 from raftkafka.model.api.quorum import AddRaftVoter, RemoveRaftVoter
 from raftkafka.model.api.quotas import AlterClientQuotas, DescribeClientQuotas
 from raftkafka.model.api.reassignments import AlterPartitionReassignments, ListPartitionReassignments
+from raftkafka.model.api.registry import AskRegistry, SyncSchemas
 from raftkafka.model.api.sasl import SaslAuthenticate, SaslHandshake
 from raftkafka.model.api.scram import AlterUserScramCredentials, DescribeUserScramCredentials
 from raftkafka.model.api.share_calls import CallShareMembers
@@ -103,6 +104,7 @@ from raftkafka.model.api.upkeep import AlterUpkeep, DescribeUpkeep, SetMachine, 
 from raftkafka.model.api.znodes import AlterZkSession, ChangeZnodes, TouchZkSessions
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.rights import CLUSTER_NAME, AclOperation, AclResourceType
+from raftkafka.model.topics import SCHEMAS_TOPIC
 
 _O: Final = AclOperation
 
@@ -115,6 +117,14 @@ def _check_epochs(access: Access, request: OffsetForLeaderEpoch, proceed: Procee
     if access.may(_O.CLUSTER_ACTION, AclResourceType.CLUSTER, CLUSTER_NAME):
         return proceed(request)
     return _epoch_rows(access, request, proceed)
+
+
+def _check_schemas(access: Access, request: SyncSchemas, proceed: Proceed) -> Outcome:
+    """A change bypasses the rights on subjects."""
+    access.demand(_O.READ, AclResourceType.TOPIC, SCHEMAS_TOPIC)
+    if request.changes:
+        access.demand(_O.ALTER)
+    return proceed(request)
 
 
 def _check_log_dirs(access: Access, request: DescribeLogDirs, proceed: Proceed) -> Outcome:
@@ -187,6 +197,9 @@ RULES: Final[Mapping[type[Request], Rule]] = {
     ListConfigResources: on_cluster(_O.DESCRIBE_CONFIGS),
     DescribeClientQuotas: on_cluster(_O.DESCRIBE_CONFIGS),
     AlterClientQuotas: at_controller,
+    # The registry judges each call by its subject.
+    AskRegistry: lambda access, request, proceed: proceed(request),
+    SyncSchemas: _check_schemas,
     # The cluster
     DescribeCluster: unrestricted,
     DescribeQuorum: on_cluster(_O.DESCRIBE),

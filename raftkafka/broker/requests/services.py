@@ -22,6 +22,7 @@ from raftkafka.broker.transactions.coordinator import TransactionCoordinator
 from raftkafka.broker.transactions.producer_ids import ProducerIds
 from raftkafka.broker.transactions.verifying import Verifier
 from raftkafka.model.api import Request, Response
+from raftkafka.model.api.registry import AskRegistry, AskRegistryResponse
 from raftkafka.model.context import RequestContext
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import BrokerEpoch
@@ -67,6 +68,8 @@ class Services:
     random: Random
     tls: Mapping[str, Tls] = field(default_factory=dict)
     """By the names of the listeners that encrypt."""
+    ask_registry: Callable[[RequestContext, AskRegistry], Awaitable[AskRegistryResponse]] | None = None
+    """None on a node that neither runs a schema registry nor knows another one."""
 
     @property
     def timeout_s(self) -> float:

@@ -8,7 +8,6 @@ created on first use. Invariant: every response with a status of `AUDITED` is in
 from __future__ import annotations
 
 import json
-from base64 import b64decode
 from collections.abc import Callable
 from http import HTTPStatus
 from typing import Final, Protocol
@@ -20,6 +19,7 @@ from starlette.types import ASGIApp, Message, Receive, Scope, Send
 from raftkafka.broker.turns import in_slices
 from raftkafka.listeners.http.access import Access
 from raftkafka.listeners.http.connection import error_body
+from raftkafka.listeners.http.credentials import address_of, authorization_of, user_and_password
 from raftkafka.listeners.http.headers import SECURITY_HEADERS
 from raftkafka.listeners.http.hosts import AllowedHosts, is_address, is_same_origin
 from raftkafka.listeners.http.target import in_origin_form
@@ -110,10 +110,10 @@ class NodeApp:
     def _audit(self, request: Request, code: str) -> None:
         """A request that was refused before its login was checked is named by its cookie, or by the name that it claims."""
         caller = request.scope["state"].get(CALLER) or self._access.caller(
-            cookie=request.cookies.get(self._access.cookie_name), bearer=None, address=_address(request)
+            cookie=request.cookies.get(self._access.cookie_name), bearer=None, address=address_of(request)
         )
-        scheme, credentials = _authorization(request)
-        claimed = _user_and_password(credentials)[0] if scheme == "basic" else ""
+        scheme, credentials = authorization_of(request)
+        claimed = user_and_password(credentials)[0] if scheme == "basic" else ""
         api = f"{request.method} {request.scope['path']}"
         self._access.refusals.request(caller, api=api, reason=code, claimed=claimed)
 
@@ -187,10 +187,10 @@ class NodeApp:
 
     async def _caller(self, request: Request) -> Caller:
         """Identify the caller, and record it in the request's state."""
-        (scheme, credentials), address = _authorization(request), _address(request)
+        (scheme, credentials), address = authorization_of(request), address_of(request)
         try:
             if scheme == "basic" and self._access.has_users:
-                caller = await self._access.caller_with_password(*_user_and_password(credentials), address)
+                caller = await self._access.caller_with_password(*user_and_password(credentials), address)
             else:
                 cookie = request.cookies.get(self._access.cookie_name)
                 bearer = credentials if scheme == "bearer" else None
@@ -220,26 +220,6 @@ class NodeApp:
             raise _forbidden(
                 "CSRF_TOKEN_INVALID", "X-CSRF-Token does not match this session; GET /api/v1/session returns it"
             )
-
-
-def _address(request: Request) -> str:
-    return "" if request.client is None else request.client.host
-
-
-def _authorization(request: Request) -> tuple[str, str]:
-    """The scheme in lower case, and the credentials."""
-    scheme, _, credentials = request.headers.get("authorization", "").partition(" ")
-    return scheme.lower(), credentials.strip()
-
-
-def _user_and_password(credentials: str) -> tuple[str, str]:
-    """Parse Basic credentials (RFC 7617). Both values are empty if the input is malformed."""
-    try:
-        user, _, password = b64decode(credentials, validate=True).decode().partition(":")
-    except ValueError:
-        return "", ""
-    # Without a password, the name is probably a secret (`curl -u TOKEN:`), which must not reach the audit log.
-    return (user, password) if password else ("", "")
 
 
 def _forbidden(code: str, message: str) -> Refused:

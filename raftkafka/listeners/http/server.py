@@ -41,18 +41,22 @@ class HttpApp(Protocol):
 
 
 class HttpServer:
-    """Serves `app` at `listener`. `on_refused_handshake` gets the address and the reason of a failed TLS handshake."""
+    """Serves `app` at `listener`, the value of the setting `key`. `on_refused_handshake` gets the address and the reason
+    of a failed TLS handshake.
+    """
 
     def __init__(
         self,
         *,
         listener: Listener,
         app: HttpApp,
+        key: str = "http.listener",
         limits: HttpLimits | None = None,
         tls: Tls | None = None,
         on_refused_handshake: Callable[[str, str], None] = lambda address, why: None,
         sockets: SocketBudget | None = None,
     ) -> None:
+        self._key = key
         self._sockets = sockets
         self._complaints = LimitedLog(_LOG)
         self._on_refused_handshake = on_refused_handshake
@@ -95,7 +99,7 @@ class HttpServer:
             self._server = await listen(self._accept, host, port, handshakes=handshakes, budget=self._sockets)
         except OSError as error:
             why = "the port is in use" if error.errno == errno.EADDRINUSE else (error.strerror or str(error))
-            raise StartupError(f"http.listener: cannot listen on {self._listener}: {why}") from error
+            raise StartupError(f"{self._key}: cannot listen on {self._listener}: {why}") from error
 
     def _refused(self, address: str, why: str) -> None:
         now = asyncio.get_running_loop().time()

@@ -6,7 +6,9 @@ from typing import ClassVar
 
 from raftkafka.model.api import Request, Response
 from raftkafka.model.errors import ErrorCode
+from raftkafka.model.fields import Int16, Int64
 from raftkafka.model.frozen import frozen
+from raftkafka.model.ids import NO_TOPIC_ID, TopicId
 
 
 @frozen
@@ -31,5 +33,37 @@ class AskRegistryResponse(Response):
 
     error_code: ErrorCode = ErrorCode.NONE
     error_message: str | None = None
-    status: int = 0
+    status: Int16 = 0
     body: bytes = b""
+
+
+@frozen
+class SyncSchemas(Request):
+    """Read `_schemas` from `offset` on. Sent to any node, which passes it on to the leader.
+
+    The leader first appends `changes` (keys and values) as one batch, but only if the log of `topic_id` ends at `offset`.
+    """
+
+    api_key: ClassVar[int] = 10_022
+
+    topic_id: TopicId = NO_TOPIC_ID
+    offset: Int64 = 0
+    changes: tuple[tuple[bytes, bytes | None], ...] = ()
+
+
+@frozen
+class SyncSchemasResponse(Response):
+    """Every write that was acknowledged before the request is below `end_offset`. A missing topic has no `topic_id`.
+
+    `starts_over`: the log does not continue at the offset, and `batches` are its first ones. `link` mirrors the topic.
+    """
+
+    error_code: ErrorCode = ErrorCode.NONE
+    error_message: str | None = None
+    topic_id: TopicId = NO_TOPIC_ID
+    is_written: bool = False
+    starts_over: bool = False
+    batches: bytes = b""
+    next_offset: Int64 = 0
+    end_offset: Int64 = 0
+    link: str | None = None

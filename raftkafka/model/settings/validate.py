@@ -133,6 +133,12 @@ def _exposure(settings: Settings) -> Iterator[Fault]:
             yield Fault(key=key, text=text, others=("allow.insecure.listeners", "node.id", "broker.id"))
 
 
+def has_logins(settings: Settings) -> bool:
+    """Whether clients identify themselves on any listener. The schema registry then admits nobody without a login."""
+    tls = dict(settings.tls)
+    return bool(settings.sasl) or any(_wants_certificates(tls.get(each.name)) for each in settings.listeners)
+
+
 def _wants_certificates(tls: TlsSettings | None) -> bool:
     return tls is not None and tls.client_auth is ClientAuth.REQUIRED
 

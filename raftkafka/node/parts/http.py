@@ -72,7 +72,7 @@ def http_port(
         token=settings.http_auth_token or None,
         cookie_name=f"raftkafka_{listener.port or settings.node_id}",
         now=given.now,
-        users=_Users(settings, store, security.cover) if security.authorizer is not None else None,
+        users=Users(settings, store, security.cover) if security.authorizer is not None else None,
         operator=_operator(settings),
         listener=listener.name,
     )
@@ -139,7 +139,7 @@ def _operator(settings: Settings) -> str:
     return next((each.removeprefix(USER_PREFIX) for each in settings.authorizer.super_users), USER)
 
 
-class _Users:
+class Users:
     """Implements `listeners.http.access.Users` for the users of the cluster and of the settings file."""
 
     def __init__(self, settings: Settings, store: MetadataStore, cover: Callable[[], bytes]) -> None:

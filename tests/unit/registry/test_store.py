@@ -11,7 +11,7 @@ import psutil
 import pytest
 
 from raftkafka.client import Admin, Consumer, Producer, TopicPartition
-from raftkafka.registry import store
+from raftkafka.registry import service
 from raftkafka.testing import Cluster, ClusterError
 from raftkafka.testing.schema_registry import SchemaRegistry
 
@@ -75,7 +75,7 @@ async def test_only_writes_need_a_broker(monkeypatch):
         await cluster.kill(1)
         assert await ask(registry, "/subjects/a/versions", '"int"') == first
         with monkeypatch.context() as patch:
-            patch.setattr(store, "TIMEOUT_S", 0.05)
+            patch.setattr(service, "TIMEOUT_S", 0.05)
             assert (await ask(registry, "/subjects/a/versions", '"long"'))["error_code"] == 50002
             with pytest.raises(ClusterError, match="the schema registry cannot start"):
                 await SchemaRegistry(cluster.bootstrap).__aenter__()

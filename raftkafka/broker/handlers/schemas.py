@@ -1,0 +1,41 @@
+"""AskRegistry and SyncSchemas. Layer 3.
+
+Every node keeps `_schemas` for the registries of the cluster, also one that runs none itself.
+"""
+
+from __future__ import annotations
+
+from functools import cache
+from typing import TYPE_CHECKING
+
+from raftkafka.broker.requests.services import Routes, Services
+from raftkafka.model.api.registry import AskRegistry, AskRegistryResponse, SyncSchemas, SyncSchemasResponse
+from raftkafka.model.context import RequestContext
+from raftkafka.model.errors import ApiError, ErrorCode
+
+if TYPE_CHECKING:
+    from raftkafka.broker.schemas.log import SchemaLog
+
+
+def routes(services: Services) -> Routes:
+    @cache
+    def log() -> SchemaLog:
+        from raftkafka.broker.schemas.log import SchemaLog
+
+        return SchemaLog(services)
+
+    async def sync(context: RequestContext, request: SyncSchemas) -> SyncSchemasResponse:
+        try:
+            return await log().sync(request, passes_on=not context.is_node)
+        except ApiError as error:
+            return SyncSchemasResponse(error_code=error.code, error_message=error.message)
+
+    async def ask(context: RequestContext, request: AskRegistry) -> AskRegistryResponse:
+        try:
+            if services.ask_registry is None:
+                raise ApiError(ErrorCode.UNSUPPORTED_VERSION, "this node has no schema registry")
+            return await services.ask_registry(context, request)
+        except ApiError as error:
+            return AskRegistryResponse(error_code=error.code, error_message=error.message)
+
+    return {AskRegistry: ask, SyncSchemas: sync}

@@ -1,0 +1,159 @@
+"""`_schemas` as a registry uses it: current reads, and appends that are fenced by the log's end. Layer 3.
+
+Invariants (R1, R2): the leader appends only what was decided on its whole log. It reports an end only after every replica
+that could succeed it has denied a newer leader; its lease is not enough, because the controller replaces an unreachable
+broker before that ends.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Iterable
+from typing import Final
+
+from raftkafka.broker.coordinators.internal_topic import InternalTopic
+from raftkafka.broker.coordinators.log import CoordinatorLog
+from raftkafka.broker.partitions.partition import Partition
+from raftkafka.broker.requests.services import Services
+from raftkafka.broker.turns import in_slices
+from raftkafka.metadata.image import Topic
+from raftkafka.model.api.configs import AlterableConfig, AlterConfigsResource, IncrementalAlterConfigs, ResourceType
+from raftkafka.model.api.history import DescribePartitionHistory, DescribePartitionHistoryResponse
+from raftkafka.model.api.registry import SyncSchemas, SyncSchemasResponse
+from raftkafka.model.api.topics import NewTopic
+from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode, StorageError
+from raftkafka.model.ids import NO_EPOCH, NO_NODE, NO_TOPIC_ID, LeaderEpoch, NodeId, Offset, PartitionIndex
+from raftkafka.model.topics import SCHEMAS_TOPIC
+from raftkafka.ports.peer import PeerUnavailableError
+
+CHUNK_BYTES: Final = 256 << 10
+CONFIRM_S: Final = 1.0
+COMMIT_S: Final = 5.0
+_REPLICAS_MAX: Final = 3
+_PARTITION: Final = PartitionIndex(0)
+_HISTORY: Final = DescribePartitionHistory(topic=SCHEMAS_TOPIC, partition=_PARTITION)
+
+
+class SchemaLog:
+    """The first write creates the topic. Until then, a link can bring the one of another cluster."""
+
+    def __init__(self, services: Services) -> None:
+        self._services = services
+        self._node_id = services.settings.node_id
+        self._topic = InternalTopic(
+            store=services.store, channel=services.channel, topic=self._new_topic, timeout_s=services.timeout_s
+        )
+
+    async def sync(self, request: SyncSchemas, *, passes_on: bool = True) -> SyncSchemasResponse:
+        """Raises ApiError, and the request may be repeated. Its changes may have been appended."""
+        services = self._services
+        if request.changes and not self._topic.exists:
+            await self._topic.require("")
+        topic = services.store.image.topic_by_name(SCHEMAS_TOPIC)
+        try:
+            if topic is None:
+                await self._confirm_absence()
+                return SyncSchemasResponse(starts_over=request.topic_id != NO_TOPIC_ID)
+            leader = topic.partitions[_PARTITION].leader
+            if leader == self._node_id:
+                return await self._lead(topic, request)
+            if leader == NO_NODE or not passes_on:
+                raise ApiError(ErrorCode.LEADER_NOT_AVAILABLE, f"{SCHEMAS_TOPIC} has no leader")
+            # Responses keep their order, so a read must not share the connection of a write.
+            purpose, timeout_s = ("schema writes", COMMIT_S) if request.changes else ("schemas", CONFIRM_S)
+            response = await services.peers.request(leader, request, timeout_s=timeout_s + CONFIRM_S, purpose=purpose)
+        except PeerUnavailableError as error:
+            raise ApiError(ErrorCode.LEADER_NOT_AVAILABLE, str(error)) from error
+        except (CorruptionError, StorageError) as error:
+            raise ApiError(ErrorCode.KAFKA_STORAGE_ERROR, str(error)) from error
+        assert isinstance(response, SyncSchemasResponse)
+        return response
+
+    def _new_topic(self) -> NewTopic:
+        image = self._services.store.image
+        nodes = max(len(image.members()), len(self._services.consensus.voters())) - len(image.controllers_only())
+        replicas = max(1, min(nodes, _REPLICAS_MAX))
+        configs = ("cleanup.policy", "compact"), ("min.insync.replicas", str((replicas + 1) // 2))
+        return NewTopic(name=SCHEMAS_TOPIC, num_partitions=1, replication_factor=replicas, configs=configs)
+
+    async def _lead(self, topic: Topic, request: SyncSchemas) -> SyncSchemasResponse:
+        partition = self._services.replicas.require(topic.topic_id, _PARTITION)
+        log, epoch = partition.log, partition.leader_epoch
+        if not partition.check_leader(NO_EPOCH).hw_serves_consumers():
+            raise ApiError(ErrorCode.OFFSET_NOT_AVAILABLE, f"the new leader of {SCHEMAS_TOPIC} waits for its followers")
+        offset = Offset(request.offset)
+        continues = request.topic_id == topic.topic_id and log.log_start_offset <= offset <= partition.high_watermark
+        is_written = False
+        if request.changes and continues and partition.mirror is None:
+            is_written = await self._append(partition, epoch, request)
+        if not is_written:
+            state = topic.partitions[_PARTITION]
+            brokers = self._services.store.image.brokers
+            live = [each for each in state.replicas if each in brokers and not brokers[each].fenced]
+            await self._confirm({*state.isr, *state.elr, *live}, epoch)
+        partition.check_leader(epoch)
+        end, offset = partition.high_watermark, offset if continues else log.log_start_offset
+        batches = b""
+        if offset < end:
+            read = await log.reads.read_cold(offset, max_bytes=CHUNK_BYTES, end=end)
+            # Compaction may have left no record between the offset and the end.
+            batches, offset = bytes(read.records), read.next_offset if read.next_offset > offset else end
+        return SyncSchemasResponse(
+            topic_id=topic.topic_id,
+            is_written=is_written,
+            starts_over=not continues,
+            batches=batches,
+            next_offset=offset,
+            end_offset=end,
+            link=None if partition.mirror is None else partition.mirror.link,
+        )
+
+    async def _append(self, partition: Partition, epoch: LeaderEpoch, request: SyncSchemas) -> bool:
+        """False if the log has grown since the changes were decided."""
+        services = self._services
+        if partition.log.config.deletes:
+            await self._end_retention()
+        log: CoordinatorLog[tuple[bytes, bytes | None]] = CoordinatorLog(
+            partition=partition, epoch=epoch, clock=services.clock, has_lease=services.has_lease, encode=lambda row: row
+        )
+        rows = await in_slices(log.encoded_whole, request.changes)
+        is_next = partition.log.log_end_offset == request.offset
+        if is_next:
+            log.append_whole(rows)
+        # A writer that has lost waits too, so that it reads what has won.
+        outcome: asyncio.Future[ErrorCode] = asyncio.get_running_loop().create_future()
+        log.when_committed(outcome.set_result)
+        await asyncio.wait([outcome], timeout=COMMIT_S)
+        code = log.confirmed(outcome.result()) if outcome.done() else ErrorCode.REQUEST_TIMED_OUT
+        if code is not ErrorCode.NONE:
+            raise ApiError(code, f"the replicas of {SCHEMAS_TOPIC} have not confirmed the write")
+        return is_next
+
+    async def _end_retention(self) -> None:
+        """Somebody else has created the topic, with a policy that would delete schemas."""
+        compact = AlterableConfig(name="cleanup.policy", value="compact")
+        resource = AlterConfigsResource(
+            resource_type=ResourceType.TOPIC, resource_name=SCHEMAS_TOPIC, configs=(compact,)
+        )
+        services = self._services
+        request = IncrementalAlterConfigs(resources=(resource,))
+        await services.channel.ask(request, timeout_s=services.timeout_s, purpose="forward")
+
+    async def _confirm_absence(self) -> None:
+        if not self._services.has_lease():
+            raise ApiError(ErrorCode.BROKER_NOT_AVAILABLE, "this node has lost touch with the controller")
+        brokers = self._services.store.image.brokers.values()
+        await self._confirm([each.node_id for each in brokers if not each.fenced], NO_EPOCH)
+
+    async def _confirm(self, nodes: Iterable[NodeId], epoch: LeaderEpoch) -> None:
+        """Raise unless none of these nodes knows of a later leader epoch."""
+        peers = self._services.peers
+        asked = [
+            peers.request(each, _HISTORY, timeout_s=CONFIRM_S, purpose="schema leader")
+            for each in nodes
+            if each != self._node_id
+        ]
+        for response in await asyncio.gather(*asked):
+            assert isinstance(response, DescribePartitionHistoryResponse)
+            if response.leader_epoch > epoch:
+                raise ApiError(ErrorCode.NOT_LEADER_OR_FOLLOWER, f"{SCHEMAS_TOPIC} has a new leader")

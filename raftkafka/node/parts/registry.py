@@ -1,0 +1,105 @@
+"""Builds the schema registry with its listener, or the way to another registry. Layer 5.
+
+A node imports this module only if one of the two is set.
+"""
+
+from __future__ import annotations
+
+from functools import partial
+
+from raftkafka.broker.access.audit import visitor
+from raftkafka.broker.authorization.authorizer import Latched
+from raftkafka.broker.requests.services import Services
+from raftkafka.broker.schemas.callers import Callers
+from raftkafka.broker.schemas.log import COMMIT_S, SchemaLog
+from raftkafka.listeners.http.access import Access
+from raftkafka.listeners.http.hosts import allowed_hosts
+from raftkafka.listeners.http.registry import LIMITS, Logins, RegistryApp
+from raftkafka.listeners.http.server import HttpServer
+from raftkafka.model.api.registry import AskRegistry, AskRegistryResponse
+from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.ids import NO_NODE
+from raftkafka.model.settings.validate import has_logins, is_loopback
+from raftkafka.model.settings.values import Listener
+from raftkafka.model.topics import SCHEMAS_TOPIC
+from raftkafka.node.parts.given import Given
+from raftkafka.node.parts.http import Users
+from raftkafka.node.parts.security import Security
+from raftkafka.registry.service import RegistryService
+from raftkafka.schemas.remote import RemoteRegistry
+from raftkafka.schemas.sandbox import Sandbox, require_libraries
+
+
+class RegistryPart:
+    """Raises StartupError if the registry lacks the libraries of its formats."""
+
+    def __init__(self, given: Given, services: Services, security: Security) -> None:
+        listener = given.settings.schema_registry_listener
+        self._sandbox = Sandbox()
+        self.service: RegistryService | None = None
+        self.server: HttpServer | None = None
+        if listener is not None:
+            require_libraries()
+            self.service = RegistryService(SchemaLog(services).sync, self._sandbox, partial(_pass_on, services))
+        self.callers = Callers(
+            registry=self.service or RemoteRegistry(given.settings),
+            authorizer=security.authorizer,
+            is_current=Latched(services.is_current),
+        )
+        if listener is not None:
+            self.server = _server(given, listener, self.callers, security)
+
+    async def start(self) -> None:
+        if self.server is not None and self.service is not None:
+            await self.server.start()
+            self.service.follow()
+
+    async def stop(self) -> None:
+        if self.server is not None and self.service is not None:
+            await self.server.stop()
+            await self.service.stop()
+        await self._sandbox.stop()
+
+
+async def _pass_on(services: Services, request: AskRegistry) -> AskRegistryResponse | None:
+    topic = services.store.image.topic_by_name(SCHEMAS_TOPIC)
+    leader = NO_NODE if topic is None else topic.partitions[0].leader
+    if leader in (NO_NODE, services.settings.node_id):
+        return None
+    response = await services.peers.request(leader, request, timeout_s=2 * COMMIT_S, purpose="registry")
+    assert isinstance(response, AskRegistryResponse)
+    if response.error_code is ErrorCode.UNSUPPORTED_VERSION:
+        return None
+    if response.error_code is not ErrorCode.NONE:
+        raise ApiError(response.error_code, response.error_message or "")
+    return response
+
+
+def _server(given: Given, listener: Listener, callers: Callers, security: Security) -> HttpServer:
+    settings, tls = given.settings, security.tls.get(listener.name)
+    users = Users(settings, given.store, security.cover)
+    access = Access(token=None, cookie_name="", now=given.now, users=users, listener=listener.name)
+    check = next((each.check_token for each in security.logins.values() if each.check_token is not None), None)
+
+    async def user_of_token(text: str) -> str:
+        assert check is not None
+        return (await check(text)).user
+
+    logins = Logins(
+        access=access, is_required=has_logins(settings), tls=tls, user_of_token=None if check is None else user_of_token
+    )
+    hosts = allowed_hosts(listener, given=settings.http_allowed_hosts, advertised=())
+    app = RegistryApp(
+        lambda user, address, request: callers.ask(visitor(listener.name, address, user), request),
+        logins=logins if logins.is_required or security.authorizer is not None else None,
+        hosts=hosts if is_loopback(listener.host) and not logins.is_required else None,
+    )
+    return HttpServer(
+        listener=listener,
+        key="schema.registry.listener",
+        app=app,
+        limits=LIMITS,
+        tls=tls,
+        sockets=given.budgets.sockets,
+        on_refused_handshake=lambda host, why: access.refusals.login(host, user="", mechanism="SSL", reason=why),
+    )
