@@ -2,14 +2,20 @@
 
 from __future__ import annotations
 
-from functools import lru_cache
+import signal
+import sys
 from importlib import import_module
+from types import ModuleType
 from typing import Final, NamedTuple, Protocol, Self
 
+from raftkafka.schemas.cache import Cache
 from raftkafka.schemas.errors import Code, InvalidSchemaError, RegistryError
 
 MODULES: Final = {"JSON": "json_schema", "PROTOBUF": "protobuf", "AVRO": "avro"}
-CACHED_MAX: Final = 1024
+CACHED_MAX_BYTES: Final = 128 << 20
+_PARSED_BYTES: Final = 64 << 10
+_PARSED_BYTES_PER_CHAR: Final = 50
+"""With `_PARSED_BYTES`, an estimate of the memory that a parsed schema holds."""
 
 Imports = tuple[tuple[str, str], ...]
 """The name and text of each direct or indirect reference; each follows those that it depends on."""
@@ -37,20 +43,40 @@ class Parsed(Protocol):
         """Empty if this schema can read the data of `writer`."""
 
 
-@lru_cache(maxsize=CACHED_MAX)
+_parsed: Final[Cache[Parsed]] = Cache(CACHED_MAX_BYTES)
+
+
+def load(module: str) -> ModuleType:
+    """A module of this package. The timers of the running task pause while it is imported."""
+    if loaded := sys.modules.get(f"{__name__}.{module}"):
+        return loaded
+    left = {timer: signal.setitimer(timer, 0) for timer in (signal.ITIMER_PROF, signal.ITIMER_VIRTUAL)}
+    try:
+        return import_module(f"{__name__}.{module}")
+    except ModuleNotFoundError as error:
+        message = f"Schemas of this type need the module {error.name}: pip install 'raftkafka[registry]'"
+        raise RegistryError(Code.MISSING_LIBRARY, message) from None
+    except (ImportError, OSError) as error:
+        raise RegistryError(Code.FAILED, f"The schema parser cannot load its library: {error}") from None
+    finally:
+        for timer, setting in left.items():
+            signal.setitimer(timer, *setting)
+
+
 def parse(schema_type: str, text: str, imports: Imports = ()) -> Parsed:
-    """The cache spans registries, because most tests of a suite register the same schemas."""
+    """Raises RegistryError: InvalidSchemaError for a schema that is invalid."""
+    if (cached := _parsed.get((schema_type, text, imports))) is not None:
+        return cached
     if schema_type not in MODULES:
         raise InvalidSchemaError(f"schemaType {schema_type!r} is not one of {', '.join(MODULES)}")
     if not text.strip():
         raise InvalidSchemaError("it is empty")
     try:
-        parsed: Parsed = import_module(f"{__name__}.{MODULES[schema_type]}").ParsedSchema(text, imports)
-    except ModuleNotFoundError as error:
-        message = f"{schema_type} schemas need the module {error.name}: pip install 'raftkafka[registry]'"
-        raise RegistryError(Code.MISSING_LIBRARY, message) from None
+        parsed: Parsed = load(MODULES[schema_type]).ParsedSchema(text, imports)
     except RecursionError:
         raise InvalidSchemaError("it is nested too deeply") from None
     except ValueError as error:
         raise InvalidSchemaError(error) from None
+    size = len(text) + sum(len(source) for _, source in imports)
+    _parsed.put((schema_type, text, imports), parsed, _PARSED_BYTES + _PARSED_BYTES_PER_CHAR * size)
     return parsed

@@ -52,7 +52,11 @@ class ParsedSchema:
             raise InvalidSchemaError(f"the default of field {fields[0]} does not match its type")
 
     def formatted(self, form: str) -> str | None:
-        return compact(self._types.written(self._root, set(), sort=False)) if form == "resolved" else None
+        return compact(self.resolved()) if form == "resolved" else None
+
+    def resolved(self) -> Any:
+        """The schema as JSON, with its logical types and the definitions of the types that it imports."""
+        return self._types.written(self._root, set(), sort=False)
 
     def problems_reading(self, writer: Self) -> list[Problem]:
         checker = ReaderWriterCompatibilityChecker()  # type: ignore[no-untyped-call]

@@ -42,6 +42,8 @@ class ParsedSchema:
         except (TypeError, AttributeError):
             # The metaschema does not check keywords of other drafts, or values that only a `$ref` makes a schema.
             raise ValueError("a subschema or the target of a $ref is malformed") from None
+        self.validator: Any = draft(self._document, registry=registry)
+        """Validates documents. It resolves a `$ref` only within the schema and its references."""
 
     def text(self, *, normalize: bool) -> str:
         return compact(self._document, sort=normalize)

@@ -3,30 +3,29 @@
 from __future__ import annotations
 
 import base64
+import os
 import re
-import subprocess
-import sys
 import tempfile
 from collections.abc import Iterable
-from contextlib import suppress
-from functools import lru_cache
+from contextlib import ExitStack, suppress
+from hashlib import sha256
 from importlib import import_module
-from importlib.util import find_spec
-from pathlib import Path
-from typing import Final, Self
+from typing import IO, Final, Self
 
 from google.protobuf import descriptor_pool
 from google.protobuf.descriptor import FileDescriptor
 from google.protobuf.descriptor_pb2 import FileDescriptorProto, FileDescriptorSet
 from google.protobuf.message import DecodeError
+from grpc_tools import protoc
 
-from raftkafka.schemas.formats import CACHED_MAX, Imports, Problem
+from raftkafka.schemas.cache import Cache
+from raftkafka.schemas.errors import Code, RegistryError
+from raftkafka.schemas.formats import Imports, Problem
 from raftkafka.schemas.formats.protobuf_changes import Comparison, messages_in
 from raftkafka.schemas.formats.protobuf_text import Printer
 
 _NAME: Final = "default"
 """The file name that Confluent's serializers give to a schema."""
-_PROTOC_TIMEOUT_S: Final = 20
 _BASE64: Final = re.compile(r"[A-Za-z0-9+/\r\n]+=*")
 _IMPORT: Final = re.compile(r"""\bimport\s*(?:public|weak|option)?\s*["']([^"']+)["']""")
 _WELL_KNOWN: Final = re.compile(r"(google/(protobuf|type)|confluent(/types?)?)/\w+\.proto")
@@ -35,27 +34,32 @@ _MAP_MARK: Final = "__map_entry__"
 
 _Files = dict[str, FileDescriptorProto]
 """By name; each file follows its imports."""
+_compiled: Final[Cache[bytes]] = Cache(16 << 20)
+"""Many schemas share their imports."""
 
 
 class ParsedSchema:
+    """`descriptor` is the schema's own file. `pool` holds it with its imports."""
+
     def __init__(self, text: str, imports: Imports) -> None:
         files: _Files = {}
         for name, source in imports:
             files[name] = _load(name, source, files)
         file = _load(_NAME, text, files)
         self._imported = list(files.values())
-        self._pool = descriptor_pool.DescriptorPool()
+        self.pool = descriptor_pool.DescriptorPool()
         try:
             for each in (*self._imported, file):
-                self._pool.AddSerializedFile(each.SerializeToString())
-            self._text = Printer(file, self._pool, normalize=False).text()
+                self.pool.AddSerializedFile(each.SerializeToString())
+            self._text = Printer(file, self.pool, normalize=False).text()
         except (TypeError, LookupError, AttributeError, DecodeError) as error:
             raise ValueError(f"inconsistent descriptor: {error}") from None
+        self.descriptor: FileDescriptor = self.pool.FindFileByName(_NAME)
         # Only the text is stored, so a descriptor is valid only if its text compiles.
         self._file = _load(_NAME, self._text, files) if _BASE64.fullmatch(text.strip()) else file
 
     def text(self, *, normalize: bool) -> str:
-        return Printer(self._file, self._pool, normalize=True).text() if normalize else self._text
+        return Printer(self._file, self.pool, normalize=True).text() if normalize else self._text
 
     def check_new(self, *, defaults: bool) -> None:
         """Protobuf has no further rules for new schemas."""
@@ -108,29 +112,39 @@ def _installed(name: str) -> FileDescriptor | None:
     return None
 
 
-@lru_cache(maxsize=CACHED_MAX)
 def _compile(source: str, imported: bytes) -> bytes:
-    """Run protoc in a child process: it reports errors only on file descriptor 2, which belongs to the test."""
-    if find_spec("grpc_tools") is None:
-        raise ModuleNotFoundError(name="grpc_tools")
-    with tempfile.TemporaryDirectory(prefix="raftkafka-protoc-") as directory:
-        Path(directory, _NAME).write_bytes(source.encode())
-        Path(directory, "in").write_bytes(imported)
-        arguments = ["-I.", "--descriptor_set_in=in", "--descriptor_set_out=out", "--retain_options", _NAME]
-        # `-m grpc_tools.protoc` would put its own copies of the well-known files before the references.
-        program = "import sys, grpc_tools.protoc as protoc; sys.exit(protoc.main(sys.argv))"
+    """Run protoc in this process. Its search path is the one file, so an import can name only a file of `imported`."""
+    key = sha256(sha256(imported).digest() + source.encode()).digest()
+    if (compiled := _compiled.get(key)) is not None:
+        return compiled
+    with ExitStack() as stack:
         try:
-            result = subprocess.run(  # noqa: S603 - fixed arguments
-                [sys.executable, "-c", program, *arguments],
-                cwd=directory,
-                capture_output=True,
-                timeout=_PROTOC_TIMEOUT_S,
-                check=False,
+            text, given, out, errors = (
+                stack.enter_context(_unnamed_file(each)) for each in (source.encode(), imported, b"", b"")
             )
-        except subprocess.TimeoutExpired:
-            raise ValueError(f"protoc did not compile it within {_PROTOC_TIMEOUT_S} s") from None
-        if result.returncode:
-            report = result.stderr.decode(errors="replace")
-            first = re.search(rf"^{_NAME}:(?!.*warning:) ?(.*)", report, re.MULTILINE)
+            # protoc reports errors only on descriptor 2.
+            original = os.dup(2)
+        except OSError as error:
+            raise RegistryError(Code.FAILED, f"The schema parser cannot create a temporary file: {error}") from None
+        stack.callback(os.close, original)
+        stack.callback(os.dup2, original, 2)
+        os.dup2(errors.fileno(), 2)
+        options = {f"proto_path={_NAME}": text, "descriptor_set_in": given, "descriptor_set_out": out}
+        paths = [f"--{option}=/dev/fd/{file.fileno()}" for option, file in options.items()]
+        if protoc.main(["protoc", *paths, "--retain_options", _NAME]):
+            errors.seek(0)
+            report = errors.read().decode(errors="replace")
+            first = re.search(rf"^(?:{_NAME}|/dev/fd/\d+):(?!.*warning:) ?(.*)", report, re.MULTILINE)
             raise ValueError(first[1] if first else f"protoc failed: {report.strip()[-200:]}")
-        return Path(directory, "out").read_bytes()
+        out.seek(0)
+        compiled = out.read()
+    _compiled.put(key, compiled, len(compiled))
+    return compiled
+
+
+def _unnamed_file(content: bytes) -> IO[bytes]:
+    """On Linux it is in memory: a container may have no writable directory."""
+    file = os.fdopen(os.memfd_create(_NAME), "w+b") if hasattr(os, "memfd_create") else tempfile.TemporaryFile()  # noqa: SIM115
+    file.write(content)
+    file.seek(0)
+    return file
