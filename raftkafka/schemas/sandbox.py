@@ -1,7 +1,7 @@
 """Runs the formats' libraries in child processes, under the limits of `schemas.limits`. Layer 4.
 
 Each child has a thread that starts it, talks to it and reaps it. So no event loop waits for a child, and a cancelled
-caller cannot interrupt an exchange. While tasks wait, slow tasks occupy only one child: a second one is ended and runs later.
+caller cannot interrupt an exchange. A slow task that keeps others waiting is ended, and starts again in a second child.
 """
 
 from __future__ import annotations
@@ -12,55 +12,31 @@ import select
 import signal
 import subprocess
 import sys
-import threading
-from collections import deque
-from collections.abc import Callable
 from concurrent.futures import Future, InvalidStateError
 from contextlib import suppress
 from importlib.util import find_spec
-from typing import Any, Final, NamedTuple
+from queue import Empty, SimpleQueue
+from threading import Thread
+from typing import Any, Final
 
-from raftkafka.adapters.system.forks import forget_in_child
 from raftkafka.model.errors import StartupError
-from raftkafka.schemas.errors import Code, InvalidSchemaError, LimitError, RegistryError
-from raftkafka.schemas.frames import HEADER, framed, unframed
-from raftkafka.schemas.limits import CPU_MAX_S, MEMORY_MAX_BYTES, RESULT_MAX_BYTES
+from raftkafka.schemas.errors import Code, LimitError, RegistryError
+from raftkafka.schemas.limits import CPU_MAX_S, IDLE_MAX_S, MEMORY_MAX_BYTES, SILENCE_MAX_S
+from raftkafka.schemas.worker import HEADER, OUT_OF_MEMORY, framed, outcome_of
 
-CHILDREN_MAX: Final = 2
-IDLE_MAX_S: Final = 300.0
-SILENCE_MAX_S: Final = 120.0
-"""For a child that gets no processor time. Counted in ticks, so that a suspended machine loses only one."""
 _TICK_MS: Final = 50
 _LIBRARIES: Final = ("avro", "jsonschema", "referencing", "google.protobuf", "google.type", "grpc_tools")
-_CRASHES: Final = (signal.SIGSEGV, signal.SIGBUS, signal.SIGABRT, signal.SIGILL, signal.SIGTRAP)
-_PROGRAM: Final = "import sys; sys.path[:] = sys.argv[2:]; import raftkafka.schemas.worker as w; w.main(float(sys.argv[1]))"
-
-
-class _Task(NamedTuple):
-    request: object
-    answer: Future[Any]
-
-
-class _PostponedError(Exception):
-    """A slow task must make way for those that wait."""
+_CRASHES: Final = (OUT_OF_MEMORY, -signal.SIGSEGV, -signal.SIGBUS, -signal.SIGABRT, -signal.SIGILL, -signal.SIGTRAP)
+_PROGRAM: Final = "import sys; _, limit, *sys.path = sys.argv; import raftkafka.schemas.worker as w; w.main(float(limit))"
+_AGAIN: Final = object()
 
 
 class Sandbox:
     """Starts at the first task. Call `stop` after the last one."""
 
     def __init__(self) -> None:
-        self.forget()
-        forget_in_child(self)
-
-    def forget(self) -> None:
-        """A forked process has none of the threads, and starts children of its own."""
-        self._changed = threading.Condition()
-        self._waiting: deque[_Task] = deque()
-        self._postponed: deque[_Task] = deque()
-        self._threads: dict[_Child, threading.Thread] = {}
-        self._busy: set[_Child] = set()
-        self._slow: _Child | None = None
-        """The child whose task may take its full time."""
+        self._lanes: dict[int, _Lane] = {}
+        """By process id: a forked process has none of the threads."""
 
     async def run(self, task: str, *arguments: object) -> Any:
         """Call `MODULE:FUNCTION` of `schemas.formats`. Arguments and results are plain values, and tuples become lists.
@@ -68,162 +44,122 @@ class Sandbox:
         Raises:
             RegistryError: the task's own; LimitError if it needed too much time or memory; FAILED if the machine is at fault.
         """
+        lane = self._lanes.get(os.getpid()) or self._lanes.setdefault(os.getpid(), _Lane(slower=_Lane(slower=None)))
         answer: Future[Any] = Future()
-        with self._changed:
-            if len(self._waiting) >= len(self._threads) - len(self._busy) and len(self._threads) < CHILDREN_MAX:
-                self._add_thread()
-            self._waiting.append(_Task((task, arguments), answer))
-            self._changed.notify_all()
+        lane.put((task, arguments), answer)
         return await asyncio.wrap_future(answer)
 
     async def stop(self) -> None:
         """End the child processes. Unfinished tasks fail."""
-        with self._changed:
-            threads, self._threads = self._threads, {}
-            for queue in (self._waiting, self._postponed):
-                while queue:
-                    _settle(queue.pop(), _failed("it was stopped"))
-            self._changed.notify_all()
-        for thread in threads.values():
-            await asyncio.to_thread(thread.join)
+        if lane := self._lanes.pop(os.getpid(), None):
+            await asyncio.to_thread(lane.stop)
 
-    def _add_thread(self) -> None:
-        child = _Child()
-        thread = threading.Thread(target=self._serve, args=(child,), name="raftkafka-sandbox", daemon=True)
+
+class _Lane:
+    """A queue of tasks with its thread and its child. On Linux the child dies with that thread."""
+
+    def __init__(self, slower: _Lane | None) -> None:
+        self._slower = slower
+        self._tasks: SimpleQueue[tuple[object, Future[Any]] | None] = SimpleQueue()
+        self._thread = Thread(target=self._serve, name="raftkafka-sandbox", daemon=True)
+        self._child: subprocess.Popen[bytes] | None = None
+        self._is_stopped = False
+
+    def put(self, request: object, answer: Future[Any]) -> None:
         try:
-            thread.start()
-            self._threads[child] = thread
+            if self._thread.ident is None:
+                self._thread.start()
+            self._tasks.put((request, answer))
         except RuntimeError as error:
-            if not self._threads:
-                raise _failed(error) from None
+            _settle(answer, _failed(error))
 
-    def _serve(self, child: _Child) -> None:
-        while task := self._next(child):
+    def stop(self) -> None:
+        self._is_stopped = True
+        self._tasks.put(None)
+        if self._thread.ident is not None:
+            self._thread.join()
+        if self._slower is not None:
+            self._slower.stop()
+
+    def _serve(self) -> None:
+        while True:
             try:
-                outcome = child.ask(task.request, lambda is_slow: self._check(child, is_slow=is_slow))
+                task = self._tasks.get(timeout=IDLE_MAX_S if self._child else None)
+            except Empty:
+                self._end_child()
+                continue
+            if task is None:
+                return self._end_child()
+            request, answer = task
+            try:
+                outcome = None if answer.cancelled() else self._ask(framed(request))
             except Exception as error:  # noqa: BLE001 - the caller must get an answer
-                child.end()
-                outcome = error if isinstance(error, RegistryError | _PostponedError) else _failed(error)
-            with self._changed:
-                self._busy.discard(child)
-                self._slow = None if self._slow is child else self._slow
-                if not isinstance(outcome, _PostponedError):
-                    _settle(task, outcome)
-                elif child in self._threads:
-                    self._postponed.append(task)
-                else:
-                    _settle(task, _failed("it was stopped"))
-            del task, outcome
-        child.end()
+                self._end_child()
+                outcome = error if isinstance(error, RegistryError) else _failed(error)
+            if outcome is _AGAIN:
+                self._end_child()
+                (self._slower or self).put(request, answer)
+            else:
+                _settle(answer, outcome)
 
-    def _next(self, child: _Child) -> _Task | None:
-        """None once the child is no longer needed."""
-        with self._changed:
-            while child in self._threads:
-                # The first idle child takes the task: its cache is warm, and the other one can end.
-                is_first = child is next(each for each in self._threads if each not in self._busy)
-                queue = self._postponed if self._postponed and self._slow is None else self._waiting
-                if is_first and queue:
-                    if (task := queue.popleft()).answer.cancelled():
-                        continue
-                    self._slow = child if queue is self._postponed else self._slow
-                    self._busy.add(child)
-                    self._changed.notify_all()
-                    return task
-                if queue:
-                    self._changed.notify_all()
-                if not self._changed.wait(IDLE_MAX_S) and not self._waiting and not self._postponed:
-                    self._threads.pop(child, None)
-        return None
+    def _ask(self, request: bytes) -> object:
+        """The task's result or error, or `_AGAIN`. After an exception the child is unusable."""
+        is_used = self._child is not None and self._child.poll() is None
+        if not is_used and not self._is_stopped:
+            self._end_child()
+            command = [sys.executable, "-P", "-Wignore", "-c", _PROGRAM, str(CPU_MAX_S), *map(str, sys.path)]
+            # In a session of its own, the child does not get the terminal's Ctrl-C.
+            self._child = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, start_new_session=True)  # noqa: S603
+        if (child := self._child) is None or child.stdin is None or child.stdout is None:
+            raise _failed("it was stopped")
+        with suppress(EOFError):
+            return self._exchange(request, child.stdin.fileno(), child.stdout.fileno())
+        if (status := child.wait()) == -signal.SIGPROF:
+            raise LimitError(f"it needs more than {CPU_MAX_S:g} s of processor time")
+        if status not in _CRASHES:
+            raise _failed(f"its process ended with status {status}")
+        if is_used:  # earlier tasks may have filled the memory
+            self._end_child()
+            return self._ask(request)
+        raise LimitError(f"it needs more than {MEMORY_MAX_BYTES >> 20} MiB of memory, or is nested too deeply")
 
-    def _check(self, child: _Child, *, is_slow: bool) -> None:
-        """Raises an exception if the child's task must not go on."""
-        with self._changed:
-            if child not in self._threads:
-                raise _failed("it was stopped")
-            if is_slow and self._slow is None:
-                self._slow = child
-            if is_slow and self._slow is not child and self._waiting:
-                raise _PostponedError
+    def _exchange(self, request: bytes, requests: int, answers: int) -> object:
+        os.set_blocking(requests, False)
+        poll = select.poll()
+        poll.register(requests, select.POLLOUT)
+        poll.register(answers, select.POLLIN)
+        unsent, received, is_slow, silence_ms = memoryview(request), bytearray(), False, 0
+        while len(received) < HEADER.size or len(received) < HEADER.size + HEADER.unpack_from(received)[0]:
+            if self._is_stopped or silence_ms > SILENCE_MAX_S * 1000:
+                raise _failed("it was stopped" if self._is_stopped else "its process does not answer")
+            if is_slow and not received and self._slower is not None and not self._tasks.empty():
+                return _AGAIN
+            if not (ready := dict(poll.poll(_TICK_MS))):
+                silence_ms += _TICK_MS  # no clock is read: a suspended machine loses one tick
+            elif answers in ready:
+                if not (chunk := os.read(answers, 1 << 16)):
+                    raise EOFError
+                if not received and chunk[0]:
+                    is_slow, chunk = True, chunk[1:]
+                received += chunk
+            elif not (unsent := unsent[os.write(requests, unsent) :]):
+                poll.unregister(requests)
+        return outcome_of(received[HEADER.size :])
 
-
-class _Child:
-    """One process at a time. Only its thread uses it: on Linux the process dies with the thread that started it."""
-
-    def __init__(self) -> None:
-        self._process: subprocess.Popen[bytes] | None = None
-
-    def ask(self, request: object, check: Callable[[bool], None]) -> Any:
-        """The result or the task's error. `check` learns at each tick if the task is slow. Call `end` after an exception."""
-        if self._process is None or self._process.poll() is not None:
-            self.end()
-            self._process = subprocess.Popen(  # noqa: S603 - fixed arguments
-                [sys.executable, "-P", "-Wignore", "-c", _PROGRAM, str(CPU_MAX_S), *map(str, sys.path)],
-                stdin=subprocess.PIPE,
-                stdout=subprocess.PIPE,
-                stderr=subprocess.DEVNULL,
-                bufsize=0,
-                start_new_session=True,  # Ctrl-C is for the parent
-            )
-        code, value = unframed(_exchange(self._process, framed(request), check))
-        if code == 0:
-            return value
-        reason = value.removeprefix(str(InvalidSchemaError("")))
-        if code is None:
-            raise LimitError(reason)
-        return RegistryError(Code(code), value) if reason == value else InvalidSchemaError(reason)
-
-    def end(self) -> None:
-        if self._process is not None:
-            with self._process as process:
-                process.kill()
-            self._process = None
-
-
-def _exchange(process: subprocess.Popen[bytes], request: bytes, check: Callable[[bool], None]) -> bytes:
-    assert process.stdin is not None
-    assert process.stdout is not None
-    requests, answers = process.stdin.fileno(), process.stdout.fileno()
-    os.set_blocking(requests, False)
-    poll = select.poll()
-    poll.register(requests, select.POLLOUT)
-    poll.register(answers, select.POLLIN)
-    unsent, received, is_slow, silence_ms = memoryview(request), bytearray(), False, 0
-    while len(received) < HEADER.size or len(received) < HEADER.size + HEADER.unpack_from(received)[0]:
-        check(is_slow and not received)
-        if not (ready := dict(poll.poll(_TICK_MS))):
-            silence_ms += _TICK_MS
-        if silence_ms > SILENCE_MAX_S * 1000 or len(received) > RESULT_MAX_BYTES:
-            raise _failed("its process does not answer")
-        if answers in ready:
-            if not (chunk := os.read(answers, 1 << 16)):
-                raise _cause_of_death(process.wait())
-            if not received and chunk[0]:
-                is_slow, chunk = True, chunk[1:]
-            received += chunk
-        elif ready and not (unsent := unsent[os.write(requests, unsent) :]):
-            poll.unregister(requests)
-    return bytes(received[HEADER.size :])
-
-
-def _cause_of_death(status: int) -> RegistryError:
-    if -status == signal.SIGPROF:
-        return LimitError(f"it needs more than {CPU_MAX_S:g} s of processor time")
-    if -status in _CRASHES:
-        return LimitError(f"it is nested too deeply, or needs more than {MEMORY_MAX_BYTES >> 20} MiB of memory")
-    return _failed(f"its process ended with status {status}")
+    def _end_child(self) -> None:
+        if self._child is not None:
+            with self._child as child:
+                child.kill()
+            self._child = None
 
 
 def _failed(reason: object) -> RegistryError:
     return RegistryError(Code.FAILED, f"The schema parser failed: {reason}")
 
 
-def _settle(task: _Task, outcome: object) -> None:
+def _settle(answer: Future[Any], outcome: Any) -> None:
     with suppress(InvalidStateError):  # the caller was cancelled
-        if isinstance(outcome, Exception):
-            task.answer.set_exception(outcome)
-        else:
-            task.answer.set_result(outcome)
+        (answer.set_exception if isinstance(outcome, Exception) else answer.set_result)(outcome)
 
 
 def require_libraries() -> None:

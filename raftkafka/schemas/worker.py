@@ -1,32 +1,45 @@
-"""The program of a sandbox's child process. It limits itself, and then answers one task after another. Layer 4.
+"""The program of a sandbox's child process, and its messages: CBOR after a zero byte and a length. Layer 4.
 
-An answer is `[0, result]`, or `[code, message]` for an error. The code of a LimitError is None.
+A request is `[task, arguments]`. An answer is `[0, result]` or `[code, message]`, where the code of a LimitError is None.
+A byte other than zero before an answer says that the task is slow.
 """
 
 from __future__ import annotations
 
+import io
 import os
 import resource
 import signal
+import struct
 import sys
 from contextlib import suppress
-from typing import Final
+from importlib import import_module
+from typing import Any, Final
 
-from raftkafka.schemas.errors import InvalidSchemaError, LimitError, RegistryError
+import cbor2
+
+from raftkafka.schemas.errors import Code, InvalidSchemaError, LimitError, RegistryError
 from raftkafka.schemas.formats import load
-from raftkafka.schemas.frames import HEADER, framed, unframed
-from raftkafka.schemas.limits import DEPTH_MAX, MEMORY_MAX_BYTES, RESULT_MAX_BYTES
+from raftkafka.schemas.limits import DEPTH_MAX, MEMORY_MAX_BYTES, MESSAGE_MAX_CHARS, QUICK_MAX_S, RESULT_MAX_BYTES
 
-_QUICK_S: Final = 0.25
-"""After this much processor time a task counts as slow."""
-_MESSAGE_MAX_CHARS: Final = 500
+HEADER: Final = struct.Struct(">xQ")
+OUT_OF_MEMORY: Final = 12
+"""An exit status."""
+_WTF_8: Final = 273
+"""The tag for text with lone surrogates, which JSON allows and UTF-8 does not."""
 _PR_SET_PDEATHSIG: Final = 1
 
 
 def main(cpu_max_s: float) -> None:
-    requests, answers = sys.stdin.buffer, os.fdopen(os.dup(1), "wb")
-    _restrict()
-    # The interpreter writes a byte to this descriptor for each handled signal, even during a long call of C code.
+    nowhere, answers = os.open(os.devnull, os.O_WRONLY), os.fdopen(os.dup(1), "wb")
+    sys.setrecursionlimit(DEPTH_MAX)
+    for kind, limit in ((resource.RLIMIT_CORE, 0), (resource.RLIMIT_AS, MEMORY_MAX_BYTES)):
+        with suppress(ValueError, OSError):  # an inherited lower limit stays, and macOS may refuse
+            resource.setrlimit(kind, (limit, limit))
+    # Without Linux's prctl, an orphan ends at the end of its input or of its processor time.
+    with suppress(ImportError, AttributeError):
+        import_module("ctypes").CDLL(None).prctl(_PR_SET_PDEATHSIG, signal.SIGKILL)
+    # The interpreter writes a byte to this descriptor for a handled signal, even during a long call of C code.
     os.set_blocking(answers.fileno(), False)
     signal.set_wakeup_fd(answers.fileno())
     os.set_blocking(answers.fileno(), True)
@@ -34,12 +47,12 @@ def main(cpu_max_s: float) -> None:
     # The kernel ends the process at SIGPROF. The parent may have ignored or blocked that signal.
     signal.signal(signal.SIGPROF, signal.SIG_DFL)
     signal.pthread_sigmask(signal.SIG_SETMASK, ())
-    for descriptor in (1, 2):
-        os.dup2(os.open(os.devnull, os.O_WRONLY), descriptor)
-    while header := requests.read(HEADER.size):
-        request = requests.read(*HEADER.unpack(header))
+    os.dup2(nowhere, 1)
+    os.dup2(nowhere, 2)
+    while header := sys.stdin.buffer.read(HEADER.size):
+        request = sys.stdin.buffer.read(*HEADER.unpack(header))
         signal.setitimer(signal.ITIMER_PROF, cpu_max_s)
-        signal.setitimer(signal.ITIMER_VIRTUAL, _QUICK_S)
+        signal.setitimer(signal.ITIMER_VIRTUAL, QUICK_MAX_S)
         answer = _answer(request)
         signal.setitimer(signal.ITIMER_VIRTUAL, 0)
         signal.setitimer(signal.ITIMER_PROF, 0)
@@ -47,36 +60,52 @@ def main(cpu_max_s: float) -> None:
         answers.flush()
 
 
-def _restrict() -> None:
-    sys.setrecursionlimit(DEPTH_MAX)
-    for kind, limit in ((resource.RLIMIT_CORE, 0), (resource.RLIMIT_AS, MEMORY_MAX_BYTES)):
-        # An inherited lower limit stays, and macOS refuses to limit the address space.
-        with suppress(ValueError, OSError):
-            resource.setrlimit(kind, (limit, limit))
-    # Elsewhere an orphan ends at the end of its input, or of its processor time.
-    if sys.platform == "linux":
-        with suppress(ImportError, OSError):
-            import ctypes  # noqa: PLC0415 - some builds of Python lack it
-
-            ctypes.CDLL(None).prctl(_PR_SET_PDEATHSIG, signal.SIGKILL, 0, 0, 0)
-
-
 def _answer(request: bytes) -> bytes:
-    failure: RegistryError
     try:
-        task, arguments = unframed(request)
+        task, arguments = _decoded(request)
         module, _, function = task.partition(":")
-        answer = framed([0, getattr(load(module), function)(*arguments)])
-        if len(answer) <= RESULT_MAX_BYTES:
+        if len(answer := framed([0, getattr(load(module), function)(*arguments)])) <= RESULT_MAX_BYTES:
             return answer
-        failure = LimitError(f"its result is larger than {RESULT_MAX_BYTES >> 20} MiB")
+        failure: RegistryError = LimitError(f"its result is larger than {RESULT_MAX_BYTES >> 20} MiB")
     except RegistryError as error:
         failure = error
     except MemoryError:
-        failure = LimitError(f"it needs more than {MEMORY_MAX_BYTES >> 20} MiB of memory")
+        os._exit(OUT_OF_MEMORY)
     except RecursionError:
         failure = LimitError("it is nested too deeply")
     except BaseException as error:  # noqa: BLE001 - the panic of a library in Rust is no Exception
         failure = InvalidSchemaError(f"{type(error).__name__}: {error}")
-    message = str(failure)[:_MESSAGE_MAX_CHARS].encode(errors="backslashreplace").decode()
+    message = str(failure)[:MESSAGE_MAX_CHARS].encode(errors="backslashreplace").decode()
     return framed([None if isinstance(failure, LimitError) else int(failure.code), message])
+
+
+def outcome_of(answer: bytearray) -> object:
+    """The task's result, or its error."""
+    try:
+        code, value = _decoded(answer)
+    except cbor2.CBORDecodeError:
+        return LimitError("its result is nested too deeply")
+    if code in (None, Code.INVALID_SCHEMA):
+        return (InvalidSchemaError if code else LimitError)(value.removeprefix(str(InvalidSchemaError(""))))
+    return RegistryError(Code(code), value) if code else value
+
+
+def framed(value: object) -> bytes:
+    def tagged(encoder: cbor2.CBOREncoder, text: str) -> None:
+        encoder.encode(cbor2.CBORTag(_WTF_8, text.encode(errors="surrogatepass")))
+
+    try:
+        body = cbor2.dumps(value)
+    except UnicodeEncodeError:
+        body = cbor2.dumps(value, encoders={str: tagged})
+    return HEADER.pack(len(body)) + body
+
+
+def _decoded(body: bytes | bytearray) -> Any:
+    return cbor2.load(_Body(body), max_depth=DEPTH_MAX, tag_hook=lambda tag, _: tag.value.decode(errors="surrogatepass"))
+
+
+class _Body(io.BytesIO):
+    def read(self, size: int | None = -1, /) -> bytes:
+        """Python code lets the event loop's thread take the GIL while a long message is decoded."""
+        return super().read(size)
