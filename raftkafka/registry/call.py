@@ -1,27 +1,60 @@
-"""The arguments of a request, checked as a handler reads them. Layer 4."""
+"""One request: its arguments and rights, checked as a handler reads them, and the records that it proposes. Layer 4."""
 
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
-from dataclasses import dataclass
-from typing import TypeVar
+from collections.abc import Awaitable, Callable, Generator, Mapping
+from dataclasses import dataclass, field
+from types import coroutine
+from typing import Any, Final, TypeVar
 
 from starlette.datastructures import QueryParams
 
+from raftkafka.model.rights import AclOperation
+from raftkafka.model.slices import pause
+from raftkafka.ports.registry import SubjectRights
+from raftkafka.registry.records import Record
 from raftkafka.registry.state import State
-from raftkafka.registry.values import LATEST, context_of, qualified
-from raftkafka.schemas.documents import Json, checked, decoded
+from raftkafka.registry.values import LATEST, Version, context_of, qualified
+from raftkafka.schemas.documents import Json, checked, is_within, loaded
 from raftkafka.schemas.errors import Code, RegistryError
+from raftkafka.schemas.parser import Parser
 
+NAME_MAX: Final = 16_384
+"""The characters of a subject, and of a path with its query."""
+VALUES_MAX: Final = 20_000
+STRINGS_MAX_BYTES: Final = 4_000_000
 _Item = TypeVar("_Item")
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True)
 class Call:
     path: Mapping[str, str]
     query: QueryParams
     content: bytes
+    rights: SubjectRights
+    records: list[Record] = field(default_factory=list)
+    """They are written only if the whole request succeeds, and the state does not show them."""
+    added: list[Version] = field(default_factory=list)
+    """The new versions among `records`."""
+    is_lasting: bool = False
+
+    @coroutine
+    def ask(self, question: Callable[[Parser], Awaitable[_Item]]) -> Generator[Any, _Item, _Item]:
+        """Hand a question to `decision`, which awaits the answer outside of the handler's slices."""
+        return (yield question)
+
+    def require(self, subject: str, operation: AclOperation, *others: AclOperation) -> None:
+        """Any of `others` will do instead of `operation`."""
+        if len(subject) > NAME_MAX:
+            raise RegistryError(Code.INVALID_SUBJECT, f"A subject may have at most {NAME_MAX} characters")
+        if not any(self.rights.may(each, subject) for each in others) and not self.rights.admits(operation, subject):
+            raise self.denial(operation, f"subject '{subject}'" if subject else "the registry")
+
+    def denial(self, operation: AclOperation, what: str) -> RegistryError:
+        return RegistryError(
+            Code.FORBIDDEN, f"User '{self.rights.user}' is denied operation {operation.name} on {what}"
+        )
 
     @property
     def context(self) -> str:
@@ -33,10 +66,13 @@ class Call:
         """The subject or context that the request names; empty if it names none."""
         return qualified(self.path.get("subject") or self.query.get("subject", ""), self.context)
 
-    def subject(self, state: State) -> str:
-        """The named subject, or its target if it is an alias."""
+    def subject(self, state: State, *operations: AclOperation) -> str:
+        """The named subject, or its target if it is an alias. The caller needs one of `operations` on both."""
         alias = state.configs.get(self.scope, {}).get("alias")
-        return qualified(alias, context_of(self.scope)) if alias else self.scope
+        subject = qualified(alias, context_of(self.scope)) if alias else self.scope
+        for name in dict.fromkeys((self.scope, subject)) if operations else ():
+            self.require(name, *operations)
+        return subject
 
     @property
     def version(self) -> int:
@@ -54,8 +90,13 @@ class Call:
     def body(self, shape: Json) -> Json:
         if not self.content:
             raise RegistryError(Code.EMPTY_BODY, "The request needs a JSON body")
+        if not is_within(self.content, values_max=VALUES_MAX, characters_max=STRINGS_MAX_BYTES):
+            message = f"The request has more than {VALUES_MAX} JSON values, or {STRINGS_MAX_BYTES} bytes in strings"
+            raise RegistryError(Code.SCHEMA_TOO_LARGE, message)
         try:
-            return dict(checked(decoded(self.content), shape, "body"))
+            document = loaded(self.content)
+            pause()
+            return dict(checked(document, shape, "body"))
         except ValueError as error:
             raise RegistryError(Code.BAD_REQUEST, str(error)) from None
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Final
 
+from raftkafka.model.slices import sliced, sliced_sort
 from raftkafka.registry.values import Schema
 from raftkafka.schemas.documents import RULE_PHASES, Json
 from raftkafka.schemas.errors import Code, RegistryError
@@ -27,11 +28,20 @@ def numbered(schema: Schema, number: int) -> Schema:
     return replace(schema, metadata=_merged_metadata(schema.metadata, {"properties": {VERSION_PROPERTY: str(number)}}))
 
 
+def unnumbered(schema: Schema) -> Schema:
+    """The schema as lookups compare it: without the version property, and with metadata and rules in one layout."""
+    if schema.metadata is None and schema.rule_set is None:
+        return schema
+    properties = dict(schema.properties)
+    properties.pop(VERSION_PROPERTY, None)
+    return inherited(replace(schema, metadata=(schema.metadata or {}) | {"properties": properties}), None, {})
+
+
 def matches(wanted: Schema, stored: Schema) -> bool:
     """Whether metadata and rules are equal. The version property counts only if `wanted` has it."""
-    if VERSION_PROPERTY not in wanted.properties:
-        wanted, stored = numbered(wanted, 0), numbered(stored, 0)
-    wanted, stored = inherited(wanted, None, {}), inherited(stored, None, {})
+    if wanted.properties.get(VERSION_PROPERTY) not in (None, stored.properties.get(VERSION_PROPERTY)):
+        return False
+    wanted, stored = unnumbered(wanted), unnumbered(stored)
     return (wanted.metadata, wanted.rule_set) == (stored.metadata, stored.rule_set)
 
 
@@ -45,7 +55,7 @@ def check_rules(rule_set: Json | None) -> None:
         for rule in rules:
             for key, allowed in (("mode", modes), ("kind", ("TRANSFORM", "CONDITION"))):
                 if key in rule and rule[key] not in allowed:
-                    message = f"The {key} of rule '{rule['name']}' must be one of {', '.join(allowed)}"
+                    message = f"The {key} of rule '{rule['name']:.1000}' must be one of {', '.join(allowed)}"
                     raise RegistryError(Code.INVALID_RULE_SET, message)
 
 
@@ -54,13 +64,13 @@ def _merged_metadata(*layers: Json | None) -> Json | None:
     properties: Json = {}
     sensitive: set[str] = set()
     for layer in filter(None, layers):
-        tags |= {path: sorted(set(names)) for path, names in layer.get("tags", {}).items()}
+        tags |= {path: sorted(set(names)) for path, names in sliced(layer.get("tags", {}).items())}
         properties |= layer.get("properties", {})
         sensitive.update(layer.get("sensitive", ()))
     merged = {
-        "tags": dict(sorted(tags.items())),
-        "properties": dict(sorted(properties.items())),
-        "sensitive": sorted(sensitive),
+        "tags": {path: tags[path] for path in sliced(sliced_sort(list(tags)))},
+        "properties": {key: properties[key] for key in sliced(sliced_sort(list(properties)))},
+        "sensitive": sliced_sort(list(sensitive)),
     }
     return {key: value for key, value in merged.items() if value} or None
 
@@ -73,7 +83,7 @@ def _merged_rules(*layers: Json | None) -> Json | None:
             if rules := layer.get(phase):
                 names = {rule.get("name") for rule in rules}
                 kept = [rule for rule in merged.get(phase, ()) if rule.get("name") not in names]
-                merged[phase] = kept + [rule | {"disabled": rule.get("disabled", False)} for rule in rules]
+                merged[phase] = kept + [rule | {"disabled": rule.get("disabled", False)} for rule in sliced(rules)]
         if "enableAt" in layer:
             merged["enableAt"] = layer["enableAt"]
     return merged or None

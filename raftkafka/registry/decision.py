@@ -1,18 +1,31 @@
-"""Decides one request on the state: its response, and the records that must be written first. Layer 4."""
+"""Decides one request on the state: its response, and the records that must be written first. Layer 4.
+
+A handler runs in slices, so it may pause at any mark. It leaves them only to await `Call.ask`.
+"""
 
 from __future__ import annotations
 
+from collections.abc import Callable, Coroutine, Iterator
+from functools import partial
+from io import BytesIO
+from typing import Any, Final
+
 from starlette.datastructures import QueryParams
 
+from raftkafka.broker.turns import in_slices
 from raftkafka.model.api.registry import AskRegistry
 from raftkafka.model.frozen import frozen
+from raftkafka.model.slices import pause, sliced
 from raftkafka.ports.registry import SubjectRights
-from raftkafka.registry.call import Call
+from raftkafka.registry.call import NAME_MAX, Call
 from raftkafka.registry.records import Record
 from raftkafka.registry.routes import route
 from raftkafka.registry.state import State
 from raftkafka.schemas.documents import compact
+from raftkafka.schemas.errors import Code, LimitError, RegistryError
 from raftkafka.schemas.parser import Parser
+
+_REPEATS_MAX: Final = 3
 
 
 @frozen
@@ -26,9 +39,59 @@ class Decision:
 
 async def decide(state: State, parser: Parser, request: AskRegistry, rights: SubjectRights) -> Decision:
     """Changes nothing. Records may be applied to `state` while this waits. Raises RegistryError."""
+    for _ in range(_REPEATS_MAX):
+        applied = state.applied
+        try:
+            return await _run(_decision(state, request, rights), parser)
+        except RegistryError as error:
+            # A refusal may rest on facts from before and after a change, which were never true together.
+            if state.applied == applied or error.code is Code.FORBIDDEN or isinstance(error, LimitError):
+                raise
+    return await _run(_decision(state, request, rights), parser)
+
+
+async def _run(work: Coroutine[Any, Any, Decision], parser: Parser) -> Decision:
+    step = partial(work.send, None)
+    try:
+        while not isinstance(outcome := await in_slices(_advance, step), Decision):
+            try:
+                step = partial(work.send, await outcome(parser))
+            except RegistryError as error:
+                step = partial(work.throw, error)
+        return outcome
+    finally:
+        del step  # an error in it would form a cycle with this frame
+        if not work.cr_running:  # type: ignore[attr-defined]
+            work.close()
+
+
+def _advance(step: Callable[[], Any]) -> Any:
+    """The handler's next question, or its decision."""
+    try:
+        return step()
+    except StopIteration as end:
+        return end.value
+
+
+async def _decision(state: State, request: AskRegistry, rights: SubjectRights) -> Decision:
+    if len(request.target) > NAME_MAX:
+        raise RegistryError(Code.BAD_REQUEST, f"The path and query are longer than {NAME_MAX} characters")
     path, _, query = request.target.partition("?")
     handler, parameters = route(request.method, path)
-    draft = state.draft()
-    answer = handler(draft, Call(path=parameters, query=QueryParams(query), content=request.body))
-    body = answer if answer is None or isinstance(answer, bytes) else compact(answer).encode()
-    return Decision(body=body, records=tuple(draft.proposed), is_lasting="id" in parameters)
+    call = Call(path=parameters, query=QueryParams(query), content=request.body, rights=rights)
+    if isinstance(answer := handler(state, call), Coroutine):
+        answer = await answer
+    pause()
+    body = _encoded(answer)
+    return Decision(body=body, records=tuple(call.records), is_lasting=call.is_lasting and not call.records)
+
+
+def _encoded(answer: object) -> bytes | None:
+    if not isinstance(answer, list | Iterator):
+        return answer if answer is None or isinstance(answer, bytes) else compact(answer).encode()
+    body = BytesIO()
+    body.write(b"[")
+    for index, item in enumerate(sliced(answer)):
+        body.write((b"," if index else b"") + compact(item).encode())
+    body.write(b"]")
+    return body.getvalue()

@@ -2,20 +2,24 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from dataclasses import replace
+from itertools import islice
+from typing import Final
 
+from raftkafka.model.rights import AclOperation
+from raftkafka.model.slices import sliced
 from raftkafka.registry import records
 from raftkafka.registry.call import Call
 from raftkafka.registry.state import State
 from raftkafka.registry.values import LATEST, Version
 from raftkafka.schemas.errors import Code, RegistryError
 
+_NAMED_MAX: Final = 100
+
 
 def delete_subject(state: State, call: Call) -> list[int]:
-    return remove_subject(state, call.subject(state), permanent=call.flag("permanent"))
-
-
-def remove_subject(state: State, subject: str, *, permanent: bool) -> list[int]:
+    subject, permanent = call.subject(state, AclOperation.DELETE), call.flag("permanent")
     stored, active = state.existing(subject, deleted=True), state.versions(subject)
     state.check_writable(subject)
     if state.associated(subject):
@@ -30,16 +34,17 @@ def remove_subject(state: State, subject: str, *, permanent: bool) -> list[int]:
             Code.SUBJECT_SOFT_DELETED, f"Subject '{subject}' was soft deleted; use permanent=true to remove it"
         )
     versions = stored if permanent else active
-    check_unreferenced(state, versions, permanent=permanent)
     if permanent:
-        _purge(state, subject, versions)
+        purge(state, call, versions)
     else:
-        state.propose(records.of_subject("DELETE_SUBJECT", subject, {"version": versions[-1].number}))
+        check_unreferenced(state, versions, permanent=False)
+        # Compaction keeps only the newest such record, so it must also cover the versions of earlier ones.
+        call.records.append(records.of_subject("DELETE_SUBJECT", subject, {"version": stored[-1].number}))
     return [each.number for each in versions]
 
 
 def delete_version(state: State, call: Call) -> int:
-    subject, permanent = call.subject(state), call.flag("permanent")
+    subject, permanent = call.subject(state, AclOperation.DELETE), call.flag("permanent")
     version = state.version(subject, call.version, deleted=permanent or call.version != LATEST)
     state.check_writable(subject)
     name = f"Subject '{subject}' Version {version.number}"
@@ -49,30 +54,37 @@ def delete_version(state: State, call: Call) -> int:
         )
     if version.deleted and not permanent:
         raise RegistryError(Code.VERSION_SOFT_DELETED, f"{name} was soft deleted; use permanent=true to remove it")
-    if state.associated(subject) and state.versions(subject) == [version]:
+    if state.associated(subject) and state.versions(subject, last=2) == [version]:
         raise RegistryError(Code.NO_ACTIVE_VERSION, f"Subject '{subject}' has an association and must keep a version")
-    check_unreferenced(state, [version], permanent=permanent)
     if permanent:
-        _purge(state, subject, [version])
+        purge(state, call, [version])
     else:
-        state.propose(records.of_version(replace(version, deleted=True)))
+        check_unreferenced(state, [version], permanent=False)
+        call.records.append(records.of_version(replace(version, deleted=True)))
     return version.number
 
 
 def check_unreferenced(state: State, versions: list[Version], *, permanent: bool) -> None:
     """A soft-deleted schema is still served by id, so its references block a permanent delete."""
-    for version in versions:
-        if ids := sorted({each.id for each in state.referrers(version, deleted=permanent) if each not in versions}):
+    places = {(each.subject, each.number) for each in sliced(versions)}
+    for version in sliced(versions):
+        others = (
+            each for each in state.referrers(version, deleted=permanent) if (each.subject, each.number) not in places
+        )
+        if ids := sorted({each.id for each in islice(others, _NAMED_MAX)}):
             message = (
                 f"One or more references exist to version {version.number} of subject '{version.subject}': ids {ids}"
             )
             raise RegistryError(Code.REFERENCE_EXISTS, message)
 
 
-def _purge(state: State, subject: str, versions: list[Version]) -> None:
-    for version in versions:
-        state.propose(records.tombstone(version))
-    if not state.versions(subject, deleted=True):
-        for keytype, table in (("CONFIG", state.configs), ("MODE", state.modes)):
-            if subject in table:
-                state.propose(records.of_subject(keytype, subject, None))
+def purge(state: State, call: Call, versions: list[Version]) -> None:
+    """Delete permanently. A subject loses its config and mode with its last version."""
+    check_unreferenced(state, versions, permanent=True)
+    call.records += records.removal(versions, state.last_ids)
+    for subject, count in sliced(Counter(each.subject for each in sliced(versions)).items()):
+        if len(state.versions(subject, deleted=True, last=count + 1)) <= count:
+            tables = (("CONFIG", state.configs), ("MODE", state.modes))
+            call.records += [
+                records.of_subject(keytype, subject, None) for keytype, table in tables if subject in table
+            ]

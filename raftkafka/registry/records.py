@@ -7,10 +7,12 @@ from __future__ import annotations
 
 import base64
 import uuid
+from collections.abc import Mapping, Sequence
 from typing import Final, NamedTuple
 
-from raftkafka.registry.values import Schema, Version
-from raftkafka.schemas.documents import CONFIG, SCHEMA, Json, checked, decoded
+from raftkafka.model.slices import sliced
+from raftkafka.registry.values import Schema, Version, context_of
+from raftkafka.schemas.documents import CONFIG, SCHEMA, Json, Long, checked, loaded
 
 
 class Record(NamedTuple):
@@ -23,9 +25,10 @@ ASSOCIATION_KEY: Final = ("resourceName", "resourceNamespace", "resourceType", "
 _ASSOCIATION: Final[Json] = {f"{name}!": str for name in ASSOCIATION_KEY}
 _SHAPES: Final[dict[str, tuple[Json, Json]]] = {
     "SCHEMA": (
-        {"subject!": str, "version!": int},
-        SCHEMA | {"schema!": str, "id!": int, "deleted": bool, "md5": str, "guid": str},
+        {"subject!": str, "version!": int, "magic": int},
+        SCHEMA | {"schema!": str, "id!": int, "deleted": bool, "md5": str, "guid": str, "ts": Long},
     ),
+    "NOOP": ({"lastIdOf": str}, {"id!": int}),
     "CONFIG": ({"subject": str}, CONFIG | {"compatibilityLevel": str}),
     "MODE": ({"subject": str}, {"mode!": str}),
     "DELETE_SUBJECT": ({"subject!": str}, {"version!": int}),
@@ -37,16 +40,18 @@ _SHAPES: Final[dict[str, tuple[Json, Json]]] = {
 
 def decode(key: bytes | None, value: bytes | None) -> Record:
     """A record of an unknown type becomes NOOP. Raises ValueError if the record is malformed."""
-    fields = decoded(key or b"")
+    fields = loaded(key or b"")
     head = checked(fields, {"keytype!": str}, "key")
-    if head["keytype"] not in _SHAPES:
+    if head["keytype"] not in _SHAPES or (head["keytype"] == "NOOP" and "lastIdOf" not in fields):
         return NOOP
     key_shape, value_shape = _SHAPES[head["keytype"]]
-    body = None if value is None else checked(decoded(value), value_shape, "value")
+    body = None if value is None else checked(loaded(value), value_shape, "value")
     return Record(head | checked(fields, key_shape, "key"), body)
 
 
 def version_in(key: Json, value: Json) -> Version:
+    if key["version"] < 1:
+        raise ValueError("key.version must be positive")
     schema = Schema.from_json(value)
     guid = str(uuid.UUID(bytes=base64.b64decode(value["md5"]))) if "md5" in value else value.get("guid")
     return Version(
@@ -56,6 +61,8 @@ def version_in(key: Json, value: Json) -> Version:
         guid=guid or schema.guid,
         schema=schema,
         deleted=value.get("deleted", False),
+        timestamp_ms=value.get("ts"),
+        has_old_key=key.get("magic") == 0,
     )
 
 
@@ -66,11 +73,23 @@ def of_version(version: Version) -> Record:
         value["guid"] = guid
     if version.schema.type == "AVRO":
         del value["schemaType"]
-    return Record(tombstone(version).key, value)
+    return Record(_key(version, magic=1), value)
 
 
-def tombstone(version: Version) -> Record:
-    return Record({"keytype": "SCHEMA", "subject": version.subject, "version": version.number, "magic": 1}, None)
+def removal(versions: Sequence[Version], last_ids: Mapping[str, int]) -> list[Record]:
+    """Tombstones, after the last id of each context, which compaction would otherwise remove with its version.
+
+    That id has a key of type NOOP, which other registries skip.
+    """
+    contexts = sorted({context_of(each.subject) for each in sliced(versions)})
+    records = [Record(NOOP.key | {"lastIdOf": each}, {"id": last_ids[each]}) for each in sliced(contexts)]
+    for version in sliced(versions):
+        records += [Record(_key(version, magic=magic), None) for magic in ((0, 1) if version.has_old_key else (1,))]
+    return records
+
+
+def _key(version: Version, *, magic: int) -> Json:
+    return {"keytype": "SCHEMA", "subject": version.subject, "version": version.number, "magic": magic}
 
 
 def of_subject(keytype: str, subject: str, value: Json | None) -> Record:

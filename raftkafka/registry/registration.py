@@ -3,48 +3,56 @@
 from __future__ import annotations
 
 import re
-from contextlib import suppress
 from dataclasses import replace
+from itertools import chain
 
+from raftkafka.model.rights import AclOperation
+from raftkafka.model.slices import sliced
 from raftkafka.registry import contracts, records
 from raftkafka.registry.call import Call
 from raftkafka.registry.compatibility import violations
+from raftkafka.registry.deletion import check_unreferenced
 from raftkafka.registry.queries import formatted
-from raftkafka.registry.resolution import canonical, check_new, check_references_active, parsed
+from raftkafka.registry.resolution import canonical, check_new, target
+from raftkafka.registry.search import Search
 from raftkafka.registry.state import State
-from raftkafka.registry.values import LATEST, Schema, Version, context_of
+from raftkafka.registry.values import LATEST, NUMBERS_END, Schema, Version, context_of, qualified
 from raftkafka.schemas.documents import SCHEMA, Json
 from raftkafka.schemas.errors import Code, InvalidSchemaError, RegistryError
 
 
-def register(state: State, call: Call) -> Json:
-    return formatted(state, call, add(state, call.subject(state), call.body(SCHEMA), normalize=call.flag("normalize")))
+async def register(state: State, call: Call) -> Json:
+    subject, request = call.subject(state, AclOperation.WRITE), call.body(SCHEMA)
+    version = await add(state, call, subject, request, normalize=call.flag("normalize"))
+    call.is_lasting = _is_explicit(request)
+    return await formatted(state, call, version)
 
 
-def lookup(state: State, call: Call) -> Json:
-    subject, schema = call.subject(state), Schema.from_json(call.body(SCHEMA))
-    versions = state.existing(subject, deleted=call.flag("deleted"))
+async def lookup(state: State, call: Call) -> Json:
+    subject, request = call.subject(state, AclOperation.READ, AclOperation.WRITE), call.body(SCHEMA)
+    schema, deleted = requested_schema(call, subject, request), call.flag("deleted")
+    state.existing(subject, deleted=deleted, last=1)
     normalize = call.flag("normalize") or state.config(subject).get("normalize", False)
-    schema = canonical(state, subject, schema, normalize=normalize)
-    found = _find(state, versions, schema, normalize=normalize)
-    found = found or _find(state, versions, _completed(state, subject, schema), normalize=normalize)
+    search = Search(state=state, call=call, subject=subject, normalize=normalize, deleted=deleted)
+    found, _ = await search.find(schema, _completed(state, subject, schema))
     if found is None:
         raise RegistryError(Code.SCHEMA_NOT_FOUND, "Schema not found")
-    return formatted(state, call, found)
+    call.is_lasting = _is_explicit(request)
+    return await formatted(state, call, found)
 
 
-def check(state: State, call: Call) -> Json:
-    subject, schema = call.subject(state), Schema.from_json(call.body(SCHEMA))
-    earlier = state.versions(subject)
+async def check(state: State, call: Call) -> Json:
+    subject = call.subject(state, AclOperation.READ, AclOperation.WRITE)
+    schema, only = requested_schema(call, subject, call.body(SCHEMA)), None
     if "version" in call.path:
-        if call.version == LATEST:
-            earlier = earlier[-1:]
-        elif not (earlier := [each for each in earlier if each.number == call.version]):
+        found = state.get(subject, call.version)
+        if found is None and call.version != LATEST:
             raise RegistryError(Code.VERSION_NOT_FOUND, f"Version {call.version} not found.")
+        only = [found] if found else []
     try:
-        schema = canonical(state, subject, schema, normalize=call.flag("normalize"))
-        check_new(state, subject, schema)
-        messages = violations(state, subject, _completed(state, subject, schema), earlier)
+        schema = await canonical(state, call, subject, schema, normalize=call.flag("normalize"))
+        await check_new(state, call, subject, schema)
+        messages = await violations(state, call, subject, _completed(state, subject, schema), only)
     except InvalidSchemaError as error:
         if not call.flag("verbose"):
             raise
@@ -52,8 +60,17 @@ def check(state: State, call: Call) -> Json:
     return {"is_compatible": not messages, **({"messages": messages} if call.flag("verbose") else {})}
 
 
-def add(state: State, subject: str, request: Json, *, normalize: bool) -> Version:
+def requested_schema(call: Call, subject: str, request: Json) -> Schema:
+    """The caller needs the right to read each subject that it refers to."""
+    schema = Schema.from_json(request)
+    for reference in sliced(schema.references):
+        call.require(qualified(reference.subject, context_of(subject)), AclOperation.READ)
+    return schema
+
+
+async def add(state: State, call: Call, subject: str, request: Json, *, normalize: bool) -> Version:
     """The version of `subject` that has the requested schema; it is proposed if there is none."""
+    sent = requested_schema(call, subject, request)
     if subject.removeprefix(context_of(subject)) in ("", "__GLOBAL", "__EMPTY") or re.search(
         r"[\x00-\x1f\x7f-\x9f]", subject
     ):
@@ -61,62 +78,51 @@ def add(state: State, subject: str, request: Json, *, normalize: bool) -> Versio
     normalize = normalize or state.config(subject).get("normalize", False)
     wanted_id, wanted_number = request.get("id", -1), request.get("version", 0)
     importing = state.mode(subject) == "IMPORT"
-    active = state.versions(subject)
-    sent = Schema.from_json(request)
+    latest = state.get(subject, LATEST)
     contracts.check_rules(sent.rule_set)
-    if not sent.text.strip() and active:
-        # A request without a schema changes only the metadata or rules of the latest version.
-        sent = replace(active[-1].schema, metadata=sent.metadata, rule_set=sent.rule_set)
-    sent = canonical(state, subject, sent, normalize=normalize)
+    if not sent.text.strip() and latest:
+        # A request without a schema changes only the metadata or rules of the latest version, and is answered with it.
+        call.require(subject, AclOperation.READ)
+        sent = replace(latest.schema, metadata=sent.metadata, rule_set=sent.rule_set)
     schema = contracts.inherited(sent, None, {}) if importing else _completed(state, subject, sent)
-
-    candidates = (
-        active[-1:] if wanted_number == LATEST else [each for each in active if wanted_number in (0, each.number)]
-    )
-    candidates = [each for each in candidates if wanted_id < 0 or each.id == wanted_id]
-    for variant in (schema, sent):
-        if found := _find(state, candidates, variant, normalize=normalize):
-            return found
+    only = latest.number if latest and wanted_number == LATEST else wanted_number
+    search = Search(state=state, call=call, subject=subject, normalize=normalize, number=only, id=wanted_id)
+    found, schema = await search.find(schema, sent)
+    if found:
+        return found
 
     _check_permitted(state, subject, with_id=wanted_id >= 0)
-    number = 1 + max((each.number for each in state.versions(subject, deleted=True)), default=0)
+    number = 1 + max((each.number for each in state.versions(subject, deleted=True, last=1)), default=0)
     if importing:
-        return _propose(state, subject, wanted_number if wanted_number > 0 else number, wanted_id, schema)
+        return _propose(state, call, subject, wanted_number if wanted_number > 0 else number, wanted_id, schema)
     if wanted_number > 0 and wanted_number != number:
         raise InvalidSchemaError(f"the next version is {number}, not {wanted_number}")
     if wanted_number or contracts.VERSION_PROPERTY in schema.properties:
         schema = contracts.numbered(schema, number)
-    check_new(state, subject, schema)
-    check_references_active(state, subject, schema)
-    if messages := violations(state, subject, schema, active):
+    await check_new(state, call, subject, schema)
+    for reference in sliced(schema.references):
+        target(state, subject, reference, deleted=False)
+    if messages := await violations(state, call, subject, schema):
         raise RegistryError(
             Code.INCOMPATIBLE_SCHEMA,
             f'Schema being registered is incompatible with an earlier schema for subject "{subject}", details: [{", ".join(messages)}]',
         )
     context = context_of(subject)
-    known = (each.id for each in state.in_scope(context) if each.schema == schema)
-    return _propose(state, subject, number, next(known, state.last_ids.get(context, 0) + 1), schema)
+    added = [each for each in call.added if context_of(each.subject) == context]
+    known = (each.id for each in chain(added, state.indexed("content", context, schema.guid)) if each.schema == schema)
+    unused = 1 + max([state.last_ids.get(context, 0), *(each.id for each in added)])
+    return _propose(state, call, subject, number, next(known, unused), schema)
+
+
+def _is_explicit(request: Json) -> bool:
+    """False if the request means whichever version is the latest."""
+    numbers = (each.get("version") for each in (request, *request.get("references", ())))
+    return bool(request.get("schema", "").strip()) and LATEST not in numbers
 
 
 def _completed(state: State, subject: str, schema: Schema) -> Schema:
-    active = state.versions(subject)
-    return contracts.inherited(schema, active[-1].schema if active else None, state.config(subject))
-
-
-def _find(state: State, versions: list[Version], wanted: Schema, *, normalize: bool) -> Version | None:
-    """The newest of `versions` that equals the canonical schema `wanted`."""
-    for each in reversed(versions):
-        if each.schema.type != wanted.type or not contracts.matches(wanted, each.schema):
-            continue
-        # Another registry may have written the stored text: in a different layout, or in a dialect that does not parse here.
-        with suppress(InvalidSchemaError):
-            stored = canonical(state, each.subject, each.schema, normalize=normalize)
-            if (stored.text, stored.references) == (wanted.text, wanted.references):
-                return each
-            # Generated Avro classes carry their schema with the referenced types inlined.
-            if not wanted.references and parsed(state, each.subject, stored).formatted("resolved") == wanted.text:
-                return each
-    return None
+    latest = state.get(subject, LATEST)
+    return contracts.inherited(schema, latest.schema if latest else None, state.config(subject))
 
 
 def _check_permitted(state: State, subject: str, *, with_id: bool) -> None:
@@ -129,22 +135,28 @@ def _check_permitted(state: State, subject: str, *, with_id: bool) -> None:
         raise RegistryError(Code.ASSOCIATION_FROZEN, f"Subject '{subject}' has a frozen association")
 
 
-def _propose(state: State, subject: str, number: int, schema_id: int, schema: Schema) -> Version:
+def _propose(state: State, call: Call, subject: str, number: int, schema_id: int, schema: Schema) -> Version:
     context = context_of(subject)
-    if max(number, schema_id) >= 1 << 31:
+    if max(number, schema_id) >= NUMBERS_END:
         raise RegistryError(Code.NOT_PERMITTED, "Ids and versions end at 2^31-1")
-    if any(each.number == number for each in state.versions(subject)):
+    if state.get(subject, number):
         raise RegistryError(Code.NOT_PERMITTED, f"Subject {subject} already has version {number}")
-    for each in state.in_scope(context):
-        if each.id != schema_id:
-            continue
-        if each.schema != schema:
+    if state.mode(subject) == "IMPORT":
+        added = (each for each in call.added if (context_of(each.subject), each.id) == (context, schema_id))
+        holder = next(chain(added, state.indexed("id", context, str(schema_id))), None)
+        if holder and holder.schema != schema:
             raise RegistryError(Code.NOT_PERMITTED, f"Id {schema_id} belongs to a different schema")
-        # A schema that is registered again replaces its soft-deleted version.
-        if each.subject == subject and each.deleted and not state.referrers(each, deleted=True):
-            state.propose(records.tombstone(each))
+    # A schema that is registered again replaces its soft-deleted version.
+    same = state.indexed("id", context, str(schema_id), subject=subject)
+    replaced = [each for each in same if each.deleted and not any(state.referrers(each, deleted=True))]
+    if (hidden := state.get(subject, number, deleted=True)) and hidden.id != schema_id:
+        call.require(subject, AclOperation.DELETE)
+        check_unreferenced(state, [hidden], permanent=True)
+        replaced.append(hidden)
+    call.records += records.removal(replaced, state.last_ids)
     if context and context.strip(":") not in state.contexts:
-        state.propose(records.of_context(context.strip(":")))
+        call.records.append(records.of_context(context.strip(":")))
     version = Version(subject=subject, number=number, id=schema_id, guid=schema.guid, schema=schema)
-    state.propose(records.of_version(version))
+    call.added.append(version)
+    call.records.append(records.of_version(version))
     return version

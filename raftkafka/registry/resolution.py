@@ -1,58 +1,99 @@
-"""Resolves the references of a schema and parses it. Layer 4."""
+"""Resolves the references of a schema, and asks the parser about it. Layer 4."""
 
 from __future__ import annotations
 
+from contextlib import suppress
 from dataclasses import replace
+from typing import Final
 
+from raftkafka.model.rights import AclOperation
+from raftkafka.model.slices import pause, sliced
+from raftkafka.registry.call import Call
 from raftkafka.registry.state import State
 from raftkafka.registry.values import LATEST, Reference, Schema, Version, context_of, qualified
-from raftkafka.schemas import formats
-from raftkafka.schemas.errors import InvalidSchemaError, RegistryError
+from raftkafka.schemas.errors import InvalidSchemaError
+from raftkafka.schemas.parser import Source
+
+IMPORTS_MAX: Final = 2_000
+IMPORTED_CHARACTERS_MAX: Final = 8_000_000
 
 
-def parsed(state: State, subject: str, schema: Schema) -> formats.Parsed:
-    imports: dict[str, str] = {}
+def source(state: State, subject: str, schema: Schema, *, shown_to: Call | None = None) -> Source:
+    """Each name is followed once, so circles end. `shown_to` needs the right to read all that is referred to."""
+    imports: list[tuple[str, str]] = []
     seen: set[str] = set()
-
-    def collect(owner: str, references: tuple[Reference, ...]) -> None:
-        for reference in references:
-            if reference.name not in seen:
-                seen.add(reference.name)
-                target = _target(state, owner, reference, deleted=True)
-                collect(target.subject, target.schema.references)
-                imports[reference.name] = target.schema.text
-
-    collect(subject, schema.references)
-    return formats.parse(schema.type, schema.text, tuple(imports.items()))
-
-
-def canonical(state: State, subject: str, schema: Schema, *, normalize: bool) -> Schema:
-    """The schema as it is stored: in its format's canonical text, with a version number in every reference."""
-    references = [
-        replace(each, version=_target(state, subject, each, deleted=False).number) if each.version == LATEST else each
-        for each in schema.references
-    ]
-    schema = replace(schema, references=tuple(sorted(set(references)) if normalize else references))
-    return replace(schema, text=parsed(state, subject, schema).text(normalize=normalize))
+    characters = 0
+    path = [(subject, iter(schema.references), ("", ""))]
+    while path:
+        pause()
+        owner, references, _ = path[-1]
+        if (reference := next(references, None)) is None:
+            imports.append(path.pop()[2])
+        elif reference.name not in seen:
+            seen.add(reference.name)
+            if shown_to is not None:
+                shown_to.require(qualified(reference.subject, context_of(owner)), AclOperation.READ)
+            found = target(state, owner, reference, deleted=True)
+            characters += len(reference.name) + len(found.schema.text)
+            if len(seen) > IMPORTS_MAX or characters > IMPORTED_CHARACTERS_MAX:
+                raise InvalidSchemaError(
+                    f"it refers to over {IMPORTS_MAX} schemas or {IMPORTED_CHARACTERS_MAX} characters"
+                )
+            path.append((found.subject, iter(found.schema.references), (reference.name, found.schema.text)))
+    return Source(schema.type, schema.text, tuple(imports[:-1]))
 
 
-def check_new(state: State, subject: str, schema: Schema) -> None:
+def pinned(state: State, subject: str, schema: Schema) -> Schema:
+    """The schema with a version number in every reference."""
+    references = tuple(
+        replace(each, version=target(state, subject, each, deleted=False).number) if each.version == LATEST else each
+        for each in sliced(schema.references)
+    )
+    return replace(schema, references=references)
+
+
+async def canonical(state: State, call: Call, subject: str, schema: Schema, *, normalize: bool) -> Schema:
+    """The schema as it is stored: pinned, and in its format's canonical text."""
+    schema = pinned(state, subject, schema)
+    if normalize:
+        schema = replace(schema, references=tuple(sorted(set(schema.references))))
+    whole = source(state, subject, schema)
+    return replace(schema, text=await call.ask(lambda parser: parser.text(whole, normalize=normalize)))
+
+
+async def spellings(state: State, call: Call, version: Version, *, normalize: bool) -> tuple[int, ...]:
+    """The `Schema.spelling` of each canonical form of a stored version; none if it does not parse here.
+
+    Another registry may have written its text, in a different layout or dialect, or beyond this one's limits.
+    """
+    if normalize not in version.spellings:
+        try:
+            whole = source(state, version.subject, version.schema)
+        except InvalidSchemaError:
+            return ()  # not remembered, because an import may still bring the missing reference
+        found = []
+        with suppress(InvalidSchemaError):
+            stored = await canonical(state, call, version.subject, version.schema, normalize=normalize)
+            found.append(stored.spelling)
+            # Generated Avro classes carry their schema with the referenced types inlined.
+            whole = whole._replace(text=stored.text)
+            if whole.imports and (text := await call.ask(lambda parser: parser.formatted(whole, "resolved"))):
+                found.append(replace(stored, text=text, references=()).spelling)
+        version.spellings[normalize] = tuple(found)
+    return version.spellings[normalize]
+
+
+async def check_new(state: State, call: Call, subject: str, schema: Schema) -> None:
     """Apply `validateNewSchemas`. If it is not set, names are checked and defaults are not."""
     wanted = state.config(subject).get("validateNewSchemas")
     if wanted is not False:
-        parsed(state, subject, schema).check_new(defaults=wanted is True)
+        whole = source(state, subject, schema)
+        await call.ask(lambda parser: parser.check_new(whole, defaults=wanted is True))
 
 
-def check_references_active(state: State, subject: str, schema: Schema) -> None:
-    """A new version must not refer to a soft-deleted one."""
-    for reference in schema.references:
-        _target(state, subject, reference, deleted=False)
-
-
-def _target(state: State, owner: str, reference: Reference, *, deleted: bool) -> Version:
-    try:
-        return state.version(qualified(reference.subject, context_of(owner)), reference.version, deleted=deleted)
-    except RegistryError:
-        raise InvalidSchemaError(
-            f"reference '{reference.name}' needs version {reference.version} of subject '{reference.subject}', which does not exist"
-        ) from None
+def target(state: State, owner: str, reference: Reference, *, deleted: bool) -> Version:
+    if found := state.get(qualified(reference.subject, context_of(owner)), reference.version, deleted=deleted):
+        return found
+    raise InvalidSchemaError(
+        f"reference '{reference.name:.1000}' needs version {reference.version} of subject '{reference.subject}', which does not exist"
+    )

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import partial
 from typing import Final
 from urllib.parse import unquote
 
@@ -13,7 +14,7 @@ from raftkafka.schemas import formats
 from raftkafka.schemas.errors import Code, RegistryError
 
 Handler = Callable[[State, Call], object]
-"""Returns a JSON value, bytes to send as they are, or None for 204 No Content."""
+"""Returns a JSON value, an iterator for an array, bytes to send as they are, None for 204, or a coroutine with one of these."""
 
 _CONFIG: Final[dict[str, Handler]] = {
     "GET": settings.config,
@@ -22,23 +23,22 @@ _CONFIG: Final[dict[str, Handler]] = {
 }
 _MODE: Final[dict[str, Handler]] = {"GET": settings.mode, "PUT": settings.set_mode, "DELETE": settings.delete_mode}
 _ROUTES: Final[dict[str, dict[str, Handler]]] = {
-    "": {"GET": lambda _state, _call: {}},
+    "": {"GET": partial(queries.constant, {})},
     "contexts": {"GET": queries.contexts},
     "schemas": {"GET": queries.schemas},
-    "schemas/types": {"GET": lambda _state, _call: list(formats.MODULES)},
+    "schemas/types": {"GET": partial(queries.constant, list(formats.MODULES))},
     "schemas/ids/:id": {"GET": queries.by_id},
-    "schemas/ids/:id/schema": {"GET": lambda state, call: queries.by_id(state, call)["schema"].encode()},
+    "schemas/ids/:id/schema": {"GET": partial(queries.text, queries.by_id)},
     "schemas/ids/:id/subjects": {"GET": queries.subjects_of_id},
     "schemas/ids/:id/versions": {"GET": queries.versions_of_id},
     "schemas/guids/:guid": {"GET": queries.by_guid},
+    "schemas/guids/:guid/ids": {"GET": queries.ids_of_guid},
     "subjects": {"GET": queries.subjects},
     "subjects/:subject": {"POST": registration.lookup, "DELETE": deletion.delete_subject},
     "subjects/:subject/metadata": {"GET": queries.latest_with_metadata},
     "subjects/:subject/versions": {"GET": queries.versions, "POST": registration.register},
     "subjects/:subject/versions/:version": {"GET": queries.version, "DELETE": deletion.delete_version},
-    "subjects/:subject/versions/:version/schema": {
-        "GET": lambda state, call: queries.version(state, call)["schema"].encode()
-    },
+    "subjects/:subject/versions/:version/schema": {"GET": partial(queries.text, queries.version)},
     "subjects/:subject/versions/:version/referencedby": {"GET": queries.referenced_by},
     "compatibility/subjects/:subject/versions": {"POST": registration.check},
     "compatibility/subjects/:subject/versions/:version": {"POST": registration.check},

@@ -4,12 +4,15 @@ from __future__ import annotations
 
 from typing import Final
 
+from raftkafka.model.rights import AclOperation
+from raftkafka.model.slices import sliced
 from raftkafka.registry import records
 from raftkafka.registry.call import Call
 from raftkafka.registry.compatibility import LEVELS
 from raftkafka.registry.contracts import check_rules
 from raftkafka.registry.deletion import check_unreferenced
 from raftkafka.registry.state import State
+from raftkafka.registry.values import ALL_CONTEXTS
 from raftkafka.schemas.documents import CONFIG, Json
 from raftkafka.schemas.errors import Code, RegistryError
 
@@ -17,6 +20,11 @@ _MODES: Final = ("READWRITE", "READONLY", "READONLY_OVERRIDE", "IMPORT")
 
 
 def config(state: State, call: Call) -> Json:
+    _require_reader(call)
+    return _config(state, call)
+
+
+def _config(state: State, call: Call) -> Json:
     effective = state.config(call.scope)
     if _inherits(call):
         return effective
@@ -29,6 +37,7 @@ def config(state: State, call: Call) -> Json:
 
 def set_config(state: State, call: Call) -> Json:
     """Keys that the request omits keep their values."""
+    _require_writer(call)
     request = call.body(CONFIG | {"compatibility": str, "compatibilityLevel": str})
     updated = state.configs.get(call.scope, {}) | request
     if (level := updated.pop("compatibility", request.get("compatibilityLevel"))) is not None:
@@ -40,45 +49,61 @@ def set_config(state: State, call: Call) -> Json:
     check_rules(request.get("defaultRuleSet"))
     check_rules(request.get("overrideRuleSet"))
     state.check_writable(call.scope)
-    state.propose(records.of_subject("CONFIG", call.scope, updated))
+    call.records.append(records.of_subject("CONFIG", call.scope, updated))
     return request
 
 
 def delete_config(state: State, call: Call) -> Json:
+    _require_writer(call)
     _check_set(state.configs, call)
     state.check_writable(call.scope)
-    previous = config(state, call)
-    state.propose(records.of_subject("CONFIG", call.scope, None))
+    previous = _config(state, call)
+    call.records.append(records.of_subject("CONFIG", call.scope, None))
     return previous
 
 
 def mode(state: State, call: Call) -> Json:
+    _require_reader(call)
+    if state.link is not None:
+        return {"mode": "READONLY"}
     if not _inherits(call) and call.scope not in state.modes:
         raise RegistryError(Code.NO_SUBJECT_MODE, f"Subject '{call.scope}' does not have subject-level mode configured")
     return {"mode": state.mode(call.scope)}
 
 
 def set_mode(state: State, call: Call) -> Json:
+    _require_writer(call)
     wanted = call.body({"mode": str}).get("mode", "").upper()
     if wanted not in _MODES:
         raise RegistryError(Code.INVALID_MODE, f"Invalid mode. Use one of {', '.join(_MODES)}")
     if wanted == "IMPORT" and state.mode(call.scope) != "IMPORT" and not call.flag("force"):
         versions = state.in_scope(call.scope)
-        if not all(each.deleted for each in versions):
+        if not all(each.deleted for each in sliced(versions)):
             raise RegistryError(Code.NOT_PERMITTED, "Cannot import into existing subjects without force=true")
         # Soft-deleted versions would hold ids that the import may need.
+        for subject in sliced(dict.fromkeys(each.subject for each in sliced(versions))):
+            call.require(subject, AclOperation.DELETE)
         check_unreferenced(state, versions, permanent=True)
-        for version in versions:
-            state.propose(records.tombstone(version))
-    state.propose(records.of_subject("MODE", call.scope, {"mode": wanted}))
+        call.records += records.removal(versions, state.last_ids)
+    call.records.append(records.of_subject("MODE", call.scope, {"mode": wanted}))
     return {"mode": wanted}
 
 
 def delete_mode(state: State, call: Call) -> Json:
+    _require_writer(call)
     _check_set(state.modes, call)
-    previous = mode(state, call)
-    state.propose(records.of_subject("MODE", call.scope, None))
+    previous = {"mode": state.mode(call.scope)}
+    call.records.append(records.of_subject("MODE", call.scope, None))
     return previous
+
+
+def _require_reader(call: Call) -> None:
+    if call.scope not in ("", ALL_CONTEXTS):
+        call.require(call.scope, AclOperation.DESCRIBE_CONFIGS, AclOperation.READ, AclOperation.WRITE)
+
+
+def _require_writer(call: Call) -> None:
+    call.require("" if call.scope == ALL_CONTEXTS else call.scope, AclOperation.ALTER_CONFIGS)
 
 
 def _inherits(call: Call) -> bool:

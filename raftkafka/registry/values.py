@@ -5,12 +5,15 @@ from __future__ import annotations
 import hashlib
 import re
 import uuid
-from dataclasses import asdict, dataclass
+from dataclasses import dataclass, field
 from typing import Final
 
+from raftkafka.model.slices import sliced, sliced_sparsely
 from raftkafka.schemas.documents import Json, compact
 
 LATEST: Final = -1
+NUMBERS_END: Final = 1 << 31
+ALL_CONTEXTS: Final = ":.__GLOBAL:"
 _CONTEXT: Final = re.compile(r":\.[^:]*:")
 
 
@@ -47,14 +50,16 @@ class Schema:
         return cls(
             text=document.get("schema", ""),
             type=document.get("schemaType", "AVRO"),
-            references=tuple(Reference(**each) for each in document.get("references", ())),
+            references=tuple(Reference(**each) for each in sliced_sparsely(document.get("references", ()))),
             metadata=document.get("metadata"),
             rule_set=document.get("ruleSet"),
         )
 
     def to_json(self) -> Json:
         optional = {
-            "references": [asdict(each) for each in self.references],
+            "references": [
+                {"name": each.name, "subject": each.subject, "version": each.version} for each in self.references
+            ],
             "metadata": self.metadata,
             "ruleSet": self.rule_set,
         }
@@ -66,17 +71,23 @@ class Schema:
 
     @property
     def properties(self) -> dict[str, str]:
-        return dict((self.metadata or {}).get("properties", {}))
+        found: dict[str, str] = (self.metadata or {}).get("properties", {})
+        return found
+
+    @property
+    def spelling(self) -> int:
+        """A hash of all but the metadata and rules. It is valid in this process only."""
+        return hash((self.type, self.text, self.references))
 
     @property
     def guid(self) -> str:
         """An MD5 hash of the content. It follows Confluent's layout, except for rule sets."""
-        content = self.text.encode()
-        for each in self.references:
+        content = bytearray(self.text.encode())
+        for each in sliced_sparsely(self.references):
             content += (each.name + each.subject).encode() + each.version.to_bytes(4, signed=True)
         if self.metadata is not None:
-            words = [path + "".join(tags) for path, tags in self.metadata.get("tags", {}).items()]
-            words += [key + value for key, value in self.properties.items()]
+            words = [path + "".join(tags) for path, tags in sliced(self.metadata.get("tags", {}).items())]
+            words += [key + value for key, value in sliced(self.properties.items())]
             content += b"\1" + "".join(words + self.metadata.get("sensitive", [])).encode()
         if self.rule_set is not None:
             content += b"\1" + compact(self.rule_set, sort=True).encode()
@@ -93,6 +104,11 @@ class Version:
     guid: str
     schema: Schema
     deleted: bool = False
+    timestamp_ms: int | None = None
+    has_old_key: bool = False
+    """A record of it has a key with magic 0, which compaction does not match with today's key."""
+    spellings: dict[bool, tuple[int, ...]] = field(default_factory=dict, compare=False)
+    """The cache of `resolution.spellings`."""
 
     def to_json(self) -> Json:
         return {
@@ -100,4 +116,7 @@ class Version:
             "version": self.number,
             "id": self.id,
             "guid": self.guid,
-        } | self.schema.to_json()
+            **self.schema.to_json(),
+            **({} if self.timestamp_ms is None else {"ts": self.timestamp_ms}),
+            **({"deleted": True} if self.deleted else {}),
+        }
