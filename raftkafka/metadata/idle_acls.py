@@ -11,6 +11,7 @@ from typing import Final
 
 from raftkafka.model.hosts import address_of, network_of
 from raftkafka.model.rights import ANY_NAME, ANYWHERE, USER_PREFIX, AclBinding, AclResourceType, PatternType
+from raftkafka.model.topics import SUBJECT_PREFIX
 
 _TOPIC_NAME: Final = re.compile(r"[A-Za-z0-9._-]{1,249}")
 _HOSTS: Final = "an IP address, a network such as 192.0.2.0/24 or 2001:db8::/32, or * for every address"
@@ -49,6 +50,9 @@ def _why_no_topic(acl: AclBinding) -> str | None:
     name, is_literal = acl.resource_name, acl.pattern_type == PatternType.LITERAL
     if acl.resource_type != AclResourceType.TOPIC or _TOPIC_NAME.fullmatch(name) or (is_literal and name == ANY_NAME):
         return None
+    if name.startswith(SUBJECT_PREFIX):
+        is_idle = name == SUBJECT_PREFIX + ANY_NAME or (is_literal and name == SUBJECT_PREFIX)
+        return f"'{name}' names no subject: the PREFIXED name {SUBJECT_PREFIX} is every subject" if is_idle else None
     if ANY_NAME in name:
         remedy = "use a PREFIXED pattern without *, or the LITERAL name * for every topic"
     else:
