@@ -39,8 +39,9 @@ class ProbedProcess(NodeProcess):
 
     def __init__(self, number: int, directory: Path, voter: ProbedProcess | None, settings: dict[str, object]) -> None:
         # An outgoing connection could otherwise take a port while the node is down.
-        self.reserved = [ReservedPort() for _ in range(5)]
-        port, http_port, self.users_port, self.raft_port, self.zookeeper_port = [each.number for each in self.reserved]
+        self.reserved = [ReservedPort() for _ in range(6)]
+        port, http_port, registry_port, *others = [each.number for each in self.reserved]
+        self.users_port, self.raft_port, self.zookeeper_port = others
         self.home = directory / f"node-{number}"
         self.home.mkdir(mode=0o700)
         super().__init__(number, self.home / "server.properties", port, http_port)
@@ -50,6 +51,7 @@ class ProbedProcess(NodeProcess):
             "listeners": f"PLAINTEXT://127.0.0.1:{port},USERS://127.0.0.1:{self.users_port}",
             "listener.security.protocol.map": "CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,USERS:SASL_PLAINTEXT",
             "http.listener": f"HTTP://127.0.0.1:{http_port}",
+            "schema.registry.listener": f"HTTP://127.0.0.1:{registry_port}",
             "zookeeper.listener": f"127.0.0.1:{self.zookeeper_port}",
             "controller.listener": f"CONTROLLER://127.0.0.1:{self.raft_port}",
             "controller.quorum.voters": f"1@127.0.0.1:{(voter or self).raft_port}",

@@ -66,50 +66,55 @@ class RegistryService:
             return refusal(error)
 
     async def _answer(self, request: AskRegistry, rights: SubjectRights, deadline: float) -> AskRegistryResponse:
-        is_in_doubt, problem = False, "the writer is busy"
-        while self._now() < deadline:
+        doubt: RaftKafkaError | None = None
+        while (decision := await self._read(request, rights, deadline, is_in_doubt=doubt is not None)) is not None:
             try:
-                decision = await self._read(request, rights, deadline)
-                if decision is not None and not decision.records:
-                    return _response(decision)
-                if decision is not None and (response := await self._write(request, rights, deadline)):
-                    return response
-            except RegistryError as error:
-                # A deletion that is repeated would report that its own work is done already.
-                if is_in_doubt and request.method == "DELETE" and error.code.status == 404:
-                    break
+                response = await self._write(request, rights, deadline) if decision.records else _response(decision)
+            except RegistryError:
                 raise
             except RaftKafkaError as error:
-                is_in_doubt, problem = True, str(error)
+                doubt, response = error, None
                 await sleep(_RETRY_S)
-            else:
-                if decision is None:
-                    problem = self.store.problem or "it is still being read"
-                    await sleep(_RETRY_S)
-        outcome = "; the change may take effect" if is_in_doubt else ""
-        raise RegistryError(Code.STORE_TIMED_OUT, f"Timed out waiting for topic {SCHEMAS_TOPIC}: {problem}{outcome}")
+            if response is not None:
+                return response
+        why = f"{doubt}; the change may take effect" if doubt else self.store.problem or "the registry is busy"
+        raise RegistryError(Code.STORE_TIMED_OUT, f"Timed out waiting for topic {SCHEMAS_TOPIC}: {why}")
 
-    async def _read(self, request: AskRegistry, rights: SubjectRights, deadline: float) -> Decision | None:
-        """None if the request needs a current state, and there is none."""
-        store = self.store
-        attempt = store.catch_up()
+    async def _read(
+        self, request: AskRegistry, rights: SubjectRights, deadline: float, *, is_in_doubt: bool
+    ) -> Decision | None:
+        """None if the request needs a current state, and there is none in time."""
+        store, has_tried_old = self.store, is_in_doubt
         # During an outage, what cannot be outdated waits for no attempt.
-        if store.problem is not None and self._pass_on is not None and (old := await self._lasting(request, rights)):
-            return old
-        await asyncio.wait([attempt], timeout=deadline - self._now())
-        if attempt.done() and attempt.result():
-            return await decide(store.copy.state, self._parser, request, rights)
-        if self._pass_on is not None:
-            return await self._lasting(request, rights)
-        decision = await decide(store.copy.state, self._parser, request, rights)
-        return None if decision.records else decision
+        has_failed = store.problem is not None and self._pass_on is not None
+        while self._now() < deadline:
+            attempt = store.catch_up()
+            if has_failed and not has_tried_old:
+                has_tried_old = True
+                if (decision := await self._without_leader(request, rights)) is not None:
+                    return decision
+            await asyncio.wait([attempt], timeout=deadline - self._now())
+            if attempt.done() and attempt.result():
+                try:
+                    return await decide(store.copy.state, self._parser, request, rights)
+                except RegistryError as error:
+                    # A deletion that is repeated would report that its own work is done already.
+                    if is_in_doubt and request.method == "DELETE" and error.code.status == 404:
+                        return None
+                    raise
+            await sleep(_RETRY_S if has_failed else 0)
+            has_failed = True
+        return None
 
-    async def _lasting(self, request: AskRegistry, rights: SubjectRights) -> Decision | None:
+    async def _without_leader(self, request: AskRegistry, rights: SubjectRights) -> Decision | None:
+        is_alone = self._pass_on is None
         try:
             decision = await decide(self.store.copy.state, self._parser, request, rights)
         except RegistryError:
+            if is_alone:
+                raise
             return None
-        return decision if decision.is_lasting and not decision.records else None
+        return decision if (is_alone or decision.is_lasting) and not decision.records else None
 
     async def _write(self, request: AskRegistry, rights: SubjectRights, deadline: float) -> AskRegistryResponse | None:
         """None if the request must be decided again."""

@@ -195,3 +195,13 @@ async def links(site):
     site.check_snapshot()
     for each in list(site.image.links):
         await site.vary("DeleteLink", name=each, deletes_topics=True)
+
+
+@story("SyncSchemas")
+async def schemas(site):
+    changes = ((b"key", b"value"), (b"gone", None))
+    await site.ask("SyncSchemas", changes=changes)
+    await asyncio.sleep(0.1)
+    end = await site.ask("SyncSchemas")
+    await site.vary("SyncSchemas", topic_id=end.topic_id, offset=end.end_offset, changes=changes)
+    assert (await site.ask("SyncSchemas")).end_offset > end.end_offset, "nothing can be appended"

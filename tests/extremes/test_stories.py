@@ -10,6 +10,7 @@ STORE_NOTHING = READS | {
     *("ApiVersions", "SaslHandshake", "SaslAuthenticate", "OffsetForLeaderEpoch", "ListPartitionReassignments"),
     *("DescribeClientQuotas", "DescribeUserScramCredentials", "DescribeDelegationToken", "ListConfigResources"),
     *("DescribePartitionHistory", "DescribeMemberSoftware", "CallShareMembers"),
+    "AskRegistry",  # it stores through SyncSchemas
     "Envelope",  # node 2 puts each request that it forwards into one
 }
 

@@ -14,6 +14,7 @@ from benchmarks.stalls.rows import (
     nodes,
     records,
     replication,
+    schemas,
     share_calls,
     share_crowd,
     share_groups,
@@ -37,6 +38,7 @@ _APIS: Final = (
     zookeeper,
     nodes,
     http,
+    schemas,
 )
 _ROWS: Final = [row for module in (*_APIS, jobs, topics, replication, upkeep) for row in module.ROWS]
 ROWS: Final = sorted(_ROWS, key=lambda row: "wide" in row.needs) + mirrors.ROWS

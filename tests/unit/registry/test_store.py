@@ -10,7 +10,7 @@ import httpx2
 import psutil
 import pytest
 
-from raftkafka.client import Admin, Consumer, Producer, TopicPartition
+from raftkafka.client import Admin, ConfigResource, Consumer, Producer, ResourceType, TopicPartition
 from raftkafka.registry import service
 from raftkafka.testing import Cluster, ClusterError
 from raftkafka.testing.schema_registry import SchemaRegistry
@@ -34,6 +34,24 @@ async def test_records_have_confluents_format_and_a_new_registry_replays_them():
             [record] = (await consumer.poll(30_000))[PARTITION]
     assert record.key == b'{"keytype":"SCHEMA","subject":"a","version":1,"magic":1}'
     assert json.loads(record.value) == {"subject": "a", "version": 1, "id": 1, "schema": '"int"', "deleted": False}
+
+
+async def test_two_registries_never_give_one_id_to_two_schemas():
+    async with Cluster() as cluster, SchemaRegistry(cluster.bootstrap) as one, SchemaRegistry(cluster.bootstrap) as two:
+        schemas = [json.dumps({"type": "fixed", "name": "F", "size": size}) for size in range(1, 11)]
+        asked = [ask((one, two)[at % 2], f"/subjects/s{at}/versions", each) for at, each in enumerate(schemas)]
+        assert sorted(each["id"] for each in await asyncio.gather(*asked)) == list(range(1, 11))
+
+
+async def test_a_topic_that_was_replaced_is_read_anew_and_gets_compaction():
+    async with Cluster() as cluster, SchemaRegistry(cluster.bootstrap) as registry, Admin(cluster.bootstrap) as admin:
+        await ask(registry, "/subjects/old/versions", '"int"')
+        await admin.delete_topics(["_schemas"])
+        await cluster.create_topic("_schemas")
+        await ask(registry, "/subjects/new/versions", '"long"')
+        assert await ask(registry, "/subjects") == ["new"]
+        [configs] = (await admin.describe_configs([ConfigResource(ResourceType.TOPIC, "_schemas")])).values()
+    assert [each.value for each in configs if each.name == "cleanup.policy"] == ["compact"]
 
 
 async def test_the_topic_of_another_registry_is_served(caplog):
