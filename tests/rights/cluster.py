@@ -10,6 +10,7 @@ from raftkafka.cli.up.layout import HOST
 from raftkafka.client.connection.connection import Connection
 from raftkafka.model.errors import ErrorCode
 from tests.clusters import Cluster, eventually
+from tests.registries import turn_on
 from tests.secure_cluster import AUTHORIZER
 
 
@@ -43,6 +44,8 @@ class GuardedCluster(Cluster):
                 "transaction.state.log.num.partitions": "3",
             }
             self.configure(place.node_id, settings)
+        if source is None:
+            turn_on(self)
 
     def start(self, *node_ids):
         super().start(*node_ids)

@@ -91,6 +91,13 @@ def may_know(rights, action, secret):
             return may("DESCRIBE", "TRANSACTIONAL_ID", name)
         case "link" | "link pattern", _:
             return may("DESCRIBE") or (may("ALTER") and action == "CheckLink")
+        case "subject" | "schema", _ if action == "SyncSchemas":
+            return may("READ", "TOPIC", "_schemas")
+        case "subject", subject:
+            return may("DESCRIBE", "TOPIC", f"_schemas:{subject}") or may_know(rights, action, ("schema", subject))
+        case "schema", subject:
+            # A writer learns why its schema is incompatible.
+            return any(may(each, "TOPIC", f"_schemas:{subject}") for each in ("READ", "WRITE"))
         case "link password", _:
             return False
         case "user", _:
@@ -136,6 +143,10 @@ def may_change(rights, scene, fact, before, after):
             return is_deleted or (may("READ", "GROUP", group) and may("READ", "TOPIC", topic))
         case "transaction", name:
             return may("WRITE", "TRANSACTIONAL_ID", name)
+        case "version", subject, _:
+            return may("DELETE" if after is None else "WRITE", "TOPIC", f"_schemas:{subject}")
+        case "compatibility", subject:
+            return may("ALTER_CONFIGS", "TOPIC", f"_schemas:{subject}")
         case "acl" | "user" | "link", _:
             return may("ALTER")
         case "quota" | "broker config", _:

@@ -19,7 +19,7 @@ REFUSED_ON_CLUSTER = 31
 REFUSALS = {29, 30, REFUSED_ON_CLUSTER, 53, 403}
 DISRUPTIVE = re.compile("delete|abort|InitProducerId|EndTxn|Markers|JoinGroup|LeaveGroup|Promote", re.IGNORECASE)
 """These requests come last, or the others would find little to work on."""
-TRIES = {"Produce": 12, "Fetch": 6, "ShareFetch": 9, "CreateTopics": 6}
+TRIES = {"Produce": 12, "Fetch": 6, "ShareFetch": 9, "CreateTopics": 6, "AskRegistry": 12}
 """Requests with many variants are sent more often than the others."""
 REQUESTS_PER_LOOK = 12
 SETTLE_S = 3.0

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import time
 from base64 import urlsafe_b64encode
 
@@ -18,6 +19,7 @@ from raftkafka.model.api import (  # fmt: skip
     produce,
     producers,
     quotas,
+    registry,
     scram,
     share_groups,
     topics,
@@ -56,23 +58,25 @@ class Scene:
         self.groups = [f"team-{tag}-billing", f"audit-{tag}-yearly", f"team-{tag}-modern"]
         self.groups += [f"team-{tag}-workers", f"audit-{tag}-queue"]
         self.transactions = [f"copier-{tag}-one"]
+        self.subjects = [f"types-{tag}-sale", f"types-{tag}-wage"]
         self.user, self.other_user = f"alice-{tag}", f"bob-{tag}"
         self.link, self.other_link = f"standby-{tag}", f"move-{tag}"
         """The operator creates the first, and the user may create the second."""
         self.link_settings = links.LinkSettings(bootstrap_servers=link_source, topics=(f"far-{tag}-.*",))
         self.prefixes = {
-            "TOPIC": [f"shop-{tag}-", f"staff-{tag}-", "s"],
+            "TOPIC": [f"shop-{tag}-", f"staff-{tag}-", "s", f"_schemas:types-{tag}-"],
             "GROUP": [f"team-{tag}-", f"audit-{tag}-"],
             "TRANSACTIONAL_ID": [f"copier-{tag}-"],
         }
-        self.topic_ids, self.members, self.secrets = {}, {}, {}
+        self.topic_ids, self.members, self.secrets, self.schema_ids = {}, {}, {}, {}
         self.producer = (-1, -1)
         self._api_keys = set()
         """An older release lacks some kinds of groups."""
 
     @property
     def names(self):
-        return {"TOPIC": self.topics, "GROUP": self.groups, "TRANSACTIONAL_ID": self.transactions}
+        subjects = [f"_schemas:{each}" for each in self.subjects]
+        return {"TOPIC": self.topics * 2 + subjects, "GROUP": self.groups, "TRANSACTIONAL_ID": self.transactions}
 
     def fresh(self, kind):
         """A name that no resource has had."""
@@ -104,6 +108,22 @@ class Scene:
         await self._begin_transaction(self.transactions[0], self.topics[1:])
         if links.CreateLink.api_key in self._api_keys:
             await self._create_link()
+        if registry.AskRegistry.api_key in self._api_keys:
+            await self._register_schemas()
+
+    async def _registry(self, method, target, body=None):
+        content = b"" if body is None else json.dumps(body).encode()
+        response = await self._operator.first(registry.AskRegistry(method=method, target=target, body=content))
+        assert response.status == 200, response
+        return json.loads(response.body)
+
+    async def _register_schemas(self):
+        for subject in self.subjects:
+            self._secret("subject", subject, text=subject)
+            schema = json.dumps({"type": "fixed", "name": "F", "size": 1, "note": self._secret("schema", subject)})
+            self.schema_ids[subject] = (
+                await self._registry("POST", f"/subjects/{subject}/versions", {"schema": schema})
+            )["id"]
 
     async def _add_users(self):
         salted = salted_password(ScramMechanism.SHA_256, PASSWORD, b"salt", 4096)
@@ -247,7 +267,15 @@ class Scene:
         for each in await self._operator.rows(request, "transactions"):
             state = each.transaction_state, each.producer_epoch, each.transaction_start_time_ms
             found["transaction", each.transactional_id] = state
-        return found | await self._cluster_facts()
+        return found | await self._cluster_facts() | await self._schema_facts()
+
+    async def _schema_facts(self):
+        found = {}
+        for subject in self.schema_ids:
+            found["compatibility", subject] = await self._registry("GET", f"/config/{subject}?defaultToGlobal=true")
+            for each in await self._registry("GET", f"/schemas?subjectPrefix={subject}"):
+                found["version", subject, each["version"]] = each["id"]
+        return found
 
     async def _topic_facts(self):
         listed = (await self._operator.first(cluster.Metadata(topics=None))).topics

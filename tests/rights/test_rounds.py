@@ -63,6 +63,6 @@ async def test_random_acls_on_three_nodes(play):
     shown = {key[1] for key in counts if key[0] == "shown"}
     # The users have had enough rights for the observations to mean something.
     assert changed >= {"topic", "partitions", "config", "start", "end", "members", "offset", "transaction", "acl"}
-    assert changed >= {"share start", "link"}
-    assert shown >= {"link", "link pattern"}
+    assert changed >= {"share start", "link", "version", "compatibility"}
+    assert shown >= {"link", "link pattern", "subject", "schema"}
     assert shown >= {"topic", "topic id", "record", "config", "group", "offset", "transaction", "user"}

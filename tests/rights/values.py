@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import uuid
 from dataclasses import replace
 from typing import Any, NamedTuple
@@ -123,10 +124,34 @@ class Values:
             self._fixed |= {"token": None, "user": scene.user, "password": PASSWORD}
         if "link" in action.lower():
             self._fixed |= self._link_fields()
+        self._fixed |= self._schema_fields()
         self._topic, self._group = rng.choice(topics), rng.choice(groups)
         self._is_broker = rng.random() < 0.3
         self._is_member = rng.random() < 0.5
         self._in_transaction = rng.random() < 0.5
+
+    def _schema_fields(self):
+        rng, scene = self._rng, self._scene
+        subject = rng.choice(scene.subjects)
+        schema_id = scene.schema_ids.get(subject, 1)
+        if self._action == "SyncSchemas":
+            return {"offset": 0, "topic_id": bytes(16), "changes": rng.choice([(), ((b"key", None),)])}
+        if self._action != "AskRegistry":
+            return {"subject": subject, "schema_id": schema_id}
+        schema = {"schema": json.dumps({"type": "fixed", "name": "F", "size": rng.randint(1, 2)})}
+        reads = ["/subjects", "/schemas", f"/subjects/{subject}/versions/latest", f"/config/{subject}"]
+        reads += [f"/schemas/ids/{schema_id}{each}" for each in ("", "/versions")]
+        method, target, body = rng.choice(
+            [
+                *[("GET", each, None) for each in reads],
+                ("POST", f"/subjects/{subject}/versions", schema),
+                ("POST", f"/compatibility/subjects/{subject}/versions?verbose=true", schema),
+                ("PUT", f"/config/{subject}", {"compatibility": rng.choice(["NONE", "FULL"])}),
+                ("DELETE", f"/subjects/{subject}/versions/{rng.randint(1, 2)}", None),
+            ]
+        )
+        user = "ANONYMOUS" if rng.random() < 0.1 else None  # the operator, whom she may not act as
+        return {"method": method, "target": target, "body": json.dumps(body).encode() if body else b"", "user": user}
 
     def _link_fields(self):
         """Servers and token URLs are never generated, because the nodes would connect to them."""
