@@ -3,18 +3,16 @@
 from __future__ import annotations
 
 import asyncio
+import sys
 from hashlib import sha256
 from typing import Any, Final, NamedTuple
 
 from raftkafka.schemas.cache import Cache
-from raftkafka.schemas.errors import LimitError
 from raftkafka.schemas.formats import Imports, Problem
-from raftkafka.schemas.limits import IMPORTS_MAX, SOURCE_MAX_CHARS
 from raftkafka.schemas.sandbox import Sandbox
-from raftkafka.schemas.worker import framed
+from raftkafka.schemas.worker import encoded
 
 ANSWERS_MAX_BYTES: Final = 32 << 20
-_AT_ONCE_MAX_CHARS: Final = 1 << 18
 
 
 class Source(NamedTuple):
@@ -51,20 +49,11 @@ class Parser:
         return [Problem(*each) for each in await self._ask("tasks:problems", reader, writer)]
 
     async def _ask(self, task: str, *arguments: object) -> Any:
-        def digest() -> bytes:
-            return sha256(framed((task, arguments))).digest()
-
-        size = sum(_checked_size(each) for each in arguments if isinstance(each, Source))
-        key = digest() if size <= _AT_ONCE_MAX_CHARS else await asyncio.to_thread(digest)
+        request = encoded((task, arguments))
+        key = (sha256(request) if len(request) < 1 << 20 else await asyncio.to_thread(sha256, request)).digest()
+        del request
         if (known := self._answers.get(key)) is None:
             known = (answer := await self._sandbox.run(task, *arguments),)
             texts = [text for each in answer for text in each] if isinstance(answer, list) else [answer]
-            self._answers.put(key, known, 2 * sum(each.__sizeof__() for each in texts))
+            self._answers.put(key, known, 2 * sum(map(sys.getsizeof, texts)))
         return known[0]
-
-
-def _checked_size(source: Source) -> int:
-    size = len(source.text) + sum(len(name) + len(text) for name, text in source.imports)
-    if len(source.imports) > IMPORTS_MAX or size > SOURCE_MAX_CHARS:
-        raise LimitError(f"it has more than {IMPORTS_MAX} references, or {SOURCE_MAX_CHARS} characters with them")
-    return size

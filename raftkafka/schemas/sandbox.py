@@ -1,4 +1,4 @@
-"""Runs the formats' libraries in child processes, under the limits of `schemas.limits`. Layer 4.
+"""Runs the formats' libraries in child processes, under limits of time and memory. Layer 4.
 
 Each child has a thread that starts it, talks to it and reaps it. So no event loop waits for a child, and a cancelled
 caller cannot interrupt an exchange. A slow task that keeps others waiting is ended, and starts again in a second child.
@@ -10,24 +10,28 @@ import asyncio
 import os
 import select
 import signal
-import subprocess
 import sys
 from concurrent.futures import Future, InvalidStateError
 from contextlib import suppress
 from importlib.util import find_spec
 from queue import Empty, SimpleQueue
+from subprocess import PIPE, Popen
 from threading import Thread
 from typing import Any, Final
 
 from raftkafka.model.errors import StartupError
 from raftkafka.schemas.errors import Code, LimitError, RegistryError
-from raftkafka.schemas.limits import CPU_MAX_S, IDLE_MAX_S, MEMORY_MAX_BYTES, SILENCE_MAX_S
-from raftkafka.schemas.worker import HEADER, OUT_OF_MEMORY, framed, outcome_of
+from raftkafka.schemas.worker import HEADER, MEMORY_MAX_BYTES, OUT_OF_MEMORY_STATUS, encoded, outcome_of
 
+CPU_MAX_S: Final = 10.0
+"""The processor time of a task, without imports. It grows with the arguments, to three times as much for 1 MB."""
+SILENCE_MAX_S: Final = 120.0
+"""The wait for a child that gets no processor time."""
+IDLE_MAX_S: Final = 300.0
 _TICK_MS: Final = 50
 _LIBRARIES: Final = ("avro", "jsonschema", "referencing", "google.protobuf", "google.type", "grpc_tools")
-_CRASHES: Final = (OUT_OF_MEMORY, -signal.SIGSEGV, -signal.SIGBUS, -signal.SIGABRT, -signal.SIGILL, -signal.SIGTRAP)
-_PROGRAM: Final = "import sys; _, limit, *sys.path = sys.argv; import raftkafka.schemas.worker as w; w.main(float(limit))"
+_CRASHES: Final = (signal.SIGSEGV, signal.SIGBUS, signal.SIGABRT, signal.SIGILL, signal.SIGTRAP)
+_PROGRAM: Final = "import sys; sys.path[:] = sys.argv[1:]; from raftkafka.schemas.worker import main; main()"
 _AGAIN: Final = object()
 
 
@@ -35,8 +39,7 @@ class Sandbox:
     """Starts at the first task. Call `stop` after the last one."""
 
     def __init__(self) -> None:
-        self._lanes: dict[int, _Lane] = {}
-        """By process id: a forked process has none of the threads."""
+        self._lanes: dict[int, _Lane] = {}  # by process id: a forked process has none of the threads
 
     async def run(self, task: str, *arguments: object) -> Any:
         """Call `MODULE:FUNCTION` of `schemas.formats`. Arguments and results are plain values, and tuples become lists.
@@ -62,7 +65,7 @@ class _Lane:
         self._slower = slower
         self._tasks: SimpleQueue[tuple[object, Future[Any]] | None] = SimpleQueue()
         self._thread = Thread(target=self._serve, name="raftkafka-sandbox", daemon=True)
-        self._child: subprocess.Popen[bytes] | None = None
+        self._child: Popen[bytes] | None = None
         self._is_stopped = False
 
     def put(self, request: object, answer: Future[Any]) -> None:
@@ -92,7 +95,7 @@ class _Lane:
                 return self._end_child()
             request, answer = task
             try:
-                outcome = None if answer.cancelled() else self._ask(framed(request))
+                outcome = None if answer.cancelled() else self._ask(encoded(request))
             except Exception as error:  # noqa: BLE001 - the caller must get an answer
                 self._end_child()
                 outcome = error if isinstance(error, RegistryError) else _failed(error)
@@ -107,16 +110,18 @@ class _Lane:
         is_used = self._child is not None and self._child.poll() is None
         if not is_used and not self._is_stopped:
             self._end_child()
-            command = [sys.executable, "-P", "-Wignore", "-c", _PROGRAM, str(CPU_MAX_S), *map(str, sys.path)]
+            command = [sys.executable, "-P", "-Wignore", "-c", _PROGRAM, *map(str, sys.path)]
             # In a session of its own, the child does not get the terminal's Ctrl-C.
-            self._child = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, start_new_session=True)  # noqa: S603
+            self._child = Popen(command, stdin=PIPE, stdout=PIPE, start_new_session=True)  # noqa: S603
         if (child := self._child) is None or child.stdin is None or child.stdout is None:
             raise _failed("it was stopped")
+        cpu_max_s = CPU_MAX_S * min(1 + len(request) / 500_000, 3)
         with suppress(EOFError):
-            return self._exchange(request, child.stdin.fileno(), child.stdout.fileno())
+            frame = HEADER.pack(len(request), cpu_max_s) + request
+            return self._exchange(frame, child.stdin.fileno(), child.stdout.fileno())
         if (status := child.wait()) == -signal.SIGPROF:
-            raise LimitError(f"it needs more than {CPU_MAX_S:g} s of processor time")
-        if status not in _CRASHES:
+            raise LimitError(f"it needs more than {cpu_max_s:.0f} s of processor time")
+        if status != OUT_OF_MEMORY_STATUS and -status not in _CRASHES:
             raise _failed(f"its process ended with status {status}")
         if is_used:  # earlier tasks may have filled the memory
             self._end_child()

@@ -1,4 +1,4 @@
-"""The program of a sandbox's child process, and its messages: CBOR after a zero byte and a length. Layer 4.
+"""The program of a sandbox's child process, and its messages. Layer 4.
 
 A request is `[task, arguments]`. An answer is `[0, result]` or `[code, message]`, where the code of a LimitError is None.
 A byte other than zero before an answer says that the task is slow.
@@ -20,17 +20,24 @@ import cbor2
 
 from raftkafka.schemas.errors import Code, InvalidSchemaError, LimitError, RegistryError
 from raftkafka.schemas.formats import load
-from raftkafka.schemas.limits import DEPTH_MAX, MEMORY_MAX_BYTES, MESSAGE_MAX_CHARS, QUICK_MAX_S, RESULT_MAX_BYTES
 
-HEADER: Final = struct.Struct(">xQ")
-OUT_OF_MEMORY: Final = 12
-"""An exit status."""
+DEPTH_MAX: Final = 2_000
+"""Nested calls in a library. A level of nesting in a schema takes several."""
+MEMORY_MAX_BYTES: Final = 1 << 30
+"""The address space of a child."""
+RESULT_MAX_BYTES: Final = 32 << 20
+MESSAGE_MAX_CHARS: Final = 500
+QUICK_MAX_S: Final = 0.5
+"""After this much processor time a task is slow."""
+HEADER: Final = struct.Struct(">xQf")
+"""A zero, the length of the CBOR that follows, and the seconds of processor time that a request may take."""
+OUT_OF_MEMORY_STATUS: Final = 12
 _WTF_8: Final = 273
 """The tag for text with lone surrogates, which JSON allows and UTF-8 does not."""
 _PR_SET_PDEATHSIG: Final = 1
 
 
-def main(cpu_max_s: float) -> None:
+def main() -> None:
     nowhere, answers = os.open(os.devnull, os.O_WRONLY), os.fdopen(os.dup(1), "wb")
     sys.setrecursionlimit(DEPTH_MAX)
     for kind, limit in ((resource.RLIMIT_CORE, 0), (resource.RLIMIT_AS, MEMORY_MAX_BYTES)):
@@ -50,13 +57,14 @@ def main(cpu_max_s: float) -> None:
     os.dup2(nowhere, 1)
     os.dup2(nowhere, 2)
     while header := sys.stdin.buffer.read(HEADER.size):
-        request = sys.stdin.buffer.read(*HEADER.unpack(header))
+        size, cpu_max_s = HEADER.unpack(header)
+        request = sys.stdin.buffer.read(size)
         signal.setitimer(signal.ITIMER_PROF, cpu_max_s)
         signal.setitimer(signal.ITIMER_VIRTUAL, QUICK_MAX_S)
         answer = _answer(request)
         signal.setitimer(signal.ITIMER_VIRTUAL, 0)
         signal.setitimer(signal.ITIMER_PROF, 0)
-        answers.write(answer)
+        answers.write(HEADER.pack(len(answer), 0) + answer)
         answers.flush()
 
 
@@ -64,19 +72,19 @@ def _answer(request: bytes) -> bytes:
     try:
         task, arguments = _decoded(request)
         module, _, function = task.partition(":")
-        if len(answer := framed([0, getattr(load(module), function)(*arguments)])) <= RESULT_MAX_BYTES:
+        if len(answer := encoded([0, getattr(load(module), function)(*arguments)])) <= RESULT_MAX_BYTES:
             return answer
         failure: RegistryError = LimitError(f"its result is larger than {RESULT_MAX_BYTES >> 20} MiB")
     except RegistryError as error:
         failure = error
     except MemoryError:
-        os._exit(OUT_OF_MEMORY)
+        os._exit(OUT_OF_MEMORY_STATUS)
     except RecursionError:
         failure = LimitError("it is nested too deeply")
     except BaseException as error:  # noqa: BLE001 - the panic of a library in Rust is no Exception
         failure = InvalidSchemaError(f"{type(error).__name__}: {error}")
     message = str(failure)[:MESSAGE_MAX_CHARS].encode(errors="backslashreplace").decode()
-    return framed([None if isinstance(failure, LimitError) else int(failure.code), message])
+    return encoded([None if isinstance(failure, LimitError) else int(failure.code), message])
 
 
 def outcome_of(answer: bytearray) -> object:
@@ -90,19 +98,20 @@ def outcome_of(answer: bytearray) -> object:
     return RegistryError(Code(code), value) if code else value
 
 
-def framed(value: object) -> bytes:
+def encoded(value: object) -> bytes:
     def tagged(encoder: cbor2.CBOREncoder, text: str) -> None:
         encoder.encode(cbor2.CBORTag(_WTF_8, text.encode(errors="surrogatepass")))
 
     try:
-        body = cbor2.dumps(value)
+        return cbor2.dumps(value)
     except UnicodeEncodeError:
-        body = cbor2.dumps(value, encoders={str: tagged})
-    return HEADER.pack(len(body)) + body
+        return cbor2.dumps(value, encoders={str: tagged})
 
 
 def _decoded(body: bytes | bytearray) -> Any:
-    return cbor2.load(_Body(body), max_depth=DEPTH_MAX, tag_hook=lambda tag, _: tag.value.decode(errors="surrogatepass"))
+    return cbor2.load(
+        _Body(body), max_depth=DEPTH_MAX, tag_hook=lambda tag, _: tag.value.decode(errors="surrogatepass")
+    )
 
 
 class _Body(io.BytesIO):

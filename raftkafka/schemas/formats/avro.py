@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from types import SimpleNamespace
 from typing import Any, Final, Self
 
 from avro.compatibility import ReaderWriterCompatibilityChecker
@@ -15,6 +16,18 @@ from raftkafka.schemas.formats.avro_types import Types, full_name
 
 _NO_NAMESPACE: Final = "__none__"
 """The library cannot refer to a type without a namespace from inside a namespace."""
+
+
+class _Checker(ReaderWriterCompatibilityChecker):
+    def calculate_compatibility(self, reader: Any, writer: Any, location: list[str]) -> Any:
+        """The library lists a problem once for each path to it, and builds `fields_dict` anew for each field."""
+        if reader.type == writer.type == "record":
+            writer = SimpleNamespace(
+                **{key: getattr(writer, key) for key in ("type", "name", "fullname", "fields_dict")}
+            )
+        result = super().calculate_compatibility(reader, writer, location)
+        result.incompatibilities = list(dict.fromkeys(result.incompatibilities))
+        return result
 
 
 class ParsedSchema:
@@ -59,12 +72,13 @@ class ParsedSchema:
         return self._types.written(self._root, set(), sort=False)
 
     def problems_reading(self, writer: Self) -> list[Problem]:
-        checker = ReaderWriterCompatibilityChecker()  # type: ignore[no-untyped-call]
-        result = checker.get_compatibility(self._schema, writer._schema)
+        if writer is self:  # all pairs of a type with itself collide in the library's table
+            return []
+        result = _Checker().get_compatibility(self._schema, writer._schema)  # type: ignore[no-untyped-call]
         # The library returns locations and messages as sets, without their link to a type of problem.
         path = ", ".join(sorted(result.locations - {"/"})) or "/"
         detail = "; ".join(sorted(result.messages)).replace(f"{_NO_NAMESPACE}.", "")
-        return [Problem(each.name.upper(), path, detail) for each in dict.fromkeys(result.incompatibilities)]
+        return [Problem(each.name.upper(), path, detail) for each in result.incompatibilities]
 
     def _for_library(self, node: Any, defined: set[str]) -> Any:
         """The type with full names and aliases, and without logical types.

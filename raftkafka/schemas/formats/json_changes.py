@@ -9,6 +9,7 @@ import re
 from collections.abc import Iterator
 from contextlib import suppress
 from fractions import Fraction
+from itertools import islice
 from typing import Final
 
 from raftkafka.schemas.documents import compact
@@ -16,6 +17,8 @@ from raftkafka.schemas.formats import Problem
 from raftkafka.schemas.formats.json_nodes import ANY, BOUNDS, Node
 
 _UNIONS: Final = ("anyOf", "oneOf")
+_PROBLEMS_MAX: Final = 100
+"""Shared definitions can repeat one problem under exponentially many paths."""
 
 
 class Comparison:
@@ -29,7 +32,7 @@ class Comparison:
         if pair not in self._compatible and pair not in self._incompatible:
             known = len(self._compatible)
             self._compatible[pair] = None
-            if found := list(self._compare(*pair)):
+            if found := list(islice(self._compare(*pair), _PROBLEMS_MAX)):
                 self._incompatible[pair] = found
                 # Later verdicts may rest on the assumption that has just failed.
                 while len(self._compatible) > known:

@@ -28,7 +28,21 @@ _NAME: Final = "default"
 """The file name that Confluent's serializers give to a schema."""
 _BASE64: Final = re.compile(r"[A-Za-z0-9+/\r\n]+=*")
 _IMPORT: Final = re.compile(r"""\bimport\s*(?:public|weak|option)?\s*["']([^"']+)["']""")
-_WELL_KNOWN: Final = re.compile(r"(google/(protobuf|type)|confluent(/types?)?)/\w+\.proto")
+_GOOGLE: Final = re.compile(r"google/(protobuf|type)/[a-z0-9_]+\.proto")
+_CONFLUENT: Final = {
+    "confluent/meta.proto": """package confluent; import "google/protobuf/descriptor.proto";
+        message Meta { string doc = 1; map<string, string> params = 2; repeated string tags = 3; repeated Rule rules = 4; }
+        message Rule { string name = 1; string doc = 2; string expr = 3; string sql = 4; }"""
+    + "".join(
+        f"extend google.protobuf.{kind.title().replace('_', '')}Options {{ Meta {kind}_meta = 1088; }}"
+        for kind in ("file", "message", "field", "enum", "enum_value")
+    ),
+    "confluent/type/decimal.proto": """package confluent.type;
+        message Decimal { bytes value = 1; uint32 precision = 2; int32 scale = 3; }""",
+    "confluent/type/variant.proto": "package confluent.type; message Variant { bytes metadata = 1; bytes value = 2; }",
+    "confluent/types/decimal.proto": 'import public "confluent/type/decimal.proto";',
+}
+"""Confluent's clients import these files without a reference."""
 _MAP_ENTRY: Final = re.compile(r"\boption\s+map_entry\s*=\s*true\s*;")
 _MAP_MARK: Final = "__map_entry__"
 
@@ -94,22 +108,16 @@ def _load(name: str, source: str, files: _Files) -> FileDescriptorProto:
 
 
 def _add_well_known(names: Iterable[str], files: _Files) -> None:
+    """Google's files come from the generated modules that protobuf and googleapis-common-protos install."""
     for name in names:
-        if name not in files and _WELL_KNOWN.fullmatch(name) and (descriptor := _installed(name)):
-            file = FileDescriptorProto.FromString(descriptor.serialized_pb)
-            _add_well_known(file.dependency, files)
-            files[name] = file
-
-
-def _installed(name: str) -> FileDescriptor | None:
-    """A well-known file, from the generated module that protobuf, googleapis-common-protos or confluent-kafka installs."""
-    module = name.removesuffix(".proto").replace("/", ".") + "_pb2"
-    if name.startswith("confluent/"):
-        module = f"confluent_kafka.schema_registry.{module}"
-    with suppress(ImportError):
-        descriptor: FileDescriptor = import_module(module).DESCRIPTOR
-        return descriptor
-    return None
+        if name not in files and name in _CONFLUENT:
+            files[name] = _load(name, f'syntax = "proto3"; {_CONFLUENT[name]}', files)
+        elif name not in files and _GOOGLE.fullmatch(name):
+            with suppress(ModuleNotFoundError):
+                module = import_module(name.removesuffix(".proto").replace("/", ".") + "_pb2")
+                file = FileDescriptorProto.FromString(module.DESCRIPTOR.serialized_pb)
+                _add_well_known(file.dependency, files)
+                files[name] = file
 
 
 def _compile(source: str, imported: bytes) -> bytes:

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any
 
-from raftkafka.schemas.errors import InvalidSchemaError
 from raftkafka.schemas.formats import Parsed, Problem, parse
 
 
@@ -28,7 +27,4 @@ def formatted(source: Sequence[Any], form: str) -> str | None:
 
 
 def problems(reader: Sequence[Any], writer: Sequence[Any]) -> list[Problem]:
-    try:
-        return parsed(reader).problems_reading(parsed(writer))
-    except RecursionError:
-        raise InvalidSchemaError("it is nested too deeply to compare") from None
+    return parsed(reader).problems_reading(parsed(writer))

@@ -5,6 +5,7 @@ from __future__ import annotations
 import base64
 import json
 import sys
+from importlib import import_module
 
 import pytest
 from google.protobuf.descriptor_pb2 import FileDescriptorProto
@@ -134,7 +135,6 @@ PROTO3 = [
 
 @pytest.mark.long
 def test_protobuf_changes():
-    """Each row is a message of the same two files, so protoc runs only twice."""
     writer, reader = (
         parse(
             "PROTOBUF",
@@ -191,6 +191,17 @@ def test_a_descriptor_survives_being_stored_as_text(text):
     assert original.text(normalize=False) == restored.text(normalize=False)
 
 
+@pytest.mark.long
+@pytest.mark.parametrize("name", ["meta", "type/decimal", "type/variant", "types/decimal"])
+def test_confluent_files_have_the_definitions_of_its_client(name):
+    theirs = import_module(f"confluent_kafka.schema_registry.confluent.{name.replace('/', '.')}_pb2").DESCRIPTOR
+    ours = parse("PROTOBUF", f'import "confluent/{name}.proto";').pool.FindFileByName(theirs.name)
+    texts = [
+        parse("PROTOBUF", base64.b64encode(each.serialized_pb).decode()).text(normalize=True) for each in (ours, theirs)
+    ]
+    assert texts[0] == texts[1].replace('option go_package = "../confluent";\n\n', "")
+
+
 def test_normalizing_sorts_protobuf_fields():
     schema = parse("PROTOBUF", 'syntax = "proto3"; message M { bool b = 2; /* first */ bool a = 1; }')
     assert schema.text(normalize=True) == 'syntax = "proto3";\n\nmessage M {\n  bool a = 1;\n  bool b = 2;\n}\n'
@@ -245,5 +256,5 @@ def test_any_document_is_invalid_or_compatible_with_its_stored_text(base, change
 def test_a_missing_library_names_the_extra(monkeypatch):
     monkeypatch.delitem(sys.modules, "raftkafka.schemas.formats.avro", raising=False)
     monkeypatch.setitem(sys.modules, "avro.compatibility", None)
-    with pytest.raises(RegistryError, match=r"^AVRO schemas need .*: pip install 'raftkafka\[registry\]'$"):
+    with pytest.raises(RegistryError, match=r"^Schemas of this type need .*: pip install 'raftkafka\[registry\]'$"):
         parse("AVRO", '"NotCached"')
