@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import re
 from collections.abc import Awaitable, Callable, Generator, Mapping
 from dataclasses import dataclass, field
@@ -11,19 +12,19 @@ from typing import Any, Final, TypeVar
 from starlette.datastructures import QueryParams
 
 from raftkafka.model.rights import AclOperation
-from raftkafka.model.slices import pause
 from raftkafka.ports.registry import SubjectRights
 from raftkafka.registry.records import Record
 from raftkafka.registry.state import State
 from raftkafka.registry.values import LATEST, Version, context_of, qualified
-from raftkafka.schemas.documents import Json, checked, is_within, loaded
+from raftkafka.schemas.documents import Json, checked, decoded, measured
 from raftkafka.schemas.errors import Code, RegistryError
 from raftkafka.schemas.parser import Parser
 
 NAME_MAX: Final = 16_384
 """The characters of a subject, and of a path with its query."""
-VALUES_MAX: Final = 20_000
-STRINGS_MAX_BYTES: Final = 4_000_000
+STRINGS_MAX: Final = 4_000_000
+SYNTAX_MAX: Final = 40_000
+"""The characters of a body outside of its strings. They bound the number of values, and the digits of numbers."""
 _Item = TypeVar("_Item")
 
 
@@ -90,13 +91,13 @@ class Call:
     def body(self, shape: Json) -> Json:
         if not self.content:
             raise RegistryError(Code.EMPTY_BODY, "The request needs a JSON body")
-        if not is_within(self.content, values_max=VALUES_MAX, characters_max=STRINGS_MAX_BYTES):
-            message = f"The request has more than {VALUES_MAX} JSON values, or {STRINGS_MAX_BYTES} bytes in strings"
-            raise RegistryError(Code.SCHEMA_TOO_LARGE, message)
         try:
-            document = loaded(self.content)
-            pause()
-            return dict(checked(document, shape, "body"))
+            text = self.content.decode(json.detect_encoding(self.content))
+            strings, syntax = measured(text)
+            if strings > STRINGS_MAX or syntax > SYNTAX_MAX:
+                message = f"The request has over {STRINGS_MAX} characters in strings, or {SYNTAX_MAX} outside of them"
+                raise RegistryError(Code.SCHEMA_TOO_LARGE, message)
+            return dict(checked(decoded(text), shape, "body"))
         except ValueError as error:
             raise RegistryError(Code.BAD_REQUEST, str(error)) from None
 

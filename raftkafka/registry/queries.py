@@ -81,24 +81,22 @@ async def latest_with_metadata(state: State, call: Call) -> Json:
 async def by_id(state: State, call: Call) -> Json:
     """Prefers the subject of the request, and then a version that is not deleted."""
     subject = call.subject(state)
-    own = state.indexed("id", context_of(subject), call.path["id"], subject=subject)
-    found = _best(_permitted(call, AclOperation.READ, own)) or _best(_with_id(state, call))
-    assert found is not None
+    own = _permitted(
+        call, AclOperation.READ, state.indexed("id", context_of(subject), call.path["id"], subject=subject)
+    )
+    found = min(own, key=lambda each: each.deleted, default=None)
+    found = found or next((each for each in _with_id(state, call) if not each.deleted), None)
+    found = found or next(_with_id(state, call))
     answer = await formatted(state, call, found)
     call.is_lasting = not call.flag("fetchMaxId")
     return answer if call.is_lasting else answer | {"maxId": state.last_ids[context_of(found.subject)]}
 
 
 async def by_guid(state: State, call: Call) -> Json:
-    call.is_lasting = True
-    answer = await formatted(state, call, next(_with_guid(state, call)))
+    guid, call.is_lasting = call.path["guid"].lower(), True
+    answer = await formatted(state, call, next(_readable(state, call, guid, ("guid", guid))))
     # An id is valid in one context only, so the client must not cache it for a guid.
     return {key: value for key, value in answer.items() if key != "id"}
-
-
-def ids_of_guid(state: State, call: Call) -> Iterator[Json]:
-    found = dict.fromkeys((context_of(each.subject).strip(":") or ".", each.id) for each in _with_guid(state, call))
-    return ({"context": context, "id": schema_id} for context, schema_id in found)
 
 
 def subjects_of_id(state: State, call: Call) -> list[str]:
@@ -135,15 +133,6 @@ def _permitted(call: Call, operation: AclOperation, found: Iterable[Version]) ->
     return (each for each in sliced(found) if may(each.subject))
 
 
-def _best(found: Iterable[Version]) -> Version | None:
-    deleted = None
-    for each in found:
-        if not each.deleted:
-            return each
-        deleted = deleted or each
-    return deleted
-
-
 def _with_prefix(state: State, call: Call) -> Iterator[Version]:
     prefix = call.query.get("subjectPrefix", call.context or ":*:")
     if prefix.startswith(":*:"):
@@ -157,10 +146,6 @@ def _with_id(state: State, call: Call) -> Iterator[Version]:
     """Searches the context of the request first, then subjects of the same name in other contexts."""
     subject, name = call.subject(state), call.path["id"]
     return _readable(state, call, name, ("id", context_of(subject), name), ("id in any context", subject, name))
-
-
-def _with_guid(state: State, call: Call) -> Iterator[Version]:
-    return _readable(state, call, call.path["guid"], ("guid", call.path["guid"].lower()))
 
 
 def _readable(state: State, call: Call, name: str, *keys: tuple[str, ...]) -> Iterator[Version]:

@@ -12,7 +12,7 @@ from typing import Final, NamedTuple
 
 from raftkafka.model.slices import sliced
 from raftkafka.registry.values import Schema, Version, context_of
-from raftkafka.schemas.documents import CONFIG, SCHEMA, Json, Long, checked, loaded
+from raftkafka.schemas.documents import CONFIG, SCHEMA, Json, checked, decoded
 
 
 class Record(NamedTuple):
@@ -26,7 +26,7 @@ _ASSOCIATION: Final[Json] = {f"{name}!": str for name in ASSOCIATION_KEY}
 _SHAPES: Final[dict[str, tuple[Json, Json]]] = {
     "SCHEMA": (
         {"subject!": str, "version!": int, "magic": int},
-        SCHEMA | {"schema!": str, "id!": int, "deleted": bool, "md5": str, "guid": str, "ts": Long},
+        SCHEMA | {"schema!": str, "id!": int, "deleted": bool, "md5": str, "guid": str},
     ),
     "NOOP": ({"lastIdOf": str}, {"id!": int}),
     "CONFIG": ({"subject": str}, CONFIG | {"compatibilityLevel": str}),
@@ -40,12 +40,12 @@ _SHAPES: Final[dict[str, tuple[Json, Json]]] = {
 
 def decode(key: bytes | None, value: bytes | None) -> Record:
     """A record of an unknown type becomes NOOP. Raises ValueError if the record is malformed."""
-    fields = loaded(key or b"")
+    fields = decoded(key or b"")
     head = checked(fields, {"keytype!": str}, "key")
     if head["keytype"] not in _SHAPES or (head["keytype"] == "NOOP" and "lastIdOf" not in fields):
         return NOOP
     key_shape, value_shape = _SHAPES[head["keytype"]]
-    body = None if value is None else checked(loaded(value), value_shape, "value")
+    body = None if value is None else checked(decoded(value), value_shape, "value")
     return Record(head | checked(fields, key_shape, "key"), body)
 
 
@@ -61,7 +61,6 @@ def version_in(key: Json, value: Json) -> Version:
         guid=guid or schema.guid,
         schema=schema,
         deleted=value.get("deleted", False),
-        timestamp_ms=value.get("ts"),
         has_old_key=key.get("magic") == 0,
     )
 

@@ -14,7 +14,7 @@ from raftkafka.registry.compatibility import violations
 from raftkafka.registry.deletion import check_unreferenced
 from raftkafka.registry.queries import formatted
 from raftkafka.registry.resolution import canonical, check_new, target
-from raftkafka.registry.search import Search
+from raftkafka.registry.search import search
 from raftkafka.registry.state import State
 from raftkafka.registry.values import LATEST, NUMBERS_END, Schema, Version, context_of, qualified
 from raftkafka.schemas.documents import SCHEMA, Json
@@ -33,9 +33,11 @@ async def lookup(state: State, call: Call) -> Json:
     schema, deleted = requested_schema(call, subject, request), call.flag("deleted")
     state.existing(subject, deleted=deleted, last=1)
     normalize = call.flag("normalize") or state.config(subject).get("normalize", False)
-    search = Search(state=state, call=call, subject=subject, normalize=normalize, deleted=deleted)
-    found, _ = await search.find(schema, _completed(state, subject, schema))
-    if found is None:
+    variants = schema, _completed(state, subject, schema)
+    found = await search(
+        state, call, subject, *variants, normalize=normalize, counts=lambda it: deleted or not it.deleted
+    )
+    if not isinstance(found, Version):
         raise RegistryError(Code.SCHEMA_NOT_FOUND, "Schema not found")
     call.is_lasting = _is_explicit(request)
     return await formatted(state, call, found)
@@ -86,11 +88,15 @@ async def add(state: State, call: Call, subject: str, request: Json, *, normaliz
         sent = replace(latest.schema, metadata=sent.metadata, rule_set=sent.rule_set)
     schema = contracts.inherited(sent, None, {}) if importing else _completed(state, subject, sent)
     only = latest.number if latest and wanted_number == LATEST else wanted_number
-    search = Search(state=state, call=call, subject=subject, normalize=normalize, number=only, id=wanted_id)
-    found, schema = await search.find(schema, sent)
-    if found:
-        return found
 
+    def counts(version: Version) -> bool:
+        return not version.deleted and only in (0, version.number) and (wanted_id < 0 or wanted_id == version.id)
+
+    if isinstance(
+        found := await search(state, call, subject, schema, sent, normalize=normalize, counts=counts), Version
+    ):
+        return found
+    schema = found
     _check_permitted(state, subject, with_id=wanted_id >= 0)
     number = 1 + max((each.number for each in state.versions(subject, deleted=True, last=1)), default=0)
     if importing:

@@ -32,7 +32,6 @@ _ROUTES: Final[dict[str, dict[str, Handler]]] = {
     "schemas/ids/:id/subjects": {"GET": queries.subjects_of_id},
     "schemas/ids/:id/versions": {"GET": queries.versions_of_id},
     "schemas/guids/:guid": {"GET": queries.by_guid},
-    "schemas/guids/:guid/ids": {"GET": queries.ids_of_guid},
     "subjects": {"GET": queries.subjects},
     "subjects/:subject": {"POST": registration.lookup, "DELETE": deletion.delete_subject},
     "subjects/:subject/metadata": {"GET": queries.latest_with_metadata},

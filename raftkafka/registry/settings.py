@@ -21,10 +21,6 @@ _MODES: Final = ("READWRITE", "READONLY", "READONLY_OVERRIDE", "IMPORT")
 
 def config(state: State, call: Call) -> Json:
     _require_reader(call)
-    return _config(state, call)
-
-
-def _config(state: State, call: Call) -> Json:
     effective = state.config(call.scope)
     if _inherits(call):
         return effective
@@ -57,7 +53,7 @@ def delete_config(state: State, call: Call) -> Json:
     _require_writer(call)
     _check_set(state.configs, call)
     state.check_writable(call.scope)
-    previous = _config(state, call)
+    previous = config(state, call)
     call.records.append(records.of_subject("CONFIG", call.scope, None))
     return previous
 
@@ -99,7 +95,9 @@ def delete_mode(state: State, call: Call) -> Json:
 
 def _require_reader(call: Call) -> None:
     if call.scope not in ("", ALL_CONTEXTS):
-        call.require(call.scope, AclOperation.DESCRIBE_CONFIGS, AclOperation.READ, AclOperation.WRITE)
+        call.require(
+            call.scope, AclOperation.DESCRIBE_CONFIGS, AclOperation.ALTER_CONFIGS, AclOperation.READ, AclOperation.WRITE
+        )
 
 
 def _require_writer(call: Call) -> None:

@@ -104,7 +104,6 @@ class Version:
     guid: str
     schema: Schema
     deleted: bool = False
-    timestamp_ms: int | None = None
     has_old_key: bool = False
     """A record of it has a key with magic 0, which compaction does not match with today's key."""
     spellings: dict[bool, tuple[int, ...]] = field(default_factory=dict, compare=False)
@@ -117,6 +116,5 @@ class Version:
             "id": self.id,
             "guid": self.guid,
             **self.schema.to_json(),
-            **({} if self.timestamp_ms is None else {"ts": self.timestamp_ms}),
             **({"deleted": True} if self.deleted else {}),
         }

@@ -6,18 +6,11 @@ A shape is a type, `[shape]` for an array, `{str: shape}` for a map, or `{name: 
 from __future__ import annotations
 
 import json
-from collections.abc import Iterator
-from contextlib import contextmanager
 from typing import Any, Final, NoReturn
 
 from raftkafka.model.slices import pause, sliced, sliced_sort
 
 Json = dict[str, Any]
-
-
-class Long(int):
-    """The shape of an optional integer of any size. Any other value counts as None."""
-
 
 _METADATA: Final = {"tags": {str: [str]}, "properties": {str: str}, "sensitive": [str]}
 _RULE: Final = {
@@ -43,7 +36,8 @@ CONFIG: Final[Json] = {
     **dict.fromkeys(("defaultMetadata", "overrideMetadata"), _METADATA),
     **dict.fromkeys(("defaultRuleSet", "overrideRuleSet"), _RULE_SET),
 }
-_PIECE_BYTES: Final = 65_536
+_PIECE: Final = 16_384
+_DEPTH_MAX: Final = 10_000
 _NAMES: Final = {str: "a string", int: "a 32-bit integer", bool: "true or false", list: "an array", dict: "an object"}
 
 
@@ -55,18 +49,15 @@ def checked(value: Any, shape: Any, where: str) -> Any:
         value = compact(value)
     elif kind in (int, bool) and isinstance(value, str) and (value.isdecimal() or value in ("-1", "true", "false")):
         value = json.loads(value)
-    if kind is Long:
-        return value if type(value) is int else None
-    if type(value) is not kind or (kind is int and abs(value) >= 1 << 31):
+    actual = type(value)
+    if actual is not kind or (kind is int and abs(value) >= 1 << 31):
         raise ValueError(f"{where} must be {_NAMES[kind]}")
     if kind is list:
         return [checked(item, shape[0], f"{where}[{index}]") for index, item in sliced(enumerate(value))]
-    if kind is str and not value.isascii():
-        value.encode()  # an escaped lone surrogate parses, but cannot be stored
     if kind is not dict:
         return value
     if str in shape:
-        keys = (checked(key, str, where) for key in sliced(sliced_sort(list(value))) if value[key] is not None)
+        keys = (key for key in sliced(sliced_sort(list(value))) if value[key] is not None)
         return {key: checked(value[key], shape[str], f"{where}.{key:.100}") for key in keys}
     fields = {}
     for entry, inner in shape.items():
@@ -78,54 +69,36 @@ def checked(value: Any, shape: Any, where: str) -> Any:
 
 def decoded(text: str | bytes) -> Any:
     """Parse strict JSON. Raises ValueError."""
-    with _explained():
+    try:
         value = json.loads(text, parse_constant=_refuse)
+        pause()
         compact(value).encode()  # an escaped lone surrogate parses, but cannot be stored
+    except RecursionError:
+        raise ValueError("the JSON is nested too deeply") from None
+    except ValueError as error:
+        raise ValueError(f"malformed JSON: {error}") from None
     return value
 
 
-def loaded(content: bytes) -> Any:
-    """Like `decoded`, for a value that is `checked` next. May pause."""
-    with _explained():
-        return _DECODER.decode(content.decode(json.detect_encoding(content)))
-
-
-def is_within(content: bytes, *, values_max: int, characters_max: int) -> bool:
-    """Whether JSON has at most so many values, and so many bytes in its strings. It is not parsed. May pause."""
-    values = characters = 0
-    is_in_string, rest = False, b""
-    for at in sliced(range(0, len(content), _PIECE_BYTES)):
-        piece = (rest + content[at : at + _PIECE_BYTES]).replace(b"\\\\", b"_").replace(b'\\"', b"_")
-        rest = b"\\" if piece.endswith(b"\\") else b""
-        parts = piece.removesuffix(rest).split(b'"')
-        outside = b"".join(parts[is_in_string::2])
+def measured(text: str) -> tuple[int, int]:
+    """The characters of JSON in its strings, and the others except whitespace. It is not parsed. Raises ValueError."""
+    inside = outside = depth = 0
+    is_in_string, rest = False, ""
+    for at in sliced(range(0, len(text), _PIECE)):
+        piece = (rest + text[at : at + _PIECE]).replace("\\\\", "_").replace('\\"', "_")
+        rest = "\\" if piece.endswith("\\") else ""
+        parts = piece.removesuffix(rest).split('"')
+        syntax = "".join(parts[is_in_string::2])
         is_in_string ^= len(parts) % 2 == 0
-        values += sum(map(outside.count, b",[{"))
-        characters += len(piece) - len(outside)
-    return values <= values_max and characters <= characters_max
+        inside, outside = inside + len(piece) - len(syntax), outside + sum(map(len, syntax.split()))
+        if (depth := depth + sum(map(syntax.count, "[{")) - sum(map(syntax.count, "]}"))) > _DEPTH_MAX:
+            raise ValueError("the JSON is nested too deeply")
+    return inside, outside
 
 
 def compact(value: object, *, sort: bool = False) -> str:
     return json.dumps(value, separators=(",", ":"), ensure_ascii=False, allow_nan=False, sort_keys=sort)
 
 
-@contextmanager
-def _explained() -> Iterator[None]:
-    try:
-        yield
-    except RecursionError:
-        raise ValueError("the JSON is nested too deeply") from None
-    except ValueError as error:
-        raise ValueError(f"malformed JSON: {error}") from None
-
-
 def _refuse(constant: str) -> NoReturn:
     raise ValueError(f"{constant} is not a number")
-
-
-def _integer(digits: str) -> int:
-    pause()  # thousands of digits take a while
-    return int(digits)
-
-
-_DECODER: Final = json.JSONDecoder(parse_constant=_refuse, parse_int=_integer)

@@ -33,7 +33,9 @@ SILENCE_MAX_S: Final = 120.0
 _TICK_MS: Final = 50
 _LIBRARIES: Final = ("avro", "jsonschema", "referencing", "google.protobuf", "google.type", "grpc_tools")
 _CRASHES: Final = (signal.SIGSEGV, signal.SIGBUS, signal.SIGABRT, signal.SIGILL, signal.SIGTRAP)
-_PROGRAM: Final = "import sys; sys.path[:] = sys.argv[2:]; import raftkafka.schemas.worker as w; w.main(float(sys.argv[1]))"
+_PROGRAM: Final = (
+    "import sys; sys.path[:] = sys.argv[2:]; import raftkafka.schemas.worker as w; w.main(float(sys.argv[1]))"
+)
 
 
 class _Task(NamedTuple):
