@@ -8,13 +8,13 @@ from __future__ import annotations
 
 import asyncio
 import os
-import select
 import signal
 import sys
 from concurrent.futures import Future, InvalidStateError
 from contextlib import suppress
 from importlib.util import find_spec
 from queue import Empty, SimpleQueue
+from selectors import EVENT_READ, EVENT_WRITE, BaseSelector, DefaultSelector
 from subprocess import PIPE, Popen
 from threading import Thread
 from typing import Any, Final
@@ -28,7 +28,7 @@ CPU_MAX_S: Final = 10.0
 SILENCE_MAX_S: Final = 120.0
 """The wait for a child that gets no processor time."""
 IDLE_MAX_S: Final = 300.0
-_TICK_MS: Final = 50
+_TICK_S: Final = 0.05
 _LIBRARIES: Final = ("avro", "jsonschema", "referencing", "google.protobuf", "google.type", "grpc_tools")
 _CRASHES: Final = (signal.SIGSEGV, signal.SIGBUS, signal.SIGABRT, signal.SIGILL, signal.SIGTRAP)
 _PROGRAM: Final = "import sys; sys.path[:] = sys.argv[1:]; from raftkafka.schemas.worker import main; main()"
@@ -116,9 +116,9 @@ class _Lane:
         if (child := self._child) is None or child.stdin is None or child.stdout is None:
             raise _failed("it was stopped")
         cpu_max_s = CPU_MAX_S * min(1 + len(request) / 500_000, 3)
-        with suppress(EOFError):
+        with suppress(EOFError), DefaultSelector() as pipes:
             frame = HEADER.pack(len(request), cpu_max_s) + request
-            return self._exchange(frame, child.stdin.fileno(), child.stdout.fileno())
+            return self._exchange(frame, pipes, child.stdin.fileno(), child.stdout.fileno())
         if (status := child.wait()) == -signal.SIGPROF:
             raise LimitError(f"it needs more than {cpu_max_s:.0f} s of processor time")
         if status != OUT_OF_MEMORY_STATUS and -status not in _CRASHES:
@@ -128,19 +128,18 @@ class _Lane:
             return self._ask(request)
         raise LimitError(f"it needs more than {MEMORY_MAX_BYTES >> 20} MiB of memory, or is nested too deeply")
 
-    def _exchange(self, request: bytes, requests: int, answers: int) -> object:
+    def _exchange(self, request: bytes, pipes: BaseSelector, requests: int, answers: int) -> object:
         os.set_blocking(requests, False)
-        poll = select.poll()
-        poll.register(requests, select.POLLOUT)
-        poll.register(answers, select.POLLIN)
-        unsent, received, is_slow, silence_ms = memoryview(request), bytearray(), False, 0
+        pipes.register(requests, EVENT_WRITE)
+        pipes.register(answers, EVENT_READ)
+        unsent, received, is_slow, silence_s = memoryview(request), bytearray(), False, 0.0
         while len(received) < HEADER.size or len(received) < HEADER.size + HEADER.unpack_from(received)[0]:
-            if self._is_stopped or silence_ms > SILENCE_MAX_S * 1000:
+            if self._is_stopped or silence_s > SILENCE_MAX_S:
                 raise _failed("it was stopped" if self._is_stopped else "its process does not answer")
             if is_slow and not received and self._slower is not None and not self._tasks.empty():
                 return _AGAIN
-            if not (ready := dict(poll.poll(_TICK_MS))):
-                silence_ms += _TICK_MS  # no clock is read: a suspended machine loses one tick
+            if not (ready := [key.fd for key, _ in pipes.select(_TICK_S)]):
+                silence_s += _TICK_S  # no clock is read: a suspended machine loses one tick
             elif answers in ready:
                 if not (chunk := os.read(answers, 1 << 16)):
                     raise EOFError
@@ -148,7 +147,7 @@ class _Lane:
                     is_slow, chunk = True, chunk[1:]
                 received += chunk
             elif not (unsent := unsent[os.write(requests, unsent) :]):
-                poll.unregister(requests)
+                pipes.unregister(requests)
         return outcome_of(received[HEADER.size :])
 
     def _end_child(self) -> None:

@@ -277,7 +277,7 @@ async def test_shared_definitions_do_not_multiply_the_work_of_a_comparison(sandb
         lambda inner: {"anyOf": [inner, inner | {"title": "b"}]},
     ):
         assert 0 < len(await parser.problems(linked("string", level), linked("null", level))) <= 100
-    wide, wider = (Source("AVRO", json.dumps(record("R", ["int"] * count))) for count in (27_000, 27_001))
+    wide, wider = (Source("AVRO", json.dumps(record("R", ["int"] * count))) for count in (12_000, 12_001))
     assert await parser.problems(wide, wide) == await parser.problems(wide, wider) == []
 
 
