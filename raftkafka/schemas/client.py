@@ -4,10 +4,16 @@ from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
-from typing import Any
+from typing import Any, Final
+from urllib.parse import quote
 
-from raftkafka.schemas.documents import compact, decoded
-from raftkafka.schemas.errors import Code, RegistryError
+from raftkafka.schemas.documents import SCHEMA, Json, checked, compact, decoded
+from raftkafka.schemas.errors import Code, InvalidSchemaError, RegistryError
+from raftkafka.schemas.parser import Source
+
+REFERENCES_MAX: Final = 500
+SOURCE_BYTES_MAX: Final = 8 << 20
+_FOUND: Final = {"schema!": str, "schemaType": str, "id": int, "references": SCHEMA["references"]}
 
 Transport = Callable[[str, str, bytes], Awaitable[tuple[int, bytes]]]
 """Takes a method, a target and a body, and returns a status and a body. `Admin.ask_registry` is one."""
@@ -30,7 +36,33 @@ class RegistryClient:
             if status < 300:
                 return answer
             code = answer["error_code"]  # type: ignore[index]
-            raise RegistryError(Code(code) if code in list(Code) else Code.FAILED, str(answer["message"]))  # type: ignore[index]
+            known = next(each for each in (code, status, Code.FAILED) if each in list(Code))
+            raise RegistryError(Code(known), str(answer["message"]))  # type: ignore[index]
         raise RegistryError(
             Code.FAILED, f"The answer to {method} {target} is not that of a schema registry (HTTP {status})"
         )
+
+    async def source(self, target: str) -> tuple[int, Source]:
+        """The id of the schema at `target`, which ends in `?` or `&`, and the schema with its references. Raises like `call`."""
+        seen: set[tuple[str, str, int]] = set()
+        imports: list[tuple[str, str]] = []
+        size = 0
+
+        async def visit(target: str) -> Json:
+            nonlocal size
+            try:
+                found: Json = checked(await self.call("GET", f"{target}referenceFormat=qualified"), _FOUND, "answer")
+            except ValueError as error:
+                raise RegistryError(Code.FAILED, f"The registry has not sent a schema: {error}") from None
+            size += len(found["schema"])
+            if size > SOURCE_BYTES_MAX or len(seen) > REFERENCES_MAX:
+                raise InvalidSchemaError("its references are too many or too large")
+            for each in found.get("references", ()):
+                if (key := (each["name"], each["subject"], each["version"])) not in seen:
+                    seen.add(key)
+                    inner = await visit(f"/subjects/{quote(key[1], '')}/versions/{key[2]}?deleted=true&")
+                    imports.append((key[0], inner["schema"]))
+            return found
+
+        root = await visit(target)
+        return root.get("id", 0), Source(root.get("schemaType", "AVRO"), root["schema"], tuple(imports))

@@ -6,6 +6,7 @@ from raftkafka.model.api.registry import AskRegistry, AskRegistryResponse
 from raftkafka.model.settings.values import Settings
 from raftkafka.ports.registry import SubjectRights
 from raftkafka.schemas.errors import Code, RegistryError, refusal
+from raftkafka.schemas.transport import http_transport as http_transport
 
 
 class RemoteRegistry:

@@ -1,0 +1,170 @@
+"""Avro records as JSON, and back. Layer 4.
+
+Apache Avro's library reads and writes the values. The walk through the schema is here, because the library's own
+ignores the size of the result, fails for a date out of range, and rounds numbers without notice.
+Unions are unwrapped. Bytes are strings of the code points 0 to 255, as in Avro's JSON encoding.
+"""
+
+from __future__ import annotations
+
+import json
+from contextlib import suppress
+from io import BytesIO
+from json.encoder import encode_basestring
+from typing import Any, Final
+
+from avro.io import BinaryDecoder, BinaryEncoder
+
+from raftkafka.schemas.formats import avro_logical
+from raftkafka.schemas.formats.avro_types import Types
+from raftkafka.schemas.formats.scalars import Allowance, exact_float, float_text
+
+_BITS: Final = {"int": 31, "long": 63}
+
+
+class Codec:
+    def __init__(self, schema: Any, _message: None) -> None:
+        types = Types()
+        self._named, self._root = types.named, types.read(schema.resolved())
+
+    def read(self, body: bytes) -> str:
+        stream = BytesIO(body)
+        try:
+            text = self._read(self._root, BinaryDecoder(stream), Allowance(len(body)))
+        except Exception as error:
+            if stream.tell() == len(body) and not isinstance(error, ValueError | RecursionError):
+                raise ValueError("they end too early") from None
+            raise
+        if left := len(body) - stream.tell():
+            raise ValueError(f"{left} bytes are left after the value")
+        return text
+
+    def _read(self, node: Any, source: BinaryDecoder, allowance: Allowance) -> str:
+        if isinstance(node, list):
+            node = _chosen(node, source.read_long())
+        node = self._named[node] if isinstance(node, str) else node
+        value: Any
+        match kind := node["type"]:
+            case "string":
+                return encode_basestring(source.read_utf8())
+            case "int" | "long":
+                value = source.read_long()
+            case "null":
+                return "null"
+            case "record" | "error":
+                items = []
+                for field in node["fields"]:
+                    allowance.spend(16 + len(field["name"]))
+                    items.append(f'"{field["name"]}":{self._read(field["type"], source, allowance)}')
+                return f"{{{','.join(items)}}}"
+            case "float" | "double":
+                number = source.read_float() if kind == "float" else source.read_double()
+                return float_text(number, is_single=kind == "float")
+            case "boolean":
+                return str(_chosen(["false", "true"], source.read(1)[0]))
+            case "enum":
+                allowance.spend(len(symbol := _chosen(node["symbols"], source.read_long())))
+                return f'"{symbol}"'
+            case "array" | "map":
+                items = []
+                while count := source.read_long():
+                    if count < 0:
+                        source.read_long()  # the size of the block
+                    allowance.spend(16 * abs(count))
+                    for _ in range(abs(count)):
+                        key = f"{encode_basestring(source.read_utf8())}:" if kind == "map" else ""
+                        items.append(key + self._read(node["values" if key else "items"], source, allowance))
+                return f"{{{','.join(items)}}}" if kind == "map" else f"[{','.join(items)}]"
+            case _:
+                value = source.read(node["size"]) if kind == "fixed" else source.read_bytes()
+        name = "logicalType" in node and avro_logical.logical_type(node)
+        text = avro_logical.shown(name, node, value) if name else None
+        return text or (str(value) if kind in _BITS else json.dumps(value.decode("latin-1")))
+
+    def write(self, value: Any, node: Any = None, path: str = "$", *, is_default: bool = False) -> bytes:
+        """A default is in Avro's JSON encoding, which has no logical types. Raises ValueError."""
+        node = self._root if node is None else node
+        if isinstance(node, list):
+            return self._union(value, node, path, is_default=is_default)
+        node = self._named[node] if isinstance(node, str) else node
+        kind = node["type"]
+        if kind in ("record", "error") and isinstance(value, dict):
+            if unknown := value.keys() - {field["name"] for field in node["fields"]}:
+                raise ValueError(f"{path}.{min(unknown)}: the schema has no such field")
+            parts = []
+            for field in node["fields"]:
+                name = field["name"]
+                if name not in value and "default" not in field:
+                    raise ValueError(f"{path}.{name}: the field is missing and has no default")
+                inner = value.get(name, field.get("default"))
+                parts.append(self.write(inner, field["type"], f"{path}.{name}", is_default=is_default or name not in value))
+            return b"".join(parts)
+        if kind == "array" and isinstance(value, list):
+            parts = [self.write(each, node["items"], f"{path}[{at}]", is_default=is_default) for at, each in enumerate(value)]
+        elif kind == "map" and isinstance(value, dict):
+            parts = [
+                self.write(key, {"type": "string"}, path) + self.write(each, node["values"], f"{path}.{key}", is_default=is_default)
+                for key, each in value.items()
+            ]
+        else:
+            try:
+                if not is_default and (name := avro_logical.logical_type(node)):
+                    value = avro_logical.stored(name, node, value)
+                return _scalar(node, value, is_default=is_default)
+            except ValueError as error:
+                raise ValueError(f"{path}: {error}") from None
+        return (_written("long", len(parts)) if parts else b"") + b"".join(parts) + b"\0"
+
+    def _union(self, value: Any, branches: list[Any], path: str, *, is_default: bool) -> bytes:
+        names = [each if isinstance(each, str) else each["type"] for each in branches]
+        # A whole number prefers the integer types, and a string prefers the type that keeps it as it is.
+        order = sorted(range(len(names)), key=lambda at: names[at] in ("float", "double", "bytes"))
+        attempts = [(at, value) for at in order if (names[at] == "null") == (value is None)]
+        if isinstance(value, dict) and len(value) == 1:  # Avro's JSON encoding names the branch
+            [(label, inner)] = value.items()
+            attempts += [(at, inner) for at in order if label in (names[at], names[at].rpartition(".")[2])]
+        reasons = []
+        for at, each in attempts:
+            try:
+                return _written("long", at) + self.write(each, branches[at], path, is_default=is_default)
+            except ValueError as error:
+                reasons.append(str(error))
+        # The branch that got furthest into the value is probably the intended one.
+        deepest = max(reversed(reasons), key=lambda each: len(each.partition(": ")[0]), default="")
+        is_telling = len(reasons) == 1 or (deepest and not deepest.startswith(f"{path}: "))
+        raise ValueError(deepest if is_telling else f"{path}: expected {' or '.join(names)}")
+
+
+def _scalar(node: Any, value: Any, *, is_default: bool) -> bytes:
+    match kind := node["type"], value:
+        case "null", None:
+            return b""
+        case ("boolean", bool()) | ("string", str()):
+            return _written("utf8" if kind == "string" else kind, value)
+        case "int" | "long", int() if not isinstance(value, bool):
+            if not -(1 << _BITS[kind]) <= value < 1 << _BITS[kind]:
+                raise ValueError(f"{value} is out of range for {kind}")
+            return _written("long", value)
+        case "float" | "double", _:
+            is_given = not is_default or not isinstance(value, int | float)
+            return _written(kind, exact_float(value, is_single=kind == "float") if is_given else value)
+        case "enum", _:
+            if value not in node["symbols"]:
+                raise ValueError(f"expected one of {', '.join(node['symbols'])}")
+            return _written("long", node["symbols"].index(value))
+        case "bytes" | "fixed", str() if len(value) == node.get("size", len(value)):
+            with suppress(UnicodeEncodeError):
+                return _written("bytes", value.encode("latin-1")) if kind == "bytes" else value.encode("latin-1")
+    size = f" as a string of {node.get('size', 'the')} code points 0 to 255" if kind in ("bytes", "fixed") else ""
+    raise ValueError(f"expected {kind}{size}")
+
+
+def _written(kind: str, value: object) -> bytes:
+    getattr(BinaryEncoder(stream := BytesIO()), f"write_{kind}")(value)
+    return stream.getvalue()
+
+
+def _chosen(choices: list[Any], index: int) -> Any:
+    if not 0 <= index < len(choices):
+        raise ValueError(f"{index} selects none of the {len(choices)} choices of a union, enum or boolean")
+    return choices[index]

@@ -1,0 +1,30 @@
+"""Passes many records through a task of `formats.records`, in batches. Layer 4."""
+
+from __future__ import annotations
+
+from collections.abc import AsyncIterator, Sequence
+from itertools import accumulate
+from typing import Any, Final
+
+from raftkafka.model.errors import RaftKafkaError
+from raftkafka.schemas.sandbox import Sandbox
+
+BATCH_MAX: Final = 1_000
+BATCH_BYTES_MAX: Final = 512 << 10
+
+
+async def translated(sandbox: Sandbox, task: str, how: object, items: Sequence[bytes]) -> AsyncIterator[Any]:
+    """For each item, its result or the reason for its failure as a string. The task may answer only the first items."""
+    done, most = 0, BATCH_MAX
+    while done < len(items):
+        sizes = accumulate(map(len, items[done : done + most]))
+        batch = list(items[done : done + max(1, sum(size <= BATCH_BYTES_MAX for size in sizes))])
+        try:
+            results = await sandbox.run(task, how, batch)
+            most = min(2 * most, BATCH_MAX)
+        except (RaftKafkaError, OSError) as error:
+            # Only a record that fails alone is to blame.
+            results, most = [str(error).removeprefix("Invalid schema: ")] if len(batch) == 1 else [], 1
+        done += len(results)
+        for each in results:
+            yield each
