@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from asyncio import create_task
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from typing import Any, Final
@@ -9,10 +10,9 @@ from urllib.parse import quote
 
 from raftkafka.schemas.documents import SCHEMA, Json, checked, compact, decoded
 from raftkafka.schemas.errors import Code, InvalidSchemaError, RegistryError
+from raftkafka.schemas.limits import IMPORTS_MAX, SOURCE_MAX_CHARS
 from raftkafka.schemas.parser import Source
 
-REFERENCES_MAX: Final = 500
-SOURCE_BYTES_MAX: Final = 8 << 20
 _FOUND: Final = {"schema!": str, "schemaType": str, "id": int, "references": SCHEMA["references"]}
 
 Transport = Callable[[str, str, bytes], Awaitable[tuple[int, bytes]]]
@@ -31,16 +31,10 @@ class RegistryClient:
             RaftKafkaError: it cannot be reached; ApiError with UNSUPPORTED_VERSION if the cluster has none.
         """
         status, content = await self._transport(method, target, b"" if body is None else compact(body).encode())
-        with suppress(ValueError, LookupError, TypeError):
-            answer = decoded(content) if content else None
+        with suppress(ValueError):
             if status < 300:
-                return answer
-            code = answer["error_code"]  # type: ignore[index]
-            known = next(each for each in (code, status, Code.FAILED) if each in list(Code))
-            raise RegistryError(Code(known), str(answer["message"]))  # type: ignore[index]
-        raise RegistryError(
-            Code.FAILED, f"The answer to {method} {target} is not that of a schema registry (HTTP {status})"
-        )
+                return decoded(content) if content else None
+        raise error_in(f"{method} {target}", status, content)
 
     async def source(self, target: str) -> tuple[int, Source]:
         """The id of the schema at `target`, which ends in `?` or `&`, and the schema with its references. Raises like `call`."""
@@ -55,14 +49,23 @@ class RegistryClient:
             except ValueError as error:
                 raise RegistryError(Code.FAILED, f"The registry has not sent a schema: {error}") from None
             size += len(found["schema"])
-            if size > SOURCE_BYTES_MAX or len(seen) > REFERENCES_MAX:
+            if size > SOURCE_MAX_CHARS or len(seen) > IMPORTS_MAX:
                 raise InvalidSchemaError("its references are too many or too large")
             for each in found.get("references", ()):
                 if (key := (each["name"], each["subject"], each["version"])) not in seen:
                     seen.add(key)
-                    inner = await visit(f"/subjects/{quote(key[1], '')}/versions/{key[2]}?deleted=true&")
-                    imports.append((key[0], inner["schema"]))
+                    inner = visit(f"/subjects/{quote(key[1], '')}/versions/{key[2]}?deleted=true&")
+                    imports.append((key[0], (await create_task(inner))["schema"]))  # a task has its own stack
             return found
 
         root = await visit(target)
         return root.get("id", 0), Source(root.get("schemaType", "AVRO"), root["schema"], tuple(imports))
+
+
+def error_in(request: str, status: int, content: bytes) -> RegistryError:
+    """The refusal in a response. An error code that is unknown here gives way to the HTTP status."""
+    with suppress(ValueError, LookupError, TypeError):
+        answer = decoded(content)
+        code = next(each for each in (answer["error_code"], status, Code.FAILED) if each in list(Code))
+        return RegistryError(Code(code), str(answer["message"]))
+    return RegistryError(Code.FAILED, f"The answer to {request} is not that of a schema registry (HTTP {status})")

@@ -3,8 +3,11 @@
 from __future__ import annotations
 
 import asyncio
+import sys
 import time
+from collections import Counter
 from collections.abc import Callable, Sequence
+from operator import itemgetter
 from typing import Final, Literal
 from urllib.parse import quote
 from uuid import UUID
@@ -12,6 +15,7 @@ from uuid import UUID
 from raftkafka.model.errors import RaftKafkaError
 from raftkafka.model.frozen import frozen
 from raftkafka.record.iterate import Record
+from raftkafka.schemas.cache import Cache
 from raftkafka.schemas.client import RegistryClient
 from raftkafka.schemas.errors import Code, InvalidSchemaError, RegistryError
 from raftkafka.schemas.parser import Source
@@ -27,9 +31,9 @@ SLICE_S: Final = 0.005
 INLINE_BYTES_MAX: Final = 32 << 10
 CACHE_BYTES_MAX: Final = 8 << 20
 RETRY_S: Final = 5
-RETRY_INVALID_S: Final = 60
-GUESSES_MAX: Final = 8
-"""The failed lookups in `RETRY_S` for bytes that probably begin with zero by chance."""
+KEEP_S: Final = 60
+MISSES_MAX: Final = {True: 8, False: 200}
+"""Failed lookups that suspend those of a subject for `RETRY_S`; True: for bytes that may begin with zero by chance."""
 
 
 @frozen
@@ -56,105 +60,89 @@ class Decoder:
 
     def __init__(self, registry: RegistryClient, sandbox: Sandbox, now: Callable[[], float] = time.monotonic) -> None:
         self._registry, self._sandbox, self._now = registry, sandbox, now
-        self._known: dict[_Name, tuple[Source | str, float, int]] = {}
-        """A schema or the reason for its absence, its expiry and its size; the oldest comes first."""
-        self._known_bytes = 0
-        self._outage = ("", 0.0)
-        self._wrong_guesses: list[float] = []
+        self._known: Cache[Source | str] = Cache(CACHE_BYTES_MAX)
+        """A schema or the reason for its absence, by name and period of time."""
+        self._misses: Counter[tuple[str, bool]] = Counter()
+        self._outage, self._retry_at = "", 0.0
         self._pause_at = 0.0
 
     async def decode(self, topic: str, records: Sequence[Record]) -> list[DecodedRecord]:
         """One result for each record. A record that cannot be decoded raises nothing and harms no other."""
         parts: list[Decoded | None] = []
         waiting: dict[_Name | None, dict[int, bytes]] = {}
-        likely: set[_Name | None] = set()
         for record in records:
             headers = dict(record.headers)
             for index, (role, content) in enumerate((("key", record.key), ("value", record.value), *record.headers)):
                 await self._pause()
-                if content is None:
-                    parts.append(None)
-                    continue
                 name, body = None, content
-                if index < 2:
+                if index < 2 and content is not None:
                     name, body = _split(f"{topic}-{role}", content, headers.get(f"__{role}_schema_id"))
-                if name is None and len(body) <= INLINE_BYTES_MAX:
-                    form, text = plain(body)
-                    parts.append(Decoded(format=form, text=text))
-                    continue
-                # A 64-bit number also begins with a zero byte, and registries count their ids from 1.
-                if name is not None and (isinstance(name[0], str) or (len(content) != 8 and name[0] < 1 << 24)):
-                    likely.add(name)
-                waiting.setdefault(name, {})[len(parts)] = body
-                parts.append(None)
-        for name, bodies in waiting.items():
-            source = None if name is None else await self._source(name, is_guess=name not in likely)
-            number = name[0] if name is not None and isinstance(name[0], int) else None
-            for place, each in zip(bodies, await self._read(source, number, list(bodies.values())), strict=True):
+                if body is None or (name is None and len(body) <= INLINE_BYTES_MAX):
+                    parts.append(None if body is None else _plain(body))
+                else:
+                    waiting.setdefault(name, {})[len(parts)] = body
+                    parts.append(None)
+        # Registries count their ids from 1, so the lowest ones get the lookups if there are too many.
+        for name in sorted(waiting, key=lambda each: each[0] if each and each[1] else 0):
+            places, bodies = zip(*waiting[name].items(), strict=True)
+            for place, each in zip(places, await self._read(name, bodies), strict=True):
                 parts[place] = each
         results, rest = [], iter(parts)
         for record in records:
             await self._pause()
-            key, value, *others = [next(rest) for _ in range(2 + len(record.headers))]
-            named = tuple([(header[0], each) for header, each in zip(record.headers, others, strict=True)])
+            key, value = next(rest), next(rest)
+            named = tuple(zip(map(itemgetter(0), record.headers), rest, strict=False))
             results.append(DecodedRecord(key=key, value=value, headers=named))
         return results
 
-    async def _read(self, source: Source | str | None, number: int | None, bodies: list[bytes]) -> list[Decoded]:
-        """`source` is a schema, the reason for its absence, or None if the bodies name no schema."""
+    async def _read(self, name: _Name | None, bodies: Sequence[bytes]) -> list[Decoded]:
+        number = int(name[0]) if name and name[1] else None
+        # A 64-bit number also begins with a zero byte.
+        is_guess = number is not None and (number >= 1 << 24 or all(len(each) == 3 for each in bodies))
+        source = None if name is None else await self._source(name, is_guess=is_guess)
+
+        def failed(reason: str) -> Decoded:
+            doubt = "Perhaps a number or other bytes without a schema. " if is_guess else ""
+            return Decoded(format="bytes", text=None, schema_id=None if is_guess else number, problem=doubt + reason)
+
+        if not isinstance(source, str):
+            return [
+                failed(each) if isinstance(each, str) else Decoded(format=each[0], text=each[1], schema_id=number)
+                async for each in translated(self._sandbox, "records:read", source, bodies)
+            ]
         results = []
-        if isinstance(source, str):
-            for body in bodies:
-                await self._pause()
-                # JSON is readable without its schema.
-                if not body.startswith((b"{", b"[", b'"', b"\xef\xbb\xbf")):
-                    form, text = "bytes", None
-                elif len(body) <= INLINE_BYTES_MAX:
-                    form, text = plain(body)
-                else:
-                    [large] = await self._read(None, None, [body])
-                    form, text = large.format, large.text
-                results.append(
-                    Decoded(format="json-schema", text=text, schema_id=number)
-                    if form == "json"
-                    else Decoded(format="bytes", text=None, schema_id=number, problem=source)
-                )
-            return results
-        async for each in translated(self._sandbox, "records:read", source, bodies):
-            if isinstance(each, str):
-                results.append(Decoded(format="bytes", text=None, schema_id=number, problem=each))
-            else:
-                results.append(Decoded(format=each[0], text=each[1], schema_id=number))
+        for body in bodies:  # JSON is readable without its schema
+            await self._pause()
+            found = _plain(body) if len(body) <= INLINE_BYTES_MAX else (await self._read(None, [body]))[0]
+            is_json = found.format == "json" and not body[:1].isspace() and not (is_guess and number == 0)
+            results.append(
+                Decoded(format="json-schema", text=found.text, schema_id=number) if is_json else failed(source)
+            )
         return results
 
     async def _source(self, name: _Name, *, is_guess: bool) -> Source | str:
-        now = self._now()
-        if (known := self._known.get(name)) is not None and now < known[1]:
-            return known[0]
-        found: Source | str
-        doubt = "These bytes may name no schema. " if is_guess else ""
-        self._wrong_guesses = [each for each in self._wrong_guesses if now < each + RETRY_S]
-        if is_guess and len(self._wrong_guesses) >= GUESSES_MAX:
-            return f"{doubt}Schema {name[0]} was not looked up, because similar ids are unknown"
-        if now < self._outage[1]:
-            return f"{doubt}Schema {name[0]} is not available: {self._outage[0]}"
+        """The schema, or the reason for its absence."""
+        now, lead = self._now(), f"Schema {name[0]} is not available: "
+        if now >= self._retry_at:
+            self._outage, self._misses = "", Counter()
+        if known := self._known.get((name, KEEP_S, now // KEEP_S)) or self._known.get((name, RETRY_S, now // RETRY_S)):
+            return known
+        if self._outage or self._misses[name[1], is_guess] >= MISSES_MAX[is_guess]:
+            return lead + (self._outage or "it was not looked up, because many other ids in this topic are unknown")
         try:
-            found, lasts_s = await self._fetch(name), float("inf")
+            source = await self._fetch(name)
         except (RaftKafkaError, OSError) as error:
             reason = " ".join(str(error).split())[:300] or "the registry does not answer"
-            found = f"{doubt}Schema {name[0]} is not available: {reason}"
-            lasts_s = RETRY_INVALID_S if isinstance(error, InvalidSchemaError) else RETRY_S
-            if not isinstance(error, RegistryError) or error.code is Code.FORWARDING_FAILED:
-                self._outage = (reason, self._now() + RETRY_S)
-            if is_guess:
-                self._wrong_guesses.append(self._now())
-        texts = [found] if isinstance(found, str) else [found.text, *(text for _, text in found.imports)]
-        size = 512 + sum(each.__sizeof__() for each in texts)
-        self._known_bytes += size - self._known.pop(name, ("", 0, 0))[2]
-        self._known[name] = (found, self._now() + lasts_s, size)
-        while self._known_bytes > CACHE_BYTES_MAX:
-            self._known_bytes -= self._known.pop(next(iter(self._known)))[2]
-        return found
+            if not isinstance(error, RegistryError) or error.code in (Code.FORWARDING_FAILED, Code.STORE_TIMED_OUT):
+                self._outage = reason
+            self._misses[name[1], is_guess] += 1
+            self._retry_at = self._now() + RETRY_S
+            period = KEEP_S if isinstance(error, InvalidSchemaError) else RETRY_S
+            self._known.put((name, period, self._now() // period), lead + reason, 1_000)
+            return lead + reason
+        size = sum(map(sys.getsizeof, (source.text, *(text for _, text in source.imports))))
+        self._known.put((name, KEEP_S, self._now() // KEEP_S), source, size)
+        return source
 
     async def _fetch(self, name: _Name) -> Source:
         path = f"/schemas/{'ids' if name[1] else 'guids'}/{name[0]}?"
@@ -172,6 +160,11 @@ class Decoder:
         if time.monotonic() > self._pause_at:
             await asyncio.sleep(0)
             self._pause_at = time.monotonic() + SLICE_S
+
+
+def _plain(content: bytes) -> Decoded:
+    form, text = plain(content)
+    return Decoded(format=form, text=text)
 
 
 def _split(subject: str, content: bytes, header: bytes | None) -> tuple[_Name | None, bytes]:

@@ -343,6 +343,8 @@ class Settings:
     http_auth_token: bytes = b""  # the file's content; empty: open on loopback, closed elsewhere
     schema_registry_listener: Listener | None = None  # schema.registry.listener
     schema_registry_url: str = ""  # schema.registry.url; empty: none
+    schema_registry_user_info: str = field(default="", repr=False)  # schema.registry.basic.auth.user.info
+    schema_registry_truststore: Path | None = None  # schema.registry.ssl.truststore.location
     audit_log_file: Path | None = None  # audit.log.file; None: the node's log
     num_partitions: int = 1  # num.partitions
     default_replication_factor: int = 1  # default.replication.factor

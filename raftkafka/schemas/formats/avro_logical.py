@@ -11,7 +11,7 @@ from uuid import UUID
 
 from raftkafka.schemas.documents import Json
 
-_EPOCH: Final = datetime(1970, 1, 1)  # noqa: DTZ001
+_EPOCH: Final = datetime(1970, 1, 1)
 _DIGITS: Final = {"millis": 3, "micros": 6, "nanos": 9}
 _TIMES: Final = {f"{kind}-{unit}" for kind in ("time", "timestamp", "local-timestamp") for unit in _DIGITS}
 _MOMENT: Final = re.compile(r"(\d{4}-\d\d-\d\d[T ]\d\d:\d\d:\d\d)(?:\.(\d+))?(Z|[+-]\d\d:\d\d)?")

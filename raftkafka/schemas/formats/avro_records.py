@@ -17,7 +17,7 @@ from avro.io import BinaryDecoder, BinaryEncoder
 
 from raftkafka.schemas.formats import avro_logical
 from raftkafka.schemas.formats.avro_types import Types
-from raftkafka.schemas.formats.scalars import Allowance, exact_float, float_text
+from raftkafka.schemas.formats.records import Allowance, exact_float, float_text
 
 _BITS: Final = {"int": 31, "long": 63}
 
@@ -97,13 +97,18 @@ class Codec:
                 if name not in value and "default" not in field:
                     raise ValueError(f"{path}.{name}: the field is missing and has no default")
                 inner = value.get(name, field.get("default"))
-                parts.append(self.write(inner, field["type"], f"{path}.{name}", is_default=is_default or name not in value))
+                parts.append(
+                    self.write(inner, field["type"], f"{path}.{name}", is_default=is_default or name not in value)
+                )
             return b"".join(parts)
         if kind == "array" and isinstance(value, list):
-            parts = [self.write(each, node["items"], f"{path}[{at}]", is_default=is_default) for at, each in enumerate(value)]
+            parts = [
+                self.write(each, node["items"], f"{path}[{at}]", is_default=is_default) for at, each in enumerate(value)
+            ]
         elif kind == "map" and isinstance(value, dict):
             parts = [
-                self.write(key, {"type": "string"}, path) + self.write(each, node["values"], f"{path}.{key}", is_default=is_default)
+                self.write(key, {"type": "string"}, path)
+                + self.write(each, node["values"], f"{path}.{key}", is_default=is_default)
                 for key, each in value.items()
             ]
         else:
@@ -128,11 +133,11 @@ class Codec:
             try:
                 return _written("long", at) + self.write(each, branches[at], path, is_default=is_default)
             except ValueError as error:
-                reasons.append(str(error))
-        # The branch that got furthest into the value is probably the intended one.
-        deepest = max(reversed(reasons), key=lambda each: len(each.partition(": ")[0]), default="")
-        is_telling = len(reasons) == 1 or (deepest and not deepest.startswith(f"{path}: "))
-        raise ValueError(deepest if is_telling else f"{path}: expected {' or '.join(names)}")
+                reasons.append((each is not value, len(str(error).partition(": ")[0]), str(error)))
+        # The branch that was named, or that got furthest into the value, is probably the intended one.
+        is_named, depth, reason = max(reasons, default=(False, 0, ""))
+        is_telling = is_named or len(reasons) == 1 or depth > len(path)
+        raise ValueError(reason if is_telling else f"{path}: expected {' or '.join(names)}")
 
 
 def _scalar(node: Any, value: Any, *, is_default: bool) -> bytes:

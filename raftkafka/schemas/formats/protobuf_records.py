@@ -18,7 +18,8 @@ from google.protobuf import json_format
 from google.protobuf.message_factory import GetMessageClass
 from google.protobuf.unknown_fields import UnknownFieldSet
 
-from raftkafka.schemas.formats.scalars import Allowance, exact_float, float_text
+from raftkafka.schemas.errors import Code, RegistryError
+from raftkafka.schemas.formats.records import Allowance, exact_float, float_text
 
 
 class Codec:
@@ -27,9 +28,14 @@ class Codec:
         self._types: dict[tuple[int, ...], Any] = {}
         self._index((), schema.descriptor.message_types_by_name.values())
         names = {path: each.full_name for path, each in self._types.items()}
-        matches = [path for path, name in names.items() if message is None or f".{name}".endswith(f".{message.lstrip('.')}")]
+        matches = [
+            path for path, name in names.items() if message is None or f".{name}".endswith(f".{message.lstrip('.')}")
+        ]
         if not matches:
-            raise ValueError(f"The schema has no message {message or 'at all'}; it has: {', '.join(names.values())}")
+            raise RegistryError(
+                Code.BAD_REQUEST,
+                f"The schema has no message {message or 'at all'}; it has: {', '.join(names.values())}",
+            )
         self._path = min(matches, key=len)
 
     def _index(self, path: tuple[int, ...], messages: Any) -> None:
@@ -56,13 +62,23 @@ class Codec:
                 value = json_format.MessageToDict(message, preserving_proto_field_name=True, descriptor_pool=self._pool)
                 return json.dumps(value, ensure_ascii=False, separators=(",", ":"))
         items = []
-        fields = [(each, getattr(message, each.name)) for each in kind.fields if not each.has_presence or message.HasField(each.name)]
+        fields = [
+            (each, getattr(message, each.name))
+            for each in kind.fields
+            if not each.has_presence or message.HasField(each.name)
+        ]
         for field, value in fields + [each for each in message.ListFields() if each[0].is_extension]:
             allowance.spend(16 + len(field.name))
             if field.message_type is not None and field.message_type.GetOptions().map_entry:
                 inner = field.message_type.fields_by_name["value"]
-                keys = {key: encode_basestring(key if isinstance(key, str) else json.dumps(key)) for key in sorted(value)}
-                text = "{" + ",".join(f"{name}:{self._value(inner, value[key], allowance)}" for key, name in keys.items()) + "}"
+                keys = {
+                    key: encode_basestring(key if isinstance(key, str) else json.dumps(key)) for key in sorted(value)
+                }
+                text = (
+                    "{"
+                    + ",".join(f"{name}:{self._value(inner, value[key], allowance)}" for key, name in keys.items())
+                    + "}"
+                )
             elif hasattr(value, "extend") and not hasattr(value, "DESCRIPTOR"):
                 text = f"[{','.join(self._value(field, each, allowance) for each in value)}]"
             else:
@@ -105,7 +121,11 @@ def _exact(value: Any, kind: Any, field: Any, path: str) -> Any:
         inner = {key: fields.get("value" if is_map else key) for key in value}
         if kind is not None and (unknown := [key for key in value if inner[key] is None and not key.startswith("[")]):
             raise ValueError(f"{path}.{unknown[0]}: the schema has no such field")
-        return {key: _exact(value[key], each and each.message_type, each, f"{path}.{key}") for key, each in inner.items()}
+        if twice := [each.name for key, each in inner.items() if each and not is_map and key != each.name in value]:
+            raise ValueError(f"{path}.{twice[0]}: the field appears twice")
+        return {
+            key: _exact(value[key], each and each.message_type, each, f"{path}.{key}") for key, each in inner.items()
+        }
     try:
         if kind is not None and (value is not None or field is None):
             raise ValueError("expected an object")
@@ -114,7 +134,8 @@ def _exact(value: Any, kind: Any, field: Any, path: str) -> Any:
         is_float = field is not None and field.type in (field.TYPE_FLOAT, field.TYPE_DOUBLE)
         if (is_float and type(value) in (int, bool)) or (isinstance(value, Decimal) and (is_float or field is None)):
             return exact_float(value, is_single=is_float and field.type == field.TYPE_FLOAT)
-        if isinstance(value, Decimal) and (value.adjusted() > 20 or value != int(value)):
+        is_fraction = isinstance(value, Decimal) and (value.adjusted() > 20 or value != int(value))
+        if is_fraction or (isinstance(value, bool) and field is not None and field.enum_type is not None):
             raise ValueError(f"{value} does not fit the field's type")
     except ValueError as error:
         raise ValueError(f"{path}: {error}") from None

@@ -1,9 +1,11 @@
-"""What the sandbox runs for `schemas.decoder` and `schemas.encoder`. Layer 4."""
+"""What the sandbox runs for `schemas.decoder` and `schemas.encoder`, and what the formats share in it. Layer 4."""
 
 from __future__ import annotations
 
 import json
+import math
 import time
+from array import array
 from collections import Counter
 from collections.abc import Callable, Sequence
 from decimal import Decimal
@@ -25,9 +27,8 @@ def read(source: Sequence[Any] | None, bodies: list[bytes]) -> list[Any]:
     if source is None:
         return [plain(each) for each in bodies]
     form = "json-schema" if source[0] == "JSON" else source[0].lower()
-    text = (lambda body: readable(body.decode("utf-8-sig"))) if source[0] == "JSON" else _codec(source, None).read
-    results = _each(lambda body: [text(body)], bodies, f"The bytes do not fit their {form} schema: ")
-    return [each if isinstance(each, str) else [form, *each] for each in results]
+    text = (lambda body: readable(body.decode("utf-8-sig"))) if source[0] == "JSON" else _codec(source).read
+    return _each(lambda body: (form, text(body)), bodies, f"The bytes do not fit their {form} schema: ")
 
 
 def write(how: Sequence[Any], documents: list[bytes]) -> list[Any]:
@@ -37,33 +38,63 @@ def write(how: Sequence[Any], documents: list[bytes]) -> list[Any]:
         raise RegistryError(Code.BAD_REQUEST, f"Only a Protobuf schema has messages, and this one is {source[0]}")
     codec = parsed(source).validator if source[0] == "JSON" else _codec(source, message)  # type: ignore[attr-defined]
 
-    def encoded(document: bytes) -> list[bytes]:
+    def encoded(document: bytes) -> bytes:
         try:
             text = document.decode("utf-8-sig").strip()
-            number = float if source[0] == "JSON" else Decimal
-            value = json.loads(text, parse_float=number, parse_constant=_refuse, object_pairs_hook=_unique)
+            value = json.loads(text, parse_float=Decimal, parse_constant=str, object_pairs_hook=_unique)
         except ValueError as error:
             raise ValueError(f"not valid JSON: {error}") from None
         if source[0] != "JSON":
-            return [codec.write(value)]
-        if error_found := import_module("jsonschema.exceptions").best_match(codec.iter_errors(value)):
-            raise ValueError(f"{error_found.json_path}: {error_found.message}")
-        return [text.encode()]
+            return bytes(codec.write(value))
+        text = readable(text)
+        if fault := import_module("jsonschema.exceptions").best_match(codec.iter_errors(json.loads(text))):
+            raise ValueError(f"{fault.json_path}: {fault.message}")
+        return text.encode()
 
-    return [each if isinstance(each, str) else each[0] for each in _each(encoded, documents, "")]
-
-
-def _codec(source: Sequence[Any], message: str | None) -> Any:
-    schema = parsed(source)
-    try:
-        return load(f"{source[0].lower()}_records").Codec(schema, message)
-    except ValueError as error:
-        raise RegistryError(Code.BAD_REQUEST, str(error)) from None
+    return _each(encoded, documents, "")
 
 
-def _each(translate: Callable[[bytes], list[Any]], items: list[bytes], lead: str) -> list[list[Any] | str]:
-    results: list[list[Any] | str] = []
-    deadline, size = time.monotonic() + BATCH_S, 0
+class Allowance:
+    """The characters of JSON that a record may become. Some values take no bytes, so its size alone is no bound."""
+
+    def __init__(self, size: int) -> None:
+        self._left = min((128 << 10) + 256 * size, (16 << 20) + 8 * size)
+
+    def spend(self, characters: int) -> None:
+        self._left -= characters
+        if self._left < 0:
+            raise ValueError("they expand to too many values")
+
+
+def float_text(number: float, *, is_single: bool) -> str:
+    """JSON with the fewest digits that identify the number. NaN and the infinities are strings."""
+    if not math.isfinite(number):
+        return f'"{json.dumps(number)}"'
+    shorter = (float(f"{number:.{digits}g}") for digits in (6, 7, 8, 9) if is_single)
+    return repr(next((each for each in shorter if array("f", [each])[0] == number), number))
+
+
+def exact_float(value: Any, *, is_single: bool) -> float:
+    """Raises ValueError if the type would lose digits, other than those of a fraction beyond 64 bits."""
+    if value in ("NaN", "Infinity", "-Infinity"):
+        return float(value)
+    if type(value) not in (int, Decimal):
+        raise ValueError("expected a number")
+    wide = float(Decimal(value))
+    kept = array("f", [wide])[0] if is_single else wide
+    if math.isfinite(kept) and bool(kept) == bool(value):
+        shown = float_text(kept, is_single=is_single)
+        if value in (kept, Decimal(shown)) or (isinstance(value, Decimal) and wide in (kept, float(shown))):
+            return kept
+    raise ValueError(f"a {'float' if is_single else 'double'} cannot hold {value} exactly")
+
+
+def _codec(source: Sequence[Any], message: str | None = None) -> Any:
+    return load(f"{source[0].lower()}_records").Codec(parsed(source), message)
+
+
+def _each(translate: Callable[[bytes], Any], items: list[bytes], lead: str) -> list[Any]:
+    results, deadline, size = [], time.monotonic() + BATCH_S, 0
     for item in items:
         try:
             results.append(translate(item))
@@ -72,7 +103,7 @@ def _each(translate: Callable[[bytes], list[Any]], items: list[bytes], lead: str
         except Exception as error:  # noqa: BLE001 - the libraries raise errors of many types for bad input
             reason = " ".join(str(error).split())[:300] or type(error).__name__
             results.append(lead + reason.encode(errors="backslashreplace").decode())
-        size += len(results[-1][0])
+        size += len(results[-1][1]) if isinstance(results[-1], tuple) else 0
         if size > BATCH_BYTES_MAX or time.monotonic() > deadline:
             break
     return results
@@ -82,7 +113,3 @@ def _unique(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
     if len(result := dict(pairs)) < len(pairs):
         raise ValueError(f"field {Counter(name for name, _ in pairs).most_common(1)[0][0]} appears twice")
     return result
-
-
-def _refuse(constant: str) -> None:
-    raise ValueError(f"{constant} needs quotes")

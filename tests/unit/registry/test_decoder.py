@@ -27,8 +27,8 @@ from raftkafka.schemas.decoder import Decoded, Decoder
 from raftkafka.schemas.encoder import Encoder
 from raftkafka.schemas.errors import RegistryError
 from raftkafka.schemas.formats import parse
+from raftkafka.schemas.remote import http_transport
 from raftkafka.schemas.sandbox import Sandbox
-from raftkafka.schemas.transport import http_transport
 
 
 @dataclass
@@ -138,7 +138,9 @@ async def test_large_json_reads_like_small_json(tools: Tools) -> None:
 )
 async def test_avro_is_readable_and_encodes_to_the_same_bytes(tools: Tools, kind: Any, value: Any, text: str) -> None:
     wire = AvroSerializer(tools.client, json.dumps(record_of(f=kind)))({"f": value}, tools.context)
-    assert await tools.read(wire) == [Decoded(format="avro", text=f'{{"f":{text}}}', schema_id=int.from_bytes(wire[:5]))]
+    assert await tools.read(wire) == [
+        Decoded(format="avro", text=f'{{"f":{text}}}', schema_id=int.from_bytes(wire[:5]))
+    ]
     assert await tools.write(f'{{"f":{text}}}') == [wire]
 
 
@@ -250,7 +252,11 @@ async def test_protobuf_in_both_directions(tools: Tools, name: str, text: str, i
 async def test_protobuf_that_does_not_fit(tools: Tools) -> None:
     prefix = tools.register(ORDER, "PROTOBUF")
     unknown, late, *bad = await tools.read(
-        prefix + b"\0\x08\1\x38\2", prefix + b"\2\2\x3a\7\x08\xff\xff\xff\xff\xff\x7f", prefix + b"\2\x40", prefix + b"\0\x08", prefix
+        prefix + b"\0\x08\1\x38\2",
+        prefix + b"\2\2\x3a\7\x08\xff\xff\xff\xff\xff\x7f",
+        prefix + b"\2\x40",
+        prefix + b"\0\x08",
+        prefix,
     )
     assert unknown.text == '{"n":1,"@unknown_fields":[7]}'
     assert json.loads(late.text)["at"] == {"seconds": 2**42 - 1, "nanos": 0}
@@ -294,9 +300,9 @@ async def test_numbers_as_keys_cause_few_lookups(tools: Tools) -> None:
     value = tools.register("string") + b"\2a"
     records = [Record(0, 0, (each << 44).to_bytes(8), value, ()) for each in range(1, 3_000)]
     found = await tools.decoder.decode(tools.topic, records)
-    assert all(each.key.format == "bytes" and "may name no schema" in each.key.problem for each in found)
+    assert all(each.key.format == "bytes" and "Perhaps a number" in each.key.problem for each in found)
     assert {each.value.text for each in found} == {'"a"'}
-    assert len(tools.asked) <= 2 * decoding.GUESSES_MAX + 1
+    assert len(tools.asked) <= 2 * decoding.MISSES_MAX[True] + 1
 
 
 async def test_an_outage_is_remembered_briefly(tools: Tools) -> None:
@@ -314,7 +320,7 @@ async def test_an_outage_is_remembered_briefly(tools: Tools) -> None:
 
 async def test_the_cache_forgets_beyond_its_size(tools: Tools, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(decoding, "CACHE_BYTES_MAX", 50_000)
-    decoder = tools.decoder = Decoder(tools.registry, tools.sandbox)
+    decoder = tools.decoder = Decoder(tools.registry, tools.sandbox, now=lambda: 0)
     first, second = (tools.register(record_of() | {"doc": each * 30_000}) for each in "ab")
     for value, count in ((first, 1), (first, 1), (second, 2), (first, 3)):
         await decoder.decode(tools.topic, [Record(0, 0, None, value, ())])

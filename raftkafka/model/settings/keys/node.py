@@ -2,11 +2,28 @@
 
 from __future__ import annotations
 
+import re
 from typing import Final
 
 from raftkafka.model.settings import parsers
 from raftkafka.model.settings.keys.key import COUNT, row
 from raftkafka.model.settings.parsers import INT64_MAX, integer
+
+_URL: Final = re.compile(
+    r"(?i:https?)://([^/?#\s]*@)?([\w.-]+|\[[\da-fA-F:.]+\])(?::(\d{1,5}))?(/[\w.~%/:-]*)?", re.ASCII
+)
+
+
+def registry_urls(text: str, *, may_log_in: bool = False) -> str:
+    """Raises ValueError, which does not repeat the text, because it may hold a password."""
+    urls = [each.strip() for each in text.split(",")]
+    for found in map(_URL.fullmatch, urls if text or may_log_in else ()):
+        if found is None or not 0 < int(found[3] or 80) < 1 << 16:
+            raise ValueError("must be http://HOST[:PORT][/PATH] or https://..., or several of them with commas")
+        if found[1] and not may_log_in:
+            raise ValueError("must hold no password; set schema.registry.basic.auth.user.info")
+    return ",".join(urls)
+
 
 KEYS: Final = (
     # Identity
@@ -89,8 +106,22 @@ KEYS: Final = (
     row(
         "schema.registry.url",
         "schema_registry_url",
+        registry_urls,
+        "another schema registry, from which the console and `rk` take the schemas of records; several URLs with commas",
+        ours=True,
+    ),
+    row(
+        "schema.registry.basic.auth.user.info",
+        "schema_registry_user_info",
         str,
-        "another schema registry, from which the console and `rk` take the schemas of records",
+        "`USER:PASSWORD` for `schema.registry.url`",
+        ours=True,
+    ),
+    row(
+        "schema.registry.ssl.truststore.location",
+        "schema_registry_truststore",
+        parsers.path,
+        "PEM file with the certificate authorities of `schema.registry.url`; default: the system's",
         ours=True,
     ),
     # Authorization
