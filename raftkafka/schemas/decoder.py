@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import sys
 import time
-from collections import Counter
+from bisect import bisect, insort
 from collections.abc import Callable, Sequence
 from operator import itemgetter
 from typing import Final, Literal
@@ -28,12 +28,12 @@ _Name = tuple[int | str, str]
 """The id of a schema and the subject that selects its context, or a guid and no subject."""
 
 SLICE_S: Final = 0.005
-INLINE_BYTES_MAX: Final = 32 << 10
+INLINE_BYTES_MAX: Final = 16 << 10
 CACHE_BYTES_MAX: Final = 8 << 20
 RETRY_S: Final = 5
 KEEP_S: Final = 60
 MISSES_MAX: Final = {True: 8, False: 200}
-"""Failed lookups that suspend those of a subject for `RETRY_S`; True: for bytes that may begin with zero by chance."""
+"""Unknown ids that suspend the lookup of higher ones for `RETRY_S`; True: for bytes that may begin with zero by chance."""
 
 
 @frozen
@@ -62,7 +62,7 @@ class Decoder:
         self._registry, self._sandbox, self._now = registry, sandbox, now
         self._known: Cache[Source | str] = Cache(CACHE_BYTES_MAX)
         """A schema or the reason for its absence, by name and period of time."""
-        self._misses: Counter[tuple[str, bool]] = Counter()
+        self._misses: dict[tuple[str, bool], list[int]] = {}
         self._outage, self._retry_at = "", 0.0
         self._pause_at = 0.0
 
@@ -124,18 +124,19 @@ class Decoder:
         """The schema, or the reason for its absence."""
         now, lead = self._now(), f"Schema {name[0]} is not available: "
         if now >= self._retry_at:
-            self._outage, self._misses = "", Counter()
+            self._outage, self._misses = "", {}
         if known := self._known.get((name, KEEP_S, now // KEEP_S)) or self._known.get((name, RETRY_S, now // RETRY_S)):
             return known
-        if self._outage or self._misses[name[1], is_guess] >= MISSES_MAX[is_guess]:
-            return lead + (self._outage or "it was not looked up, because many other ids in this topic are unknown")
+        misses, number = self._misses.setdefault((name[1], is_guess), []), int(name[0]) if name[1] else 0
+        if self._outage or bisect(misses, number) >= MISSES_MAX[is_guess]:
+            return lead + (self._outage or "it was not looked up, because many lower ids in this topic are unknown")
         try:
             source = await self._fetch(name)
         except (RaftKafkaError, OSError) as error:
             reason = " ".join(str(error).split())[:300] or "the registry does not answer"
             if not isinstance(error, RegistryError) or error.code in (Code.FORWARDING_FAILED, Code.STORE_TIMED_OUT):
                 self._outage = reason
-            self._misses[name[1], is_guess] += 1
+            insort(misses, number)
             self._retry_at = self._now() + RETRY_S
             period = KEEP_S if isinstance(error, InvalidSchemaError) else RETRY_S
             self._known.put((name, period, self._now() // period), lead + reason, 1_000)

@@ -102,9 +102,7 @@ def framed(value: object) -> bytes:
 
 
 def _decoded(body: bytes | bytearray) -> Any:
-    return cbor2.load(
-        _Body(body), max_depth=DEPTH_MAX, tag_hook=lambda tag, _: tag.value.decode(errors="surrogatepass")
-    )
+    return cbor2.load(_Body(body), max_depth=DEPTH_MAX, tag_hook=lambda tag, _: tag.value.decode(errors="surrogatepass"))
 
 
 class _Body(io.BytesIO):

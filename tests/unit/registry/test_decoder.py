@@ -303,6 +303,8 @@ async def test_numbers_as_keys_cause_few_lookups(tools: Tools) -> None:
     assert all(each.key.format == "bytes" and "Perhaps a number" in each.key.problem for each in found)
     assert {each.value.text for each in found} == {'"a"'}
     assert len(tools.asked) <= 2 * decoding.MISSES_MAX[True] + 1
+    short = Record(0, 0, tools.client.register_schema(f"{tools.topic}-key", Schema('"bytes"', "AVRO")).to_bytes(5) + b"\4ab", None, ())
+    assert (await tools.decoder.decode(tools.topic, [short]))[0].key.text == '"ab"'
 
 
 async def test_an_outage_is_remembered_briefly(tools: Tools) -> None:
