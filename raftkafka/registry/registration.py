@@ -100,7 +100,7 @@ async def add(state: State, call: Call, subject: str, request: Json, *, normaliz
     _check_permitted(state, subject, with_id=wanted_id >= 0)
     number = 1 + max((each.number for each in state.versions(subject, deleted=True, last=1)), default=0)
     if importing:
-        return _propose(state, call, subject, wanted_number if wanted_number > 0 else number, wanted_id, schema)
+        return _propose(state, call, subject, schema, number=max(wanted_number, 0) or number, schema_id=wanted_id)
     if wanted_number > 0 and wanted_number != number:
         raise InvalidSchemaError(f"the next version is {number}, not {wanted_number}")
     if wanted_number or contracts.VERSION_PROPERTY in schema.properties:
@@ -117,7 +117,7 @@ async def add(state: State, call: Call, subject: str, request: Json, *, normaliz
     added = [each for each in call.added if context_of(each.subject) == context]
     known = (each.id for each in chain(added, state.indexed("content", context, schema.guid)) if each.schema == schema)
     unused = 1 + max([state.last_ids.get(context, 0), *(each.id for each in added)])
-    return _propose(state, call, subject, number, next(known, unused), schema)
+    return _propose(state, call, subject, schema, number=number, schema_id=next(known, unused))
 
 
 def _is_explicit(request: Json) -> bool:
@@ -141,7 +141,7 @@ def _check_permitted(state: State, subject: str, *, with_id: bool) -> None:
         raise RegistryError(Code.ASSOCIATION_FROZEN, f"Subject '{subject}' has a frozen association")
 
 
-def _propose(state: State, call: Call, subject: str, number: int, schema_id: int, schema: Schema) -> Version:
+def _propose(state: State, call: Call, subject: str, schema: Schema, *, number: int, schema_id: int) -> Version:
     context = context_of(subject)
     if max(number, schema_id) >= NUMBERS_END:
         raise RegistryError(Code.NOT_PERMITTED, "Ids and versions end at 2^31-1")

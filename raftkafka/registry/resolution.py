@@ -4,25 +4,21 @@ from __future__ import annotations
 
 from contextlib import suppress
 from dataclasses import replace
-from typing import Final
 
 from raftkafka.model.rights import AclOperation
 from raftkafka.model.slices import pause, sliced
 from raftkafka.registry.call import Call
 from raftkafka.registry.state import State
 from raftkafka.registry.values import LATEST, Reference, Schema, Version, context_of, qualified
-from raftkafka.schemas.errors import InvalidSchemaError
+from raftkafka.schemas.errors import InvalidSchemaError, LimitError
+from raftkafka.schemas.limits import IMPORTS_MAX
 from raftkafka.schemas.parser import Source
-
-IMPORTS_MAX: Final = 2_000
-IMPORTED_CHARACTERS_MAX: Final = 8_000_000
 
 
 def source(state: State, subject: str, schema: Schema, *, shown_to: Call | None = None) -> Source:
     """Each name is followed once, so circles end. `shown_to` needs the right to read all that is referred to."""
     imports: list[tuple[str, str]] = []
     seen: set[str] = set()
-    characters = 0
     path = [(subject, iter(schema.references), ("", ""))]
     while path:
         pause()
@@ -34,11 +30,8 @@ def source(state: State, subject: str, schema: Schema, *, shown_to: Call | None 
             if shown_to is not None:
                 shown_to.require(qualified(reference.subject, context_of(owner)), AclOperation.READ)
             found = target(state, owner, reference, deleted=True)
-            characters += len(reference.name) + len(found.schema.text)
-            if len(seen) > IMPORTS_MAX or characters > IMPORTED_CHARACTERS_MAX:
-                raise InvalidSchemaError(
-                    f"it refers to over {IMPORTS_MAX} schemas or {IMPORTED_CHARACTERS_MAX} characters"
-                )
+            if len(seen) > IMPORTS_MAX:
+                raise LimitError(f"it has more than {IMPORTS_MAX} direct and indirect references")
             path.append((found.subject, iter(found.schema.references), (reference.name, found.schema.text)))
     return Source(schema.type, schema.text, tuple(imports[:-1]))
 
@@ -69,8 +62,9 @@ async def spellings(state: State, call: Call, version: Version, *, normalize: bo
     if normalize not in version.spellings:
         try:
             whole = source(state, version.subject, version.schema)
-        except InvalidSchemaError:
-            return ()  # not remembered, because an import may still bring the missing reference
+        except InvalidSchemaError as error:
+            # A missing reference is not remembered, because an import may still bring it.
+            return version.spellings.setdefault(normalize, ()) if isinstance(error, LimitError) else ()
         found = []
         with suppress(InvalidSchemaError):
             stored = await canonical(state, call, version.subject, version.schema, normalize=normalize)

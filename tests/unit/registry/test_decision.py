@@ -20,6 +20,7 @@ from raftkafka.registry.state import State
 from raftkafka.schemas import documents
 from raftkafka.schemas.errors import InvalidSchemaError, LimitError, RegistryError
 from raftkafka.schemas.formats import Problem
+from raftkafka.schemas.limits import IMPORTS_MAX
 
 INT = {"schema": '"int"'}
 LONG = {"schema": '"long"'}
@@ -327,11 +328,11 @@ async def test_a_stored_schema_beyond_the_limits_is_parsed_once(registry):
 
 @pytest.mark.long
 async def test_chains_of_references_are_bounded_and_circles_end(registry):
-    for number in range(2_100):
+    for number in range(IMPORTS_MAX + 1):
         registry.store(f"s{number}", 1, number, references=referring(f"s{max(number - 1, 0)}")["references"])
-    assert (await registry("POST /subjects/a/versions", referring("s1500")))["version"] == 1
-    assert len(registry.parser.asked[0].imports) == 1_501
-    assert await registry("POST /subjects/b/versions", referring("s2099")) == 42201
+    assert (await registry("POST /subjects/a/versions", referring(f"s{IMPORTS_MAX - 1}")))["version"] == 1
+    assert len(registry.parser.asked[0].imports) == IMPORTS_MAX
+    assert await registry("POST /subjects/b/versions", referring(f"s{IMPORTS_MAX}")) == 42201
 
 
 async def test_a_refusal_from_a_changing_state_is_decided_again(registry):
