@@ -8,7 +8,9 @@ from hashlib import sha256
 from typing import Any, Final, NamedTuple
 
 from raftkafka.schemas.cache import Cache
+from raftkafka.schemas.errors import LimitError
 from raftkafka.schemas.formats import Imports, Problem
+from raftkafka.schemas.limits import SOURCE_MAX_CHARS
 from raftkafka.schemas.sandbox import Sandbox
 from raftkafka.schemas.worker import encoded
 
@@ -49,6 +51,9 @@ class Parser:
         return [Problem(*each) for each in await self._ask("tasks:problems", reader, writer)]
 
     async def _ask(self, task: str, *arguments: object) -> Any:
+        for source in (each for each in arguments if isinstance(each, Source)):
+            if len(source.text) + sum(len(name) + len(text) for name, text in source.imports) > SOURCE_MAX_CHARS:
+                raise LimitError(f"it has more than {SOURCE_MAX_CHARS} characters with its references")
         request = encoded((task, arguments))
         key = (sha256(request) if len(request) < 1 << 20 else await asyncio.to_thread(sha256, request)).digest()
         del request

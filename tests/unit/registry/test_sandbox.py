@@ -102,6 +102,11 @@ async def test_the_parser_asks_each_question_once():
     assert len(asked) == 2 * len(sources)
 
 
+async def test_enormous_references_reach_no_child():
+    with pytest.raises(LimitError, match="characters with its references"):
+        await Parser(None).problems(INT, INT._replace(imports=(("a", " " * 1_000_000),) * 16))
+
+
 def test_a_missing_library_stops_the_start(monkeypatch):
     require_libraries()
     monkeypatch.setattr(module, "_LIBRARIES", ("avro", "absent_namespace.protobuf"))
