@@ -41,7 +41,7 @@ SHAPES: Final = {
 """The number of subjects that share the schemas, and their compatibility level."""
 _LARGE_BODIES: Final = {
     "arrays": {"schema": '"int"', "x": [[]] * 1_900_000},
-    "escapes": {"schema": '"' * 3_900_000},
+    "escapes": {"schema": '"' * 1_990_000},
     "metadata": {"schema": '"int"', "metadata": {"properties": {f"k{n}": "v" * 30 for n in range(19_000)}}},
     "tags": {"schema": '"int"', "metadata": {"tags": {f"k{n}": ["v"] for n in range(9_900)}}},
     "rules": {"schema": '"int"', "ruleSet": {"domainRules": [{"name": f"r{n}"} for n in range(9_900)]}},
@@ -119,9 +119,8 @@ class Registry:
             )
         async with Admin(bootstrap([node])) as admin, Producer(bootstrap([node])) as producer:
             await admin.create_topics([NewTopic(name="_schemas", configs=(("cleanup.policy", "compact"),))])
-            for key, value in records:
-                await producer.send("_schemas", json.dumps(value).encode(), key=json.dumps(key).encode())
-            await producer.flush()
+            rows = [[json.dumps(part).encode() for part in record] for record in records]
+            await asyncio.gather(*(producer.send("_schemas", value, key=key) for key, value in rows))
         node.stop()
         with node.properties.open("a") as settings:
             settings.write(f"schema.registry.listener=HTTP://127.0.0.1:{port}\n")

@@ -8,7 +8,7 @@ import uuid
 from dataclasses import dataclass, field
 from typing import Final
 
-from raftkafka.model.slices import sliced, sliced_sparsely
+from raftkafka.model.slices import pause, sliced, sliced_sparsely
 from raftkafka.schemas.documents import Json, compact
 
 LATEST: Final = -1
@@ -91,6 +91,7 @@ class Schema:
             content += b"\1" + "".join(words + self.metadata.get("sensitive", [])).encode()
         if self.rule_set is not None:
             content += b"\1" + compact(self.rule_set, sort=True).encode()
+        pause()
         return str(uuid.UUID(bytes=hashlib.md5(content, usedforsecurity=False).digest()))
 
 

@@ -77,6 +77,7 @@ def decoded(text: str | bytes) -> Any:
         raise ValueError("the JSON is nested too deeply") from None
     except ValueError as error:
         raise ValueError(f"malformed JSON: {error}") from None
+    pause()
     return value
 
 
@@ -85,7 +86,7 @@ def measured(text: str) -> tuple[int, int]:
     inside = outside = depth = 0
     is_in_string, rest = False, ""
     for at in sliced(range(0, len(text), _PIECE)):
-        piece = (rest + text[at : at + _PIECE]).replace("\\\\", "_").replace('\\"', "_")
+        piece = (rest + text[at : at + _PIECE]).replace("\\\\", "__").replace('\\"', "__")
         rest = "\\" if piece.endswith("\\") else ""
         parts = piece.removesuffix(rest).split('"')
         syntax = "".join(parts[is_in_string::2])
