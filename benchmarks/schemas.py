@@ -62,6 +62,7 @@ class Registry:
         self.order("begin")
         while self.ask("GET", f"/schemas/ids/{size}") != 200:
             time.sleep(0.1)
+        self._http.close()  # it may be idle for too long; the next request reopens it
 
     def ask(self, method: str, path: str, body: object = None) -> int:
         self._http.request(method, path, None if body is None else json.dumps(body))
@@ -93,6 +94,7 @@ class Registry:
 
     def longest_turns(self) -> Iterator[tuple[str, float]]:
         """The milliseconds for all requests so far, and then for each large one."""
+        self._http.close()
         yield "the start and the timed requests", self.order("end")["turn_ms"]
         lines = ["GET /subjects", "GET /schemas", "GET /subjects/s0/versions", "DELETE /subjects/s0"]
         requests = {name: ("POST", f"/subjects/{name}/versions", body) for name, body in _LARGE_BODIES.items()}
