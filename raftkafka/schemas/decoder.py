@@ -7,6 +7,7 @@ import sys
 import time
 from bisect import bisect, insort
 from collections.abc import Callable, Sequence
+from dataclasses import replace
 from operator import itemgetter
 from typing import Final, Literal
 from urllib.parse import quote
@@ -31,7 +32,6 @@ SLICE_S: Final = 0.005
 INLINE_BYTES_MAX: Final = 16 << 10
 CACHE_BYTES_MAX: Final = 8 << 20
 RETRY_S: Final = 5
-KEEP_S: Final = 60
 MISSES_MAX: Final = {True: 8, False: 200}
 """Unknown ids that suspend the lookup of higher ones for `RETRY_S`; True: for bytes that may begin with zero by chance."""
 
@@ -61,7 +61,7 @@ class Decoder:
     def __init__(self, registry: RegistryClient, sandbox: Sandbox, now: Callable[[], float] = time.monotonic) -> None:
         self._registry, self._sandbox, self._now = registry, sandbox, now
         self._known: Cache[Source | str] = Cache(CACHE_BYTES_MAX)
-        """A schema or the reason for its absence, by name and period of time."""
+        """A schema or the reason for its absence, by its name; a reason that may pass, by the period too."""
         self._misses: dict[tuple[str, bool], list[int]] = {}
         self._outage, self._retry_at = "", 0.0
         self._pause_at = 0.0
@@ -115,9 +115,7 @@ class Decoder:
             await self._pause()
             found = _plain(body) if len(body) <= INLINE_BYTES_MAX else (await self._read(None, [body]))[0]
             is_json = found.format == "json" and not body[:1].isspace() and not (is_guess and number == 0)
-            results.append(
-                Decoded(format="json-schema", text=found.text, schema_id=number) if is_json else failed(source)
-            )
+            results.append(replace(found, format="json-schema", schema_id=number) if is_json else failed(source))
         return results
 
     async def _source(self, name: _Name, *, is_guess: bool) -> Source | str:
@@ -125,7 +123,7 @@ class Decoder:
         now, lead = self._now(), f"Schema {name[0]} is not available: "
         if now >= self._retry_at:
             self._outage, self._misses = "", {}
-        if known := self._known.get((name, KEEP_S, now // KEEP_S)) or self._known.get((name, RETRY_S, now // RETRY_S)):
+        if known := self._known.get(name) or self._known.get((name, now // RETRY_S)):
             return known
         misses, number = self._misses.setdefault((name[1], is_guess), []), int(name[0]) if name[1] else 0
         if self._outage or bisect(misses, number) >= MISSES_MAX[is_guess]:
@@ -138,11 +136,12 @@ class Decoder:
                 self._outage = reason
             insort(misses, number)
             self._retry_at = self._now() + RETRY_S
-            period = KEEP_S if isinstance(error, InvalidSchemaError) else RETRY_S
-            self._known.put((name, period, self._now() // period), lead + reason, 1_000)
+            # An id never names another schema, so an invalid one stays invalid.
+            is_final = isinstance(error, InvalidSchemaError)
+            self._known.put(name if is_final else (name, self._now() // RETRY_S), lead + reason, 1_000)
             return lead + reason
         size = sum(map(sys.getsizeof, (source.text, *(text for _, text in source.imports))))
-        self._known.put((name, KEEP_S, self._now() // KEEP_S), source, size)
+        self._known.put(name, source, size)
         return source
 
     async def _fetch(self, name: _Name) -> Source:

@@ -20,6 +20,7 @@ from raftkafka.schemas.formats.avro_types import Types
 from raftkafka.schemas.formats.records import Allowance, exact_float, float_text
 
 _BITS: Final = {"int": 31, "long": 63}
+_DEFAULT: Final = "the default of "
 
 
 class Codec:
@@ -81,11 +82,11 @@ class Codec:
         text = avro_logical.shown(name, node, value) if name else None
         return text or (str(value) if kind in _BITS else json.dumps(value.decode("latin-1")))
 
-    def write(self, value: Any, node: Any = None, path: str = "$", *, is_default: bool = False) -> bytes:
+    def write(self, value: Any, node: Any = None, path: str = "$") -> bytes:
         """A default is in Avro's JSON encoding, which has no logical types. Raises ValueError."""
         node = self._root if node is None else node
         if isinstance(node, list):
-            return self._union(value, node, path, is_default=is_default)
+            return self._union(value, node, path)
         node = self._named[node] if isinstance(node, str) else node
         kind = node["type"]
         if kind in ("record", "error") and isinstance(value, dict):
@@ -96,31 +97,26 @@ class Codec:
                 name = field["name"]
                 if name not in value and "default" not in field:
                     raise ValueError(f"{path}.{name}: the field is missing and has no default")
-                inner = value.get(name, field.get("default"))
-                parts.append(
-                    self.write(inner, field["type"], f"{path}.{name}", is_default=is_default or name not in value)
-                )
+                where = f"{'' if name in value else _DEFAULT}{path}.{name}"
+                parts.append(self.write(value.get(name, field.get("default")), field["type"], where))
             return b"".join(parts)
         if kind == "array" and isinstance(value, list):
-            parts = [
-                self.write(each, node["items"], f"{path}[{at}]", is_default=is_default) for at, each in enumerate(value)
-            ]
+            parts = [self.write(each, node["items"], f"{path}[{at}]") for at, each in enumerate(value)]
         elif kind == "map" and isinstance(value, dict):
             parts = [
-                self.write(key, {"type": "string"}, path)
-                + self.write(each, node["values"], f"{path}.{key}", is_default=is_default)
+                self.write(key, {"type": "string"}, path) + self.write(each, node["values"], f"{path}.{key}")
                 for key, each in value.items()
             ]
         else:
             try:
-                if not is_default and (name := avro_logical.logical_type(node)):
+                if not path.startswith(_DEFAULT) and (name := avro_logical.logical_type(node)):
                     value = avro_logical.stored(name, node, value)
-                return _scalar(node, value, is_default=is_default)
+                return _scalar(node, value)
             except ValueError as error:
                 raise ValueError(f"{path}: {error}") from None
         return (_written("long", len(parts)) if parts else b"") + b"".join(parts) + b"\0"
 
-    def _union(self, value: Any, branches: list[Any], path: str, *, is_default: bool) -> bytes:
+    def _union(self, value: Any, branches: list[Any], path: str) -> bytes:
         names = [each if isinstance(each, str) else each["type"] for each in branches]
         # A whole number prefers the integer types, and a string prefers the type that keeps it as it is.
         order = sorted(range(len(names)), key=lambda at: names[at] in ("float", "double", "bytes"))
@@ -131,7 +127,7 @@ class Codec:
         reasons = []
         for at, each in attempts:
             try:
-                return _written("long", at) + self.write(each, branches[at], path, is_default=is_default)
+                return _written("long", at) + self.write(each, branches[at], path)
             except ValueError as error:
                 reasons.append((each is not value, len(str(error).partition(": ")[0]), str(error)))
         # The branch that was named, or that got furthest into the value, is probably the intended one.
@@ -140,7 +136,7 @@ class Codec:
         raise ValueError(reason if is_telling else f"{path}: expected {' or '.join(names)}")
 
 
-def _scalar(node: Any, value: Any, *, is_default: bool) -> bytes:
+def _scalar(node: Any, value: Any) -> bytes:
     match kind := node["type"], value:
         case "null", None:
             return b""
@@ -151,8 +147,8 @@ def _scalar(node: Any, value: Any, *, is_default: bool) -> bytes:
                 raise ValueError(f"{value} is out of range for {kind}")
             return _written("long", value)
         case "float" | "double", _:
-            is_given = not is_default or not isinstance(value, int | float)
-            return _written(kind, exact_float(value, is_single=kind == "float") if is_given else value)
+            is_default = isinstance(value, float)  # the fractions of a document are Decimals
+            return _written(kind, value if is_default else exact_float(value, is_single=kind == "float"))
         case "enum", _:
             if value not in node["symbols"]:
                 raise ValueError(f"expected one of {', '.join(node['symbols'])}")

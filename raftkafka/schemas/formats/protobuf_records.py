@@ -84,7 +84,7 @@ class Codec:
             else:
                 text = self._value(field, value, allowance)
             items.append(f'"[{field.full_name}]":{text}' if field.is_extension else f'"{field.name}":{text}')
-        if unknown := {each.field_number for each in UnknownFieldSet(message)}:
+        if unknown := {each.field_number for each in UnknownFieldSet(message)}:  # type: ignore[attr-defined]
             items.append(f'"@unknown_fields":{json.dumps(sorted(unknown), separators=(",", ":"))}')
         return f"{{{','.join(items)}}}"
 

@@ -25,10 +25,11 @@ from raftkafka.schemas import decoder as decoding
 from raftkafka.schemas.client import RegistryClient, Transport
 from raftkafka.schemas.decoder import Decoded, Decoder
 from raftkafka.schemas.encoder import Encoder
-from raftkafka.schemas.errors import RegistryError
+from raftkafka.schemas.errors import LimitError, RegistryError
 from raftkafka.schemas.formats import parse
-from raftkafka.schemas.remote import http_transport
 from raftkafka.schemas.sandbox import Sandbox
+from raftkafka.schemas.translation import translated
+from raftkafka.schemas.transport import http_transport
 
 
 @dataclass
@@ -186,6 +187,26 @@ async def test_the_avro_encoder_refuses_what_it_would_lose(tools: Tools, kind: A
     assert reason in refusal
 
 
+async def test_missing_avro_fields_get_their_defaults(tools: Tools) -> None:
+    schema = record_of(price=logical("bytes", "decimal", precision=4, scale=2), ratio="float", note=["null", "string"])
+    for each, default in zip(schema["fields"], ("1", 0.1, None), strict=True):
+        each["default"] = default
+    tools.register(schema)
+    assert (await tools.read(*await tools.write("{}")))[0].text == '{"price":0.49,"ratio":0.1,"note":null}'
+
+
+async def test_a_record_that_exceeds_the_sandbox_harms_no_other() -> None:
+    class Failing:
+        async def run(self, _task: str, _how: object, batch: list[bytes]) -> list[bytes]:
+            if b"bomb" in batch:
+                raise LimitError("it needs too much memory")
+            return batch[:3]
+
+    items = [b"a", b"bomb", *[b"b"] * 9, b"bomb"]
+    found = [each async for each in translated(Failing(), "records:read", None, items)]
+    assert found == ["it needs too much memory" if each == b"bomb" else each for each in items]
+
+
 async def test_a_bad_avro_record_harms_no_other(tools: Tools) -> None:
     prefix = tools.register(record_of(nulls={"type": "array", "items": "null"}, next=["null", "R"]))
     bad = {
@@ -303,7 +324,13 @@ async def test_numbers_as_keys_cause_few_lookups(tools: Tools) -> None:
     assert all(each.key.format == "bytes" and "Perhaps a number" in each.key.problem for each in found)
     assert {each.value.text for each in found} == {'"a"'}
     assert len(tools.asked) <= 2 * decoding.MISSES_MAX[True] + 1
-    short = Record(0, 0, tools.client.register_schema(f"{tools.topic}-key", Schema('"bytes"', "AVRO")).to_bytes(5) + b"\4ab", None, ())
+    short = Record(
+        0,
+        0,
+        tools.client.register_schema(f"{tools.topic}-key", Schema('"bytes"', "AVRO")).to_bytes(5) + b"\4ab",
+        None,
+        (),
+    )
     assert (await tools.decoder.decode(tools.topic, [short]))[0].key.text == '"ab"'
 
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import json
+import ssl
 from collections.abc import AsyncIterator
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -19,7 +20,9 @@ from raftkafka.model.settings.load import load
 from raftkafka.model.settings.values import AuthorizerSettings, Settings
 from raftkafka.schemas import remote
 from raftkafka.schemas.errors import RegistryError
-from raftkafka.schemas.remote import RemoteRegistry, http_transport
+from raftkafka.schemas.remote import RemoteRegistry
+from raftkafka.schemas.transport import http_transport
+from tests.certificates import certify
 
 
 @dataclass
@@ -105,7 +108,7 @@ async def test_requests_stay_below_the_url(servers: tuple[Server, Server], monke
 async def test_a_failing_url_gives_way_to_the_next(
     servers: tuple[Server, Server], response: bytes, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(remote, "ANSWER_BYTES_MAX", 1_000)
+    monkeypatch.setattr("raftkafka.schemas.transport.ANSWER_BYTES_MAX", 1_000)
     bad, good = servers
     bad.response = response
     with pytest.raises(RegistryError, match=f"^The registry at {bad.address} cannot be reached: ") as caught:
@@ -163,3 +166,17 @@ def test_a_wrong_url_gets_one_line(url: str) -> None:
 def test_a_missing_authority_file_gets_one_line(tmp_path: Path) -> None:
     with pytest.raises(ConfigurationError, match="cannot load the schema registry's CA file"):
         http_transport("https://localhost:1", ca_file=tmp_path / "absent.pem")
+
+
+async def test_https_needs_a_trusted_certificate(tmp_path: Path) -> None:
+    authority = certify("authority", authority=True)
+    own = certify("registry", authority)
+    (trusted := tmp_path / "ca.pem").write_bytes(authority.pem)
+    (chain := tmp_path / "own.pem").write_bytes(own.key_pem + own.pem)
+    tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    tls.load_cert_chain(chain)
+    async with await asyncio.start_server(Server().serve, "127.0.0.1", 0, ssl=tls) as server:
+        url = f"https://127.0.0.1:{server.sockets[0].getsockname()[1]}"
+        assert await http_transport(url, ca_file=trusted)("GET", "/subjects", b"") == (200, b"[]")
+        with pytest.raises(RegistryError, match="certificate verify failed"):
+            await http_transport(url)("GET", "/subjects", b"")
