@@ -8,7 +8,6 @@ import time
 from bisect import bisect, insort
 from collections.abc import Callable, Sequence
 from dataclasses import replace
-from operator import itemgetter
 from typing import Final, Literal
 from urllib.parse import quote
 from uuid import UUID
@@ -90,9 +89,11 @@ class Decoder:
         results, rest = [], iter(parts)
         for record in records:
             await self._pause()
-            key, value = next(rest), next(rest)
-            named = tuple(zip(map(itemgetter(0), record.headers), rest, strict=False))
-            results.append(DecodedRecord(key=key, value=value, headers=named))
+            key, value, named = next(rest), next(rest), []
+            for header, _ in record.headers:
+                await self._pause()
+                named.append((header, next(rest)))
+            results.append(DecodedRecord(key=key, value=value, headers=tuple(named)))
         return results
 
     async def _read(self, name: _Name | None, bodies: Sequence[bytes]) -> list[Decoded]:

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+import asyncio
 import json
-from collections.abc import AsyncIterator
+from collections.abc import Iterator
 from dataclasses import dataclass, field
 from datetime import UTC, date, datetime, time
 from decimal import Decimal
@@ -37,7 +38,7 @@ class Tools:
     topic: str
     client: SchemaRegistryClient
     http: Transport
-    sandbox: Sandbox = field(default_factory=Sandbox)
+    sandbox: Sandbox
     asked: list[str] = field(default_factory=list)
     is_down: bool = False
     now: float = 0
@@ -66,11 +67,16 @@ class Tools:
         return await encoder.encode([each.encode() for each in texts])
 
 
+@pytest.fixture(scope="module")
+def sandbox() -> Iterator[Sandbox]:
+    yield (shared := Sandbox())
+    with asyncio.Runner(loop_factory=asyncio.SelectorEventLoop) as runner:
+        runner.run(shared.stop())
+
+
 @pytest.fixture
-async def tools(running: Any, client: SchemaRegistryClient, subject: str) -> AsyncIterator[Tools]:
-    made = Tools(subject, client, http_transport(running.url, timeout_s=60))
-    yield made
-    await made.sandbox.stop()
+def tools(running: Any, client: SchemaRegistryClient, subject: str, sandbox: Sandbox) -> Tools:
+    return Tools(subject, client, http_transport(running.url, timeout_s=60), sandbox)
 
 
 def record_of(name: str = "R", **types: object) -> dict[str, Any]:
