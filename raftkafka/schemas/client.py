@@ -10,10 +10,9 @@ from urllib.parse import quote
 
 from raftkafka.schemas.documents import SCHEMA, Json, checked, compact, decoded
 from raftkafka.schemas.errors import Code, InvalidSchemaError, RegistryError
+from raftkafka.schemas.limits import IMPORTS_MAX, SOURCE_MAX_CHARS
 from raftkafka.schemas.parser import Source
 
-IMPORTS_MAX: Final = 2_000
-SOURCE_MAX_CHARS: Final = 16_000_000
 _FOUND: Final = {"schema!": str, "schemaType": str, "id": int, "references": SCHEMA["references"]}
 
 Transport = Callable[[str, str, bytes], Awaitable[tuple[int, bytes]]]
