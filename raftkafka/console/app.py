@@ -33,6 +33,7 @@ _STEPS: Final = (
     "raftkafka.client.admin.transactions",
     "raftkafka.console.own_broker",
     "raftkafka.console.lag",
+    "raftkafka.schemas.decoder",
     "raftkafka.console.context",
     "raftkafka.console.api.endpoint",
     "raftkafka.console.api.cluster",

@@ -16,6 +16,7 @@ from raftkafka.console.clients import Clients
 from raftkafka.console.context import Context
 from raftkafka.console.node import ConsoleNode
 from raftkafka.ports.access import Caller
+from raftkafka.schemas.sandbox import Sandbox
 
 CALLERS_MAX: Final = 32
 """Beyond this number, the least recently used contexts are closed, unless a request or a throttle still needs them."""
@@ -26,6 +27,7 @@ _Key = tuple[str | None, str]
 class Callers:
     def __init__(self, node: ConsoleNode) -> None:
         self._node = node
+        self._sandbox = Sandbox()
         self._contexts: OrderedDict[_Key, Context] = OrderedDict()
         self._requests: Counter[_Key] = Counter()
         self._closing: set[asyncio.Task[None]] = set()
@@ -47,6 +49,7 @@ class Callers:
     async def stop(self) -> None:
         every, self._contexts = self._contexts.values(), OrderedDict()
         await asyncio.gather(*[each.stop() for each in every], *self._closing)
+        await self._sandbox.stop()
 
     def _key(self, caller: Caller) -> _Key:
         """Callers share a context if the brokers cannot tell them apart, or if they can do nothing but log in."""
@@ -57,7 +60,7 @@ class Callers:
     def _open(self, caller: Caller) -> Context:
         node = self._node
         clients = Clients(node.address, node.connect if node.connect_as is None else node.connect_as(caller))
-        return Context(node.facts, node.view_of(caller), clients)
+        return Context(node.facts, node.view_of(caller), clients, self._sandbox)
 
     def _close_idle(self) -> None:
         idle = [key for key, each in self._contexts.items() if not self._requests[key] and not each.throttle.is_waiting]

@@ -16,7 +16,7 @@ from raftkafka.model.errors import ApiError, ErrorCode
 if TYPE_CHECKING:
     from raftkafka.client.admin.admin import Admin
     from raftkafka.client.connection.pool import Connect
-    from raftkafka.client.consumer.consumer import Consumer
+    from raftkafka.client.consumer.marking import MarkingConsumer
     from raftkafka.client.producer.producer import Producer
 
 CLIENT_ID: Final = "raftkafka-console"
@@ -83,17 +83,17 @@ class Clients:
             return self._producer
 
     @asynccontextmanager
-    async def reader(self, partitions: int = 1) -> AsyncIterator[Consumer]:
+    async def reader(self, partitions: int = 1) -> AsyncIterator[MarkingConsumer]:
         """Yield a consumer for one request that reads `partitions` partitions. Waits while READERS_MAX are in use."""
         share = max(PARTITION_BYTES_MIN, FETCH_BYTES // partitions)
         async with self._reading, self.consumer(FETCH_BYTES, share, wait_ms=READ_WAIT_MS) as consumer:
             yield consumer
 
-    def consumer(self, fetch_bytes: int, partition_bytes: int | None = None, *, wait_ms: int = 250) -> Consumer:
+    def consumer(self, fetch_bytes: int, partition_bytes: int | None = None, *, wait_ms: int = 250) -> MarkingConsumer:
         """Create an unstarted consumer. `partition_bytes` and `wait_ms` limit each fetch's partition size and wait."""
-        from raftkafka.client.consumer.consumer import Consumer
+        from raftkafka.client.consumer.marking import MarkingConsumer
 
-        return Consumer(
+        return MarkingConsumer(
             self.bootstrap,
             client_id=CLIENT_ID,
             fetch_max_bytes=fetch_bytes,

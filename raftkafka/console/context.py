@@ -18,6 +18,9 @@ from raftkafka.console.throttle import Throttle
 from raftkafka.console.throughput import Throughput
 from raftkafka.model.errors import RaftKafkaError
 from raftkafka.ports.caller_view import CallerView, Changed
+from raftkafka.schemas.client import RegistryClient
+from raftkafka.schemas.decoder import Decoder
+from raftkafka.schemas.sandbox import Sandbox
 
 _T = TypeVar("_T")
 
@@ -25,7 +28,7 @@ _T = TypeVar("_T")
 class Context:
     """`broker` answers from this node's metadata, and `clients` reach all brokers. Call `stop` after the last request."""
 
-    def __init__(self, node: NodeFacts, view: CallerView, clients: Clients) -> None:
+    def __init__(self, node: NodeFacts, view: CallerView, clients: Clients, sandbox: Sandbox) -> None:
         self.node = node
         self.broker = OwnBroker(view)
         self.clients = clients
@@ -38,6 +41,8 @@ class Context:
             told=lambda time_ms, groups: self.live.tell(("lag", {"time_ms": time_ms, "groups": groups})),
         )
         self.throttle = Throttle(broker=self.broker, clients=clients)
+        self._sandbox = sandbox
+        self.decoder = Decoder(RegistryClient(self._ask_registry), sandbox)
         self._unwatch = view.watch(self._on_change)
 
     async def admin(self) -> Admin:
@@ -49,11 +54,15 @@ class Context:
             each.stop()
         await self.clients.stop()
 
+    async def _ask_registry(self, method: str, target: str, body: bytes) -> tuple[int, bytes]:
+        return await (await self.admin()).ask_registry(method, target, body)
+
     def _on_change(self, changed: Changed) -> None:
         if changed.rights:
-            # These samples were taken with rights that may have been withdrawn. The next request starts new ones.
+            # These samples and schemas were taken with rights that may have been withdrawn. The next request starts new ones.
             self.lag.stop()
             self.throughput.stop()
+            self.decoder = Decoder(RegistryClient(self._ask_registry), self._sandbox)
         self.live.changed(changed)
 
 

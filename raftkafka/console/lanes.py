@@ -29,16 +29,17 @@ _GAP_MAX: Final = 4 * WINDOW_MAX
 
 
 class Seen:
-    """A scanned record. `message` is None if it does not match the search."""
+    """A scanned record. `message` is None if it does not match the search; if `is_undecoded`, that is not certain."""
 
-    __slots__ = ("due", "message", "offset", "shown_bytes", "size")
+    __slots__ = ("due", "is_undecoded", "message", "offset", "shown_bytes", "size")
 
-    def __init__(self, record: Record, message: Message | None) -> None:
+    def __init__(self, record: Record, message: Message | None, *, is_undecoded: bool = False) -> None:
         self.offset = record.offset
         self.due = record.timestamp_ms
         self.size = len(record.key or b"") + len(record.value or b"")
         self.message = message
-        self.shown_bytes = 0 if message is None else shown_bytes(record)
+        self.is_undecoded = is_undecoded
+        self.shown_bytes = 0 if message is None else shown_bytes(message)
 
 
 class Lane:
@@ -85,7 +86,7 @@ class Lane:
             due = each.due if due is None else min(due, each.due) if self._step > 0 else max(due, each.due)
             each.due = due
         if seen:
-            fitting = self._most_bytes * len(seen) // (1 + sum([each.size for each in seen]))
+            fitting = self._most_bytes * len(seen) // (1 + sum([max(each.size, each.shown_bytes) for each in seen]))
             self._window = max(1, min(self._window * _GROWTH, self._most, fitting))
         else:
             self._window = min(self._window * _GROWTH, _GAP_MAX)

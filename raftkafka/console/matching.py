@@ -1,37 +1,115 @@
-"""Matches messages against a search. Layer 4, pure."""
+"""Matches messages against a search, by their bytes and by their decoded text. Layer 4, pure, with marks for pauses."""
 
 from __future__ import annotations
 
-from raftkafka.console.json_field import JsonField
+import json
+import re
+from collections.abc import Callable, Iterator
+from functools import lru_cache
+from typing import Final
+from unicodedata import normalize
+
+from raftkafka.console.json_field import JsonField, is_same_text
 from raftkafka.model.frozen import frozen
+from raftkafka.model.slices import sliced
 from raftkafka.record.iterate import Record
+from raftkafka.schemas.decoder import Decoded, DecodedRecord
+
+_PIECE: Final = re.compile(r".{1,2000}[\W\u1160-\u11ff]{0,500}", re.DOTALL)
+"""Ends before a letter, so that accents, Hangul syllables and the space around punctuation stay in one piece."""
+_SPACE: Final = re.compile(r"\s+")
+_LAYOUT: Final = re.compile(r" (?:(?<=[{}\[\],:] )|(?=[{}\[\],:]))")
+_LIKE_JSON: Final = re.compile(r'["{}\[\]]|(?:\d|true|false|null),\s')
 
 
 @frozen
 class Filter:
-    """Conditions are bytes; None matches everything. `search` ignores ASCII case."""
+    """None matches everything. `search` ignores case, and the layout of JSON."""
 
-    search: bytes | None = None
+    search: str | None = None
     in_key: bool = True
     in_value: bool = True
     in_headers: bool = True
-    key: bytes | None = None
+    key: str | None = None
     field: JsonField | None = None
 
-    def wants(self, record: Record) -> bool:
-        if self.key is not None and record.key != self.key:
-            return False
-        return self._has_text(record) and (self.field is None or self.field.is_in(record.value))
-
-    def _has_text(self, record: Record) -> bool:
-        text = self.search
-        if text is None:
-            return True
-        if self.in_value and record.value is not None and text in record.value.lower():
-            return True
-        if self.in_key and record.key is not None and text in record.key.lower():
-            return True
-        return self.in_headers and any(
-            text in name.lower().encode() or (value is not None and text in value.lower())
-            for name, value in record.headers
+    def wants(self, record: Record, decoded: DecodedRecord) -> bool:
+        return (
+            (self.key is None or _is_key(self.key, record.key, decoded.key))
+            and (self.search is None or any(_has(self.search, *each) for each in self._searched(record, decoded)))
+            and (self.field is None or self.field.is_in(_json_of(decoded.value) or record.value))
         )
+
+    def is_blind_to(self, record: Record, decoded: DecodedRecord) -> bool:
+        """Whether a record that does not match might do so if all of it could be decoded."""
+        if self.key is not None and not _is_key(self.key, record.key, decoded.key):
+            return _has_failed(decoded.key)
+        return (self.field is not None and _has_failed(decoded.value)) or (
+            self.search is not None and any(_has_failed(each) for _, each in self._searched(record, decoded))
+        )
+
+    def _searched(self, record: Record, decoded: DecodedRecord) -> Iterator[tuple[bytes | None, Decoded | None]]:
+        if self.in_value:
+            yield record.value, decoded.value
+        if self.in_key:
+            yield record.key, decoded.key
+        if self.in_headers:
+            for (name, raw), (_, value) in sliced(zip(record.headers, decoded.headers, strict=True)):
+                yield name.encode(), None
+                yield raw, value
+
+
+def _json_of(decoded: Decoded | None) -> str | None:
+    return None if decoded is None or decoded.format == "text" else decoded.text
+
+
+def _has_failed(decoded: Decoded | None) -> bool:
+    return decoded is not None and decoded.problem is not None and _json_of(decoded) is None
+
+
+def _is_key(key: str, raw: bytes | None, decoded: Decoded | None) -> bool:
+    if raw == key.encode():
+        return True
+    if decoded is None or decoded.text is None:
+        return False
+    if is_same_text(decoded.text, key):
+        return True
+    if decoded.schema_id is not None and is_same_text(decoded.text, json.dumps(key, ensure_ascii=False)):
+        return True
+    is_compound = decoded.format != "text" and key.startswith(("{", "["))
+    return is_compound and is_same_text(_by_pieces(_without_layout, decoded.text), _without_layout(key))
+
+
+def _has(search: str, raw: bytes | None, decoded: Decoded | None) -> bool:
+    if raw is None:
+        return False
+    if search.encode().lower() in raw.lower():
+        return True
+    plain, escaped, compact = _spellings(search)
+    text = _by_pieces(_folded, (decoded and decoded.text) or raw.decode(errors="replace"))
+    if plain in text:
+        return True
+    return _json_of(decoded) is not None and (
+        escaped in text or (compact is not None and compact in _by_pieces(_without_layout, text))
+    )
+
+
+@lru_cache(maxsize=64)
+def _spellings(search: str) -> tuple[str, str, str | None]:
+    """As it is, as it stands within a JSON string, and without layout if it looks like a part of a JSON text."""
+    plain = _folded(search)
+    compact = _without_layout(plain).strip() if _LIKE_JSON.search(plain) else None
+    return plain, json.dumps(plain, ensure_ascii=False)[1:-1], compact
+
+
+def _by_pieces(change: Callable[[str], str], text: str) -> str:
+    return "".join([change(each[0]) for each in sliced(_PIECE.finditer(text))])
+
+
+def _folded(text: str) -> str:
+    """Unicode's canonical caseless form, composed so that `u` does not find `ü`. Both Turkish i are the Latin one."""
+    return normalize("NFC", normalize("NFD", text).casefold().replace("i\u0307", "i").replace("\u0131", "i"))
+
+
+def _without_layout(text: str) -> str:
+    return _LAYOUT.sub("", _SPACE.sub(" ", text))

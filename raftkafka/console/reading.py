@@ -7,15 +7,14 @@ gaps, and a later request can resume at the returned positions. It yields to the
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Mapping, Sequence
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Final
 
 from raftkafka.client.consumer.consumer import Consumer
 from raftkafka.client.types import TopicPartition
-from raftkafka.console.api.contents import Message, message
+from raftkafka.console.api.contents import Message
 from raftkafka.console.lanes import Lane, Merge, Seen
-from raftkafka.console.matching import Filter
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.record.iterate import Record
 
@@ -24,8 +23,6 @@ SCANNED_BYTES_MAX: Final = 20_000_000
 TIME_MAX_S: Final = 8.0
 _POLL_MS: Final = 50
 _ROUND: Final = 200
-_BREATH_BYTES: Final = 256 << 10
-"""Yield to the event loop after searching this many bytes."""
 
 
 @dataclass(slots=True)
@@ -37,6 +34,7 @@ class Budget:
     until: float
     scanned: int = 0
     scanned_bytes: int = 0
+    undecoded: int = 0
     found: list[Message] = field(default_factory=list)
 
     def spent(self) -> bool:
@@ -50,6 +48,7 @@ class Budget:
     def look_at(self, seen: Seen) -> None:
         self.scanned += 1
         self.scanned_bytes += seen.size
+        self.undecoded += seen.is_undecoded
         if seen.message is not None:
             self.found.append(seen.message)
             self.records -= 1
@@ -63,14 +62,14 @@ class Reading:
         self,
         consumer: Consumer,
         *,
-        wanted: Filter,
+        examine: Callable[[TopicPartition, Sequence[Record]], Awaitable[list[Seen]]],
         budget: Budget,
         starts: Mapping[TopicPartition, int],
         ends: Mapping[TopicPartition, int],
         backward: bool,
     ) -> None:
         self._consumer = consumer
-        self._wanted = wanted
+        self._examine = examine
         self._budget = budget
         self._step = -1 if backward else 1
         self._starts = starts
@@ -149,7 +148,9 @@ class Reading:
                 # The position advances over compaction gaps even though no records arrive.
                 positions = {each: await self._consumer.position(each) for each in windows}
             for partition, records in polled.items():
-                seen[partition] += await self._seen(partition, records, windows[partition][1])
+                high = windows[partition][1]
+                seen[partition] += await self._examine(partition, [each for each in records if each.offset < high])
+                await asyncio.sleep(0)
             done = [each for each, position in positions.items() if position >= windows[each][1]]
             for partition in done:
                 del windows[partition]
@@ -158,17 +159,3 @@ class Reading:
             if done and windows:
                 self._consumer.assign(windows)  # buffered records of other partitions would block these fetches
         return None
-
-    async def _seen(self, partition: TopicPartition, records: Sequence[Record], high: int) -> list[Seen]:
-        found: list[Seen] = []
-        searched = 0
-        for record in records:
-            if record.offset >= high:
-                break
-            found.append(Seen(record, message(partition.partition, record) if self._wanted.wants(record) else None))
-            searched += found[-1].size
-            if searched >= _BREATH_BYTES:
-                searched = 0
-                await asyncio.sleep(0)
-        await asyncio.sleep(0)
-        return found

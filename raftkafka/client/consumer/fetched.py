@@ -22,7 +22,7 @@ from raftkafka.record.iterate import Record, decode_records, decode_values
 new_record = cast(Callable[[tuple[object, ...]], ConsumerRecord], partial(tuple.__new__, ConsumerRecord))
 
 
-class _Chunk:
+class Chunk:
     """The record batches of one response. The batches before `next_batch` have been read."""
 
     __slots__ = ("batches", "next_batch", "records")
@@ -36,7 +36,7 @@ class _Chunk:
 class Received(NamedTuple):
     """Fetched batches that passed their checks, and the offset after them."""
 
-    chunk: _Chunk
+    chunk: Chunk
     next_offset: int
 
 
@@ -52,7 +52,7 @@ def receive(records: memoryview | bytes, fetch_offset: int, *, check_crcs: bool)
         for at, header in batches:
             if not crc_ok(view, at, header.batch_size):
                 raise CorruptionError(f"the checksum of the batch at offset {header.base_offset} is wrong")
-    return Received(_Chunk(view, batches), batches[-1][1].next_offset) if batches else None
+    return Received(Chunk(view, batches), batches[-1][1].next_offset) if batches else None
 
 
 class Buffered:
@@ -66,7 +66,7 @@ class Buffered:
         self.epoch = -1
         """The leader epoch of the batch that was read last; -1 after a seek."""
         self.bytes = 0
-        self._chunks: deque[_Chunk] = deque()
+        self._chunks: deque[Chunk] = deque()
         self._decoded: list[Record] = []
         """Records of the batch before the first chunk's `next_batch`; those from `_decoded_at` on are not read yet."""
         self._decoded_at = 0
@@ -94,6 +94,9 @@ class Buffered:
     def add(self, received: Received) -> None:
         self._chunks.append(received.chunk)
         self.bytes += len(received.chunk.records)
+
+    def chunks(self) -> list[Chunk]:
+        return list(self._chunks)
 
     def take_record(self) -> Record | None:
         """The next record; None when there is none."""
@@ -257,11 +260,11 @@ class Buffered:
             self._position, self.epoch = header.next_offset, header.partition_leader_epoch
             self._advance(chunk)
 
-    def _advance(self, chunk: _Chunk) -> None:
+    def _advance(self, chunk: Chunk) -> None:
         chunk.next_batch += 1
         self._drop_if_read(chunk)
 
-    def _drop_if_read(self, chunk: _Chunk) -> None:
+    def _drop_if_read(self, chunk: Chunk) -> None:
         if chunk.next_batch == len(chunk.batches):
             self._chunks.popleft()
             self.bytes -= len(chunk.records)

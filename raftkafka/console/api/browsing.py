@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable, Mapping, Sequence
+from functools import partial
 from typing import Annotated, Final, Literal, TypeVar
 
 from raftkafka.client.consumer.consumer import Consumer
@@ -24,6 +25,7 @@ from raftkafka.console.api.selection import (
     partitions_of,
     readable_topic,
 )
+from raftkafka.console.examining import examine
 from raftkafka.console.own_broker import partition_of
 from raftkafka.console.reading import TIME_MAX_S, Budget, Reading
 from raftkafka.model.errors import ErrorCode
@@ -63,6 +65,7 @@ class Messages:
     end_reached: bool
     reached_ms: Annotated[int | None, Says("the timestamp that the scan has reached; null if no message was scanned")]
     without_leader: Annotated[tuple[int, ...], Says("partitions that were asked for and cannot be read at the moment")]
+    undecoded: Annotated[int, Says("scanned messages that may match, but could not be decoded")]
 
 
 async def browse_messages(call: Call[MessagesQuery, None]) -> Messages:
@@ -89,7 +92,7 @@ async def browse_messages(call: Call[MessagesQuery, None]) -> Messages:
         await asyncio.sleep(0)  # each pass over thousands of partitions gets a turn of its own
         reading = Reading(
             consumer,
-            wanted=wanted,
+            examine=partial(examine, context, consumer, wanted),
             budget=budget,
             starts=await _starts(consumer, given, earliest, latest, backward=query.backward),
             ends=ends,
@@ -111,6 +114,7 @@ async def browse_messages(call: Call[MessagesQuery, None]) -> Messages:
         ),
         next={str(number): place for number, place in sorted({**missing, **places}.items())},
         scanned=budget.scanned,
+        undecoded=budget.undecoded,
         end_reached=reached == ends,
         reached_ms=reading.reached_ms,
         without_leader=tuple(

@@ -5,17 +5,30 @@ from __future__ import annotations
 import base64
 import binascii
 import codecs
-from typing import Annotated, Final
+from typing import Annotated, Final, Literal
 
+from raftkafka.client.consumer.marking import Mark
 from raftkafka.console.api.errors import bad_request
 from raftkafka.console.api.schema import Says
 from raftkafka.model.frozen import frozen
 from raftkafka.record.iterate import Record
+from raftkafka.schemas.decoder import Decoded, DecodedRecord
 
 SHOWN_BYTES_MAX: Final = 64 << 10
 """Per key, value or header in a list."""
 HEADERS_SHOWN_MAX: Final = 100
 _OVERHEAD_BYTES: Final = 200
+
+
+@frozen
+class Readable:
+    """A key, value or header as the decoder reads it."""
+
+    format: Literal["json", "avro", "protobuf", "json-schema", "bytes"]
+    text: Annotated[str | None, Says("JSON; null if the format is bytes")]
+    truncated: bool
+    schema_id: int | None
+    problem: Annotated[str | None, Says("why the schema could not be applied")]
 
 
 @frozen
@@ -25,6 +38,7 @@ class Text:
     text: str
     size: Annotated[int, Says("the full size in bytes, including any truncated part")]
     truncated: bool
+    decoded: Annotated[Readable | None, Says("null for plain text, and for bytes that name no schema")] = None
 
 
 @frozen
@@ -34,6 +48,7 @@ class Binary:
     base64: str
     size: Annotated[int, Says("the full size in bytes, including any truncated part")]
     truncated: bool
+    decoded: Annotated[Readable | None, Says("null for plain text, and for bytes that name no schema")] = None
 
 
 @frozen
@@ -44,37 +59,55 @@ class Message:
     key: Text | Binary | None
     value: Text | Binary | None
     headers: Annotated[tuple[tuple[str, Text | Binary | None], ...], Says("at most a hundred")]
+    transaction: Annotated[Mark | None, Says("null if it is committed, or not in a transaction")] = None
 
 
-def message(partition: int, record: Record, most: int | None = SHOWN_BYTES_MAX) -> Message:
+def message(
+    partition: int, record: Record, decoded: DecodedRecord, mark: Mark | None, most: int | None = SHOWN_BYTES_MAX
+) -> Message:
     """`most`: bytes shown of each part; None shows everything."""
+    headers = zip(record.headers[:HEADERS_SHOWN_MAX], decoded.headers, strict=False)
     return Message(
         partition=partition,
         offset=record.offset,
         timestamp_ms=record.timestamp_ms,
-        key=content(record.key, most),
-        value=content(record.value, most),
-        headers=tuple([(name, content(value, most)) for name, value in record.headers[:HEADERS_SHOWN_MAX]]),
+        key=content(record.key, most, decoded.key),
+        value=content(record.value, most, decoded.value),
+        headers=tuple([(name, content(raw, most, value)) for (name, raw), (_, value) in headers]),
+        transaction=mark,
     )
 
 
-def shown_bytes(record: Record) -> int:
+def shown_bytes(shown: Message) -> int:
     """The approximate size of a message in a response."""
-    parts = (record.key, record.value, *[value for _, value in record.headers[:HEADERS_SHOWN_MAX]])
-    return _OVERHEAD_BYTES + sum([min(len(part), SHOWN_BYTES_MAX) for part in parts if part is not None])
+    parts = [each for each in (shown.key, shown.value, *[value for _, value in shown.headers]) if each is not None]
+    texts = [each.decoded.text or each.decoded.problem or "" for each in parts if each.decoded is not None]
+    return _OVERHEAD_BYTES + sum([min(each.size, SHOWN_BYTES_MAX) for each in parts]) + len("".join(texts).encode())
 
 
-def content(found: bytes | None, most: int | None) -> Text | Binary | None:
+def content(found: bytes | None, most: int | None, decoded: Decoded | None = None) -> Text | Binary | None:
     if found is None:
         return None
     cut = most is not None and len(found) > most
     part = found[:most] if cut else found
+    readable = None if decoded is None else _readable(decoded, most)
     try:
         # Truncation may split a character, which is then dropped.
         text = codecs.getincrementaldecoder("utf-8")().decode(part, final=not cut)
     except UnicodeDecodeError:
-        return Binary(base64=base64.b64encode(part).decode(), size=len(found), truncated=cut)
-    return Text(text=text, size=len(found), truncated=cut)
+        return Binary(base64=base64.b64encode(part).decode(), size=len(found), truncated=cut, decoded=readable)
+    return Text(text=text, size=len(found), truncated=cut, decoded=readable)
+
+
+def _readable(decoded: Decoded, most: int | None) -> Readable | None:
+    schema_id, problem = decoded.schema_id, decoded.problem
+    if decoded.format == "text" or decoded.text is None:
+        if problem is None:
+            return None
+        return Readable(format="bytes", text=None, truncated=False, schema_id=schema_id, problem=problem)
+    whole = decoded.text.encode(errors="backslashreplace")  # JSON may hold half of a surrogate pair
+    text, cut = whole[:most].decode(errors="ignore"), most is not None and len(whole) > most
+    return Readable(format=decoded.format, text=text, truncated=cut, schema_id=schema_id, problem=problem)
 
 
 def taken(text: str | None, encoding: str, where: str) -> bytes | None:

@@ -4,17 +4,18 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
 from http import HTTPStatus
 from typing import Annotated, Any, Final, Literal
 
 from starlette.types import ASGIApp
 
-from raftkafka.client.consumer.consumer import Consumer
+from raftkafka.client.consumer.marking import MarkingConsumer
 from raftkafka.client.types import TopicPartition
-from raftkafka.console.api.contents import Message, message, taken
+from raftkafka.console.api.contents import Message, taken
 from raftkafka.console.api.errors import HttpError
 from raftkafka.console.api.routes import INT32_MAX, Call, EventStream, NoQuery, Route
-from raftkafka.console.api.schema import Range, Says, Size, as_json
+from raftkafka.console.api.schema import Range, Says, Size
 from raftkafka.console.api.selection import (
     FieldCondition,
     SearchPlaces,
@@ -25,19 +26,13 @@ from raftkafka.console.api.selection import (
     partitions_of,
     readable_topic,
 )
+from raftkafka.console.examining import examine
+from raftkafka.console.following import follow
+from raftkafka.console.matching import Filter
 from raftkafka.console.reading import TIME_MAX_S
-from raftkafka.console.streams import Event
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.frozen import frozen
 from raftkafka.record.iterate import Record
-
-FOLLOW_FETCH_BYTES: Final = 256 << 10
-FOLLOW_ROUND: Final = 100
-"""Pause after this many messages: a page cannot show them faster, and the node has other work."""
-FOLLOW_PAUSE_S: Final = 0.25
-BEHIND_MAX: Final = 1_000
-"""A page that lags by more messages skips ahead."""
-_CHECK_S: Final = 1.0
 
 
 @frozen
@@ -78,7 +73,10 @@ class Written:
 
 
 async def get_message(call: Call[NoQuery, None]) -> Message:
-    return message(call.path["partition"], await _record(call), None)
+    async with _reading(call) as (consumer, partition, record):
+        (seen,) = await examine(call.context, consumer, Filter(), partition, [record], None)
+    assert seen.message is not None
+    return seen.message
 
 
 async def resend_message(call: Call[NoQuery, Copy]) -> Written:
@@ -87,16 +85,16 @@ async def resend_message(call: Call[NoQuery, Copy]) -> Written:
     await context.broker.topic(to.topic)
     if to.partition is not None:
         await context.broker.partition(to.topic, to.partition)
-    record = await _record(call)
-    async with context.clients.writer() as producer:
+    async with _reading(call) as (_, _, record), context.clients.writer() as producer:
         written = await producer.send(
             to.topic, record.value, key=record.key, partition=to.partition, headers=list(record.headers)
         )
     return Written(partition=written.partition, offset=written.offset, timestamp_ms=written.timestamp_ms)
 
 
-async def _record(call: Call[Any, Any]) -> Record:
-    """The message that the path names."""
+@asynccontextmanager
+async def _reading(call: Call[Any, Any]) -> AsyncIterator[tuple[MarkingConsumer, TopicPartition, Record]]:
+    """Yield the record that the path names, with the consumer that has read it."""
     context, offset = call.context, call.path["offset"]
     (partition,) = partitions_of(await readable_topic(context, call.path["topic"]), str(call.path["partition"]))
     nothing = HttpError(
@@ -116,9 +114,9 @@ async def _record(call: Call[Any, Any]) -> Record:
                     break
                 if await consumer.position(partition) > offset:
                     raise nothing
-    if records[0].offset != offset:
-        raise nothing
-    return records[0]
+        if records[0].offset != offset:
+            raise nothing
+        yield consumer, partition, records[0]
 
 
 async def follow_messages(call: Call[FollowQuery, None]) -> ASGIApp:
@@ -126,32 +124,7 @@ async def follow_messages(call: Call[FollowQuery, None]) -> ASGIApp:
     wanted = filter_of(call.query)
     topic = await readable_topic(context, call.path["topic"])
     partitions = partitions_of(topic, call.query.partition)
-
-    async def events() -> AsyncIterator[Event | None]:
-        async with context.clients.consumer(FOLLOW_FETCH_BYTES) as consumer:
-            consumer.assign(partitions)
-            consumer.seek_to_end()
-            yield None
-            loop = asyncio.get_running_loop()
-            checked = loop.time()
-            while True:
-                polled = await consumer.poll(500, FOLLOW_ROUND)
-                await context.broker.admit_to_records(topic)  # the consumer may hold records from before a withdrawal
-                for partition, records in polled.items():
-                    for record in records:
-                        if wanted.wants(record):
-                            yield "message", as_json(message(partition.partition, record))
-                yield None
-                if not polled:
-                    continue
-                await asyncio.sleep(FOLLOW_PAUSE_S)
-                if loop.time() - checked >= _CHECK_S:
-                    checked = loop.time()
-                    skipped = await _skip(consumer, partitions)
-                    if skipped:
-                        yield "skipped", {"count": skipped}
-
-    return call.stream(events)
+    return call.stream(lambda: follow(context, topic, partitions, wanted))
 
 
 async def produce_message(call: Call[NoQuery, NewMessage]) -> Written:
@@ -167,22 +140,6 @@ async def produce_message(call: Call[NoQuery, NewMessage]) -> Written:
     async with context.clients.writer() as producer:
         written = await producer.send(topic, value, key=key, partition=new.partition, headers=headers)
     return Written(partition=written.partition, offset=written.offset, timestamp_ms=written.timestamp_ms)
-
-
-async def _skip(consumer: Consumer, partitions: list[TopicPartition]) -> int:
-    """Seek close to the end if the page lags too far. Return the number of skipped messages."""
-    places = {each: await consumer.position(each) for each in partitions}
-    ends = await consumer.end_offsets(partitions)
-    if sum(ends[each] - places[each] for each in partitions) <= BEHIND_MAX:
-        return 0
-    left = FOLLOW_ROUND // len(partitions)
-    skipped = 0
-    for each in partitions:
-        to = max(places[each], ends[each] - left)
-        if to > places[each]:
-            consumer.seek(each, to)
-            skipped += to - places[each]
-    return skipped
 
 
 ROUTES: Final = (
@@ -205,7 +162,7 @@ ROUTES: Final = (
     Route(
         method="GET",
         path="/topics/{topic}/follow",
-        summary="New messages as they come: `message`, and `skipped` where there are too many",
+        summary="New messages as they come: `message`, `skipped` where there are too many, `undecoded`, and `decided`",
         handler=follow_messages,
         query=FollowQuery,
         answer=EventStream,

@@ -18,13 +18,15 @@ from raftkafka.model.ids import NO_NODE
 _PARTS: Final = frozenset({"key", "value", "headers"})
 
 WhichPartition = Annotated[str, Size(1, 10), Says("a number, or all")]
-SearchText = Annotated[str, Size(0, 1_000), Says("a substring to find, ignoring ASCII case")]
+SearchText = Annotated[str, Size(0, 1_000), Says("a substring of the bytes or of the decoded text, ignoring case")]
 SearchPlaces = Annotated[str, Size(1, 30), Says("where to search: key,value,headers or some of them")]
-WholeKey = Annotated[str | None, Size(0, 1_000), Says("the whole key")]
+WholeKey = Annotated[str | None, Size(0, 1_000), Says("the whole key, as it is stored or decoded")]
 FieldCondition = Annotated[
     str | None,
     Size(0, 1_000),
-    Says("a field of a JSON value: `customer.id = 7`, `$.items[0].sku = A-1`, or `customer.id` for all that have it"),
+    Says(
+        "a field of a JSON or decoded value: `customer.id = 7`, `$.items[0].sku = A-1`, or `customer.id` for all that have it"
+    ),
 ]
 
 
@@ -53,11 +55,11 @@ def filter_of(query: Search) -> Filter:
     except ValueError as error:
         raise bad_request(f"query.field: {error}") from error
     return Filter(
-        search=query.search.encode().lower() or None,
+        search=query.search or None,
         in_key="key" in parts,
         in_value="value" in parts,
         in_headers="headers" in parts,
-        key=None if query.key is None else query.key.encode(),
+        key=query.key,
         field=field,
     )
 

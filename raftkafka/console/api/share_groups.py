@@ -21,6 +21,8 @@ from raftkafka.model.api.configs import ResourceType
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.frozen import frozen
 from raftkafka.model.slices import sliced_rows
+from raftkafka.record.iterate import Record
+from raftkafka.schemas.decoder import DecodedRecord
 
 RANGES_MAX: Final = 500
 LETTERS_MAX: Final = 50
@@ -143,7 +145,12 @@ async def get_dead_letters(call: Call[NoQuery, None]) -> Letters:
         return Letters(topic=None, letters=())
     admin = await context.admin()
     letters = await admin.list_dead_letters(name, topic=topic, limit=LETTERS_MAX, scan_limit=SCANNED_MAX)
-    return Letters(topic=topic, letters=tuple([_letter(each) for each in letters]))
+    shown = []
+    for each in letters:
+        record = Record(each.offset, each.timestamp_ms, each.key, each.value, each.headers)
+        (decoded,) = await context.decoder.decode(topic if each.source is None else each.source.topic, [record])
+        shown.append(_letter(each, decoded))
+    return Letters(topic=topic, letters=tuple(shown))
 
 
 async def redrive(call: Call[NoQuery, Redrive]) -> Redriven:
@@ -224,7 +231,7 @@ def _ranges(found: Unfinished, is_all: bool, accounts: Accounts) -> UnfinishedRa
     )
 
 
-def _letter(letter: DeadLetter) -> Letter:
+def _letter(letter: DeadLetter, decoded: DecodedRecord) -> Letter:
     return Letter(
         partition=letter.partition.partition,
         offset=letter.offset,
@@ -234,8 +241,8 @@ def _letter(letter: DeadLetter) -> Letter:
         source_offset=letter.source_offset,
         delivery_count=letter.delivery_count,
         cause=letter.cause[:_SHOWN_BYTES],
-        key=content(letter.key, _SHOWN_BYTES),
-        value=content(letter.value, _SHOWN_BYTES),
+        key=content(letter.key, _SHOWN_BYTES, decoded.key),
+        value=content(letter.value, _SHOWN_BYTES, decoded.value),
     )
 
 

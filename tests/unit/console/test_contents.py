@@ -8,9 +8,10 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from raftkafka.console.api.contents import Binary, Text, content, message, shown_bytes, taken
+from raftkafka.console.api.contents import Binary, Readable, Text, content, message, shown_bytes, taken
 from raftkafka.console.api.errors import HttpError
 from raftkafka.record.iterate import Record
+from raftkafka.schemas.decoder import Decoded, DecodedRecord
 
 
 def test_text_where_it_is_text() -> None:
@@ -59,7 +60,25 @@ def test_what_is_no_base64_is_refused(text: str) -> None:
 
 def test_a_whole_message() -> None:
     record = Record(5, 1_000, b"k", None, (("h", b"v"), ("n", None)))
-    shown = message(3, record)
+    shown = message(3, record, DecodedRecord(key=None, value=None, headers=(("h", None), ("n", None))), None)
     assert (shown.partition, shown.offset, shown.timestamp_ms, shown.value) == (3, 5, 1_000, None)
     assert shown.headers == (("h", Text(text="v", size=1, truncated=False)), ("n", None))
-    assert shown_bytes(record) >= 2
+    assert shown_bytes(shown) >= 2
+
+
+def test_decoded_text_is_cut_and_counted() -> None:
+    decoded = Decoded(format="avro", text='"' + "ü" * 50_000 + '"', schema_id=7)
+    record = Record(5, 1_000, None, b"\xff", ())
+    shown = message(0, record, DecodedRecord(key=None, value=decoded, headers=()), "open")
+    cut = Readable(format="avro", text='"' + "ü" * 32_767, truncated=True, schema_id=7, problem=None)
+    assert shown.value == Binary(base64="/w==", size=1, truncated=False, decoded=cut)
+    assert shown_bytes(shown) > 65_535
+    assert content(b"\xff", None, decoded).decoded.text == decoded.text
+
+
+def test_only_json_and_schemas_are_shown_as_decoded() -> None:
+    assert content(b"a", None, Decoded(format="text", text="a")).decoded is None
+    assert content(b"\xff", None, Decoded(format="bytes", text=None)).decoded is None
+    failed = content(b"\0\0\0\0\7a", None, Decoded(format="bytes", text=None, schema_id=7, problem="unknown"))
+    assert failed.decoded == Readable(format="bytes", text=None, truncated=False, schema_id=7, problem="unknown")
+    assert content(b'"\\ud800"', None, Decoded(format="json", text='"\ud800"')).decoded.text == '"\\ud800"'

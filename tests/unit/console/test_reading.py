@@ -13,13 +13,16 @@ from hypothesis import strategies as st
 
 from raftkafka.client.types import TopicPartition
 from raftkafka.console import reading
-from raftkafka.console.matching import Filter
+from raftkafka.console.api.contents import message
+from raftkafka.console.lanes import Seen
 from raftkafka.console.reading import Budget, Reading
 from raftkafka.model.errors import ApiError
 from raftkafka.record.iterate import Record
+from raftkafka.schemas.decoder import DecodedRecord
 from tests.example_counts import examples
 
-ALL: Final = Filter()
+NOTHING: Final = DecodedRecord(key=None, value=None, headers=())
+ODD_TIMES: Final = (-(2**63), -5, -1, 0, 1_700_000_000 * 10**9, 2**63 - 1)
 Logs = list[list[Record]]
 
 
@@ -56,6 +59,14 @@ class Consumer:
         return polled
 
 
+async def every(partition, records):
+    return [Seen(each, message(partition.partition, each, NOTHING, None)) for each in records]
+
+
+async def odd(partition, records):
+    return [Seen(each, None) if each.value != b"odd" else (await every(partition, [each]))[0] for each in records]
+
+
 def end_of(log: list[Record]) -> int:
     """The end offset, as if compaction had removed the last record."""
     return log[-1].offset + 2 if log else 5
@@ -75,7 +86,7 @@ def logs_of(gaps: list[list[tuple[int, int]]]) -> Logs:
 
 
 async def pages(
-    logs: Logs, *, backward: bool, limit: int, wanted: Filter = ALL, seed: int = 0
+    logs: Logs, *, backward: bool, limit: int, examine: Any = every, seed: int = 0
 ) -> list[list[tuple[int, int, int]]]:
     """Time, partition and offset of all messages, page after page."""
     first = {TopicPartition("t", number): 0 for number in range(len(logs))}
@@ -85,7 +96,7 @@ async def pages(
     while places != ends:
         budget = Budget(records=limit, answer_bytes=1 << 20, until=asyncio.get_running_loop().time() + 60)
         consumer: Any = Consumer(logs, Random(seed))
-        one = Reading(consumer, wanted=wanted, budget=budget, starts=places, ends=ends, backward=backward)
+        one = Reading(consumer, examine=examine, budget=budget, starts=places, ends=ends, backward=backward)
         await one.read()
         assert one.places != places, "each request gets further"
         places = one.places
@@ -106,10 +117,10 @@ def test_pages_are_the_whole_in_order(
     gaps: list[list[tuple[int, int]]], backward: bool, limit: int, searches: bool, scanned_max: int, seed: int
 ) -> None:
     logs = logs_of(gaps)
-    wanted = Filter(search=b"odd") if searches else Filter()
+    examine = odd if searches else every
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(reading, "SCANNED_RECORDS_MAX", scanned_max)
-        found = asyncio.run(pages(logs, backward=backward, limit=limit, wanted=wanted, seed=seed))
+        found = asyncio.run(pages(logs, backward=backward, limit=limit, examine=examine, seed=seed))
     expected = [each for each in everything(logs) if not searches or each[2] % 2]
     assert [each for page in found for each in page] == sorted(expected, reverse=backward)
     assert all(len(page) <= limit for page in found)
@@ -120,7 +131,10 @@ def test_pages_are_the_whole_in_order(
 def test_nothing_is_lost_where_times_are_out_of_order(
     gaps: list[list[tuple[int, int]]], backward: bool, limit: int, random: Random
 ) -> None:
-    logs = [[each._replace(timestamp_ms=random.randrange(9_999)) for each in log] for log in logs_of(gaps)]
+    logs = [
+        [each._replace(timestamp_ms=random.choice([*ODD_TIMES, random.randrange(9_999)])) for each in log]
+        for log in logs_of(gaps)
+    ]
     found = [each for page in asyncio.run(pages(logs, backward=backward, limit=limit)) for each in page]
     assert sorted(found) == sorted(everything(logs))
 
@@ -142,7 +156,7 @@ def test_a_partition_that_does_not_answer_is_an_error_not_a_gap(monkeypatch: pyt
         starts = {TopicPartition("t", 0): 0, TopicPartition("t", 1): 0}
         budget = Budget(records=5, answer_bytes=1 << 20, until=asyncio.get_running_loop().time() + 0.05)
         one = Reading(
-            consumer, wanted=Filter(), budget=budget, starts=starts, ends=dict.fromkeys(starts, 9), backward=False
+            consumer, examine=every, budget=budget, starts=starts, ends=dict.fromkeys(starts, 9), backward=False
         )
         await one.read()
 
@@ -164,5 +178,5 @@ async def test_the_first_pass_over_many_partitions_goes_on_while_it_makes_progre
     monkeypatch.setattr(loop, "time", lambda: now_s[0])
     budget = Budget(records=7, answer_bytes=1 << 20, until=now_s[0] + reading.TIME_MAX_S / 2)
     starts, ends = ({TopicPartition("t", at): offset for at in range(7)} for offset in (4, 5))
-    await Reading(consumer, wanted=ALL, budget=budget, starts=starts, ends=ends, backward=False).read()
+    await Reading(consumer, examine=every, budget=budget, starts=starts, ends=ends, backward=False).read()
     assert [each.partition for each in budget.found] == list(range(7))

@@ -1,0 +1,96 @@
+"""The events of a stream that follows a topic. Layer 4.
+
+`message` is a match. `skipped` counts offsets that were passed unexamined. `undecoded` counts further records that may
+match but could not be decoded. `decided` gives the outcome for a message that was sent as open.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import AsyncIterator
+from typing import Final
+
+from raftkafka.client.consumer.marking import MarkingConsumer
+from raftkafka.client.types import TopicPartition
+from raftkafka.console.api.schema import as_json
+from raftkafka.console.context import Context
+from raftkafka.console.examining import examine
+from raftkafka.console.matching import Filter
+from raftkafka.console.streams import Event
+from raftkafka.model.api.cluster import TopicMetadata
+
+FETCH_BYTES: Final = 256 << 10
+ROUND: Final = 100
+PAUSE_S: Final = 0.25
+"""For each round of messages that are sent: a page cannot show them faster, and the node has other work."""
+BEHIND_MAX: Final = 1_000
+"""A page that lags by more messages skips ahead."""
+BEHIND_MAX_S: Final = 30.0
+"""With a filter, it skips only if it would also need longer than this to catch up."""
+OPEN_MAX: Final = 1_000
+"""Only the latest open messages get their outcome."""
+_CHECK_S: Final = 1.0
+
+
+async def follow(
+    context: Context, topic: TopicMetadata, partitions: list[TopicPartition], wanted: Filter
+) -> AsyncIterator[Event | None]:
+    now = asyncio.get_running_loop().time
+    async with context.clients.consumer(FETCH_BYTES) as consumer:
+        consumer.assign(partitions)
+        consumer.seek_to_end()
+        yield None
+        undecided: list[tuple[TopicPartition, int, int]] = []
+        checked, busy_s, scanned = now(), 0.0, 0
+        while True:
+            polled = await consumer.poll(500, ROUND)
+            began = now()
+            seen = {each: await examine(context, consumer, wanted, each, records) for each, records in polled.items()}
+            await context.broker.admit_to_records(topic)  # the consumer may hold records from before a withdrawal
+            shown = [(place, each.message) for place in seen for each in seen[place] if each.message is not None]
+            for place, each in shown:
+                if each.transaction == "open":
+                    undecided += [(place, *pair) for pair in consumer.writers(place, [each.offset]).items()]
+                yield "message", as_json(each)
+            if undecoded := sum([each.is_undecoded for some in seen.values() for each in some]):
+                yield "undecoded", {"undecoded": undecoded}
+            yield None
+            del undecided[:-OPEN_MAX]
+            # Examining takes at most half of the node's time.
+            await asyncio.sleep(max(PAUSE_S * len(shown) / ROUND, min(now() - began, PAUSE_S)))
+            busy_s, scanned = busy_s + now() - began, scanned + sum(map(len, seen.values()))
+            if now() - checked >= _CHECK_S:
+                async for event in _decided(consumer, undecided):
+                    yield event
+                if scanned:
+                    most = BEHIND_MAX if wanted == Filter() else max(BEHIND_MAX, BEHIND_MAX_S * scanned / busy_s)
+                    if skipped := await _skip(consumer, partitions, most):
+                        yield "skipped", {"count": skipped}
+                checked, busy_s, scanned = now(), 0.0, 0
+
+
+async def _decided(consumer: MarkingConsumer, undecided: list[tuple[TopicPartition, int, int]]) -> AsyncIterator[Event]:
+    """Report and remove the messages whose transactions have ended."""
+    for place in {each[0] for each in undecided}:
+        writers = {offset: writer for each, offset, writer in undecided if each == place}
+        marks = await consumer.marks(place, writers)
+        undecided[:] = [each for each in undecided if each[0] != place or marks.get(each[1]) == "open"]
+        for offset in writers:
+            if marks.get(offset) != "open":
+                yield "decided", {"partition": place.partition, "offset": offset, "transaction": marks.get(offset)}
+
+
+async def _skip(consumer: MarkingConsumer, partitions: list[TopicPartition], most: float) -> int:
+    """Seek close to the end if the page lags by more than `most` offsets. Return how many it has skipped."""
+    places = {each: await consumer.position(each) for each in partitions}
+    ends = await consumer.end_offsets(partitions)
+    if sum(ends[each] - places[each] for each in partitions) <= most:
+        return 0
+    left = ROUND // len(partitions)
+    skipped = 0
+    for each in partitions:
+        to = max(places[each], ends[each] - left)
+        if to > places[each]:
+            consumer.seek(each, to)
+            skipped += to - places[each]
+    return skipped
