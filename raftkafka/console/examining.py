@@ -21,6 +21,7 @@ async def examine(
     wanted: Filter,
     partition: TopicPartition,
     records: Sequence[Record],
+    *,
     most: int | None = SHOWN_BYTES_MAX,
 ) -> list[Seen]:
     """`records` come from the consumer's last poll."""

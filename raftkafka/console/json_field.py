@@ -15,7 +15,7 @@ from typing import Any, Final
 from unicodedata import normalize
 
 from raftkafka.model.frozen import frozen
-from raftkafka.model.slices import sliced
+from raftkafka.model.slices import pause, sliced
 
 _STEP: Final = re.compile(r"""\.?([^\s.\[\]="']+)|\[(\d{1,9})\]|\["((?:[^"\\]|\\")*)"\]""")
 _ROOT: Final = re.compile(r"\$(?=[.\[])")
@@ -36,7 +36,8 @@ class JsonField:
         if value is None:
             return False
         try:
-            found = _parsed(value if isinstance(value, str) else value.decode(json.detect_encoding(value)))
+            text = value if isinstance(value, str) else value.decode(json.detect_encoding(value), "surrogatepass")
+            found = _parsed(text)
         except (ValueError, ArithmeticError):
             return False
         return any(self.wanted is None or _is(each, self.wanted) for each in _values(found, self.steps))
@@ -70,7 +71,8 @@ def _parsed(text: str) -> Any:
             return _EXACT.decode(text)
     levels: list[list[Any]] = [[]]
     position = 0
-    for token in sliced(iter(lambda: _NEXT.search(text, position), None)):
+    while token := _NEXT.search(text, position):
+        pause()
         position = token.end()
         if token[0] in "[{":
             levels.append([])
@@ -90,7 +92,9 @@ def _parsed(text: str) -> Any:
 
 def _values(whole: Any, steps: tuple[str | int, ...]) -> Iterator[Any]:
     ahead = [(whole, 0)]
-    for found, depth in sliced(iter(lambda: ahead.pop() if ahead else None, None)):
+    while ahead:
+        pause()
+        found, depth = ahead.pop()
         if depth == len(steps):
             yield found
         elif isinstance(step := steps[depth], int):

@@ -26,6 +26,8 @@ AHEAD_BYTES_MAX: Final = 8_000_000
 _GROWTH: Final = 4
 _GAP_MAX: Final = 4 * WINDOW_MAX
 """The largest window, in offsets, for crossing a compaction gap."""
+_DATES_MS: Final = range(1, 10**13)
+"""Any other timestamp, such as -1 or one in nanoseconds, makes no record before it due."""
 
 
 class Seen:
@@ -83,8 +85,9 @@ class Lane:
         self.ahead.extend(seen if self._step > 0 else reversed(seen))
         due = None
         for each in reversed(self.ahead):
-            due = each.due if due is None else min(due, each.due) if self._step > 0 else max(due, each.due)
-            each.due = due
+            if each.due in _DATES_MS:
+                due = each.due if due is None else min(due, each.due) if self._step > 0 else max(due, each.due)
+            each.due = each.due if due is None else due
         if seen:
             fitting = self._most_bytes * len(seen) // (1 + sum([max(each.size, each.shown_bytes) for each in seen]))
             self._window = max(1, min(self._window * _GROWTH, self._most, fitting))

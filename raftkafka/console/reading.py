@@ -139,8 +139,9 @@ class Reading:
         self._consumer.assign(windows)
         for partition, (low, _) in windows.items():
             self._consumer.seek(partition, low)
+        now = asyncio.get_running_loop().time
         while windows:
-            if asyncio.get_running_loop().time() >= self._budget.until:
+            if now() >= self._budget.until:
                 return min(windows)
             polled = await self._consumer.poll(_POLL_MS, _ROUND)
             positions = {each: records[-1].offset + 1 for each, records in polled.items()}
@@ -148,8 +149,10 @@ class Reading:
                 # The position advances over compaction gaps even though no records arrive.
                 positions = {each: await self._consumer.position(each) for each in windows}
             for partition, records in polled.items():
-                high = windows[partition][1]
+                high, began = windows[partition][1], now()
                 seen[partition] += await self._examine(partition, [each for each in records if each.offset < high])
+                if not self._budget.scanned:
+                    self._budget.until += now() - began  # a slow registry delays the first result, but does not fail it
                 await asyncio.sleep(0)
             done = [each for each, position in positions.items() if position >= windows[each][1]]
             for partition in done:

@@ -9,20 +9,16 @@ from __future__ import annotations
 import asyncio
 from bisect import bisect_left
 from collections.abc import Iterable, Mapping, Sequence
+from functools import cached_property
 from typing import Final, Literal
 
+from raftkafka.client.admin.transactions import Transactions
 from raftkafka.client.consumer.consumer import Consumer
 from raftkafka.client.consumer.fetch_state import PartitionFetch
 from raftkafka.client.consumer.fetched import Chunk, receive
 from raftkafka.client.offsets import Row, ask_leaders
 from raftkafka.client.types import TopicPartition
 from raftkafka.model.api.fetch import Fetch, FetchPartition, FetchPartitionResponse, FetchResponse
-from raftkafka.model.api.producers import (
-    DescribeProducers,
-    DescribeProducersResponse,
-    PartitionProducers,
-    ProducersPartition,
-)
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import Offset
 from raftkafka.record.markers import read_marker
@@ -39,6 +35,11 @@ class MarkingConsumer(Consumer):
 
     _chunks: Mapping[TopicPartition, Sequence[Chunk]] = {}
     """What was buffered at the last read."""
+
+    @cached_property
+    def _passed(self) -> dict[TopicPartition, tuple[set[int], range]]:
+        """Producers, and offsets among which they have no marker: a long transaction is searched only once."""
+        return {}
 
     def _readable(self) -> list[PartitionFetch]:
         states = super()._readable()
@@ -82,40 +83,31 @@ class MarkingConsumer(Consumer):
 
     async def _behind_open(self, partition: TopicPartition, left: dict[int, int], marks: dict[int, Mark]) -> None:
         """The leader knows where the open transactions begin. Any other has a marker, which is sought."""
-        firsts = await self._open_since(partition)
+        leader = Transactions(router=self._router, random=self._random, timeout_s=self._api_timeout_s)
+        producers = (await leader.describe_producers([partition], None))[partition]
+        firsts: dict[int, int] = {each.producer_id: each.current_txn_start_offset for each in producers}
         for offset in [each for each, writer in left.items() if 0 <= firsts.get(writer, -1) <= each]:
             del left[offset]
             marks[offset] = "open"
         offset = sought_bytes = 0
+        absent, passed = self._passed.get(partition, (set(), range(0)))
         while left and sought_bytes < SOUGHT_BYTES_MAX:
-            if (chunk := await self._fetch(partition, max(offset, min(left)), committed=False)) is None:
+            if (offset := max(offset, min(left))) in passed and absent.issuperset(left.values()):
+                offset = passed.stop
+            self._passed[partition] = set(left.values()), range(max(left), offset)
+            if (chunk := await self._fetch(partition, offset, committed=False)) is None:
                 marks |= dict.fromkeys(left, "open")  # the markers are not replicated yet
                 return
             marks |= _ended_in(chunk, left)
             offset, sought_bytes = chunk.batches[-1][1].next_offset, sought_bytes + len(chunk.records)
 
-    async def _open_since(self, partition: TopicPartition) -> dict[int, int]:
-        def request(rows: Sequence[Row[int]]) -> DescribeProducers:
-            return DescribeProducers(partitions=(ProducersPartition(topic_id=rows[0][0], partition=rows[0][1]),))
-
-        def answers(response: object) -> tuple[PartitionProducers, ...]:
-            assert isinstance(response, DescribeProducersResponse)
-            return response.partitions
-
-        found = await ask_leaders(self._router, {partition: 0}, request, answers, timeout_s=self._api_timeout_s)
-        return {each.producer_id: each.current_txn_start_offset for each in found[partition].active_producers}
-
     async def _fetch(self, partition: TopicPartition, offset: int, *, committed: bool) -> Chunk | None:
         """None at the end of what is readable."""
 
         def request(rows: Sequence[Row[Offset]]) -> Fetch:
-            ((topic_id, index, epoch, start),) = rows
+            ((topic, index, epoch, at),) = rows
             row = FetchPartition(
-                topic_id=topic_id,
-                partition=index,
-                current_leader_epoch=epoch,
-                fetch_offset=start,
-                max_bytes=_FETCH_BYTES,
+                topic_id=topic, partition=index, current_leader_epoch=epoch, fetch_offset=at, max_bytes=_FETCH_BYTES
             )
             return Fetch(max_wait_ms=0, max_bytes=_FETCH_BYTES, isolation_level=int(committed), partitions=(row,))
 
@@ -125,12 +117,9 @@ class MarkingConsumer(Consumer):
                 raise ApiError(response.error_code)
             return response.partitions
 
-        deadline = self._loop.time() + self._api_timeout_s
-        while self._loop.time() < deadline:
-            wanted = {partition: Offset(offset)}
-            (found,) = (
-                await ask_leaders(self._router, wanted, request, answers, timeout_s=self._api_timeout_s)
-            ).values()
+        wanted, timeout_s = {partition: Offset(offset)}, self._api_timeout_s
+        for _ in range(1 + int(timeout_s / _RETRY_S)):
+            found = (await ask_leaders(self._router, wanted, request, answers, timeout_s=timeout_s))[partition]
             if (received := receive(found.records, offset, check_crcs=False)) is not None:
                 return received.chunk
             if offset >= (found.last_stable_offset if committed else found.high_watermark):

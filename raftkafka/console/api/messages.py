@@ -74,7 +74,7 @@ class Written:
 
 async def get_message(call: Call[NoQuery, None]) -> Message:
     async with _reading(call) as (consumer, partition, record):
-        (seen,) = await examine(call.context, consumer, Filter(), partition, [record], None)
+        (seen,) = await examine(call.context, consumer, Filter(), partition, [record], most=None)
     assert seen.message is not None
     return seen.message
 

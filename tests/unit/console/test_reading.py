@@ -132,7 +132,7 @@ def test_nothing_is_lost_where_times_are_out_of_order(
     gaps: list[list[tuple[int, int]]], backward: bool, limit: int, random: Random
 ) -> None:
     logs = [
-        [each._replace(timestamp_ms=random.choice([*ODD_TIMES, random.randrange(9_999)])) for each in log]
+        [each._replace(timestamp_ms=random.choice([random.choice(ODD_TIMES), random.randrange(9_999)])) for each in log]
         for log in logs_of(gaps)
     ]
     found = [each for page in asyncio.run(pages(logs, backward=backward, limit=limit)) for each in page]
@@ -148,6 +148,17 @@ def test_one_wrong_time_does_not_hold_back_its_partition(backward: bool) -> None
     first = asyncio.run(pages(logs, backward=backward, limit=40))[0]
     assert (wrong.timestamp_ms, 0, wrong.offset) in first
     assert [number for _, number, _ in first].count(0) == 20
+
+
+@pytest.mark.parametrize("backward", [False, True])
+@pytest.mark.parametrize("time_ms", ODD_TIMES)
+def test_a_time_that_is_no_date_leaves_the_others_in_order(backward: bool, time_ms: int) -> None:
+    logs = logs_of([[(0, 10)] * 300, [(0, 10)] * 300])
+    logs[0][150:153] = [each._replace(timestamp_ms=time_ms) for each in logs[0][150:153]]
+    found = [each for page in asyncio.run(pages(logs, backward=backward, limit=100)) for each in page]
+    assert sorted(found) == sorted(everything(logs))
+    others = [each for each in found if each[0] != time_ms]
+    assert others == sorted(others, reverse=backward)
 
 
 def test_a_partition_that_does_not_answer_is_an_error_not_a_gap(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -1,0 +1,140 @@
+"""A filter finds what the page shows."""
+
+from __future__ import annotations
+
+import contextvars
+import json
+from unicodedata import normalize
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from raftkafka.console import json_field as fields
+from raftkafka.console.json_field import json_field
+from raftkafka.console.matching import Filter
+from raftkafka.model.slices import PAUSE
+from raftkafka.record.iterate import Record
+from raftkafka.schemas.decoder import Decoded, DecodedRecord
+
+FRAMED = b"\0\0\0\0\7\xff"
+FAILED = Decoded(format="bytes", text=None, schema_id=7, problem="unknown")
+JSON = st.recursive(
+    st.none() | st.booleans() | st.integers() | st.text(),
+    lambda inner: st.lists(inner, max_size=4) | st.dictionaries(st.text(), inner, max_size=4),
+)
+
+
+def avro(text: str) -> Decoded:
+    return Decoded(format="avro", text=text, schema_id=7)
+
+
+def in_value(decoded: Decoded, raw: bytes = FRAMED) -> tuple[Record, DecodedRecord]:
+    return Record(0, 0, None, raw, ()), DecodedRecord(key=None, value=decoded, headers=())
+
+
+def in_key(decoded: Decoded, raw: bytes = FRAMED) -> tuple[Record, DecodedRecord]:
+    return Record(0, 0, raw, None, ()), DecodedRecord(key=decoded, value=None, headers=())
+
+
+@pytest.mark.parametrize("form", ["NFC", "NFD"])
+@pytest.mark.parametrize(
+    ("search", "text", "found"),
+    [
+        ("MÜLLER", '{"name":"Müller"}', True),
+        ("Mu\u0308ller", '{"name":"Müller"}', True),
+        ("Mu", '{"name":"Müller"}', False),
+        ("STRASSE", '"Straße"', True),
+        ("istanbul", '"İSTANBUL"', True),
+        ("서울", '"서울"', True),
+        ('"name": "Müller"', '{"name":"Müller"}', True),
+        ('"name":"Müller"', '{\n  "name" : "Müller"\n}', True),
+        ("1,   2", "[1,2]", True),
+        ('"John Smith"', '"JohnSmith"', False),
+        ("well, then", '"well,then"', False),
+        ('O"Brien', '"O\\"Brien"', True),
+    ],
+)
+def test_search(search: str, text: str, found: bool, form: str) -> None:
+    decoded = avro(normalize(form, text))
+    assert Filter(search=search).wants(*in_value(decoded)) is found
+    assert Filter(search=search).wants(*in_key(decoded)) is found
+    assert not Filter(search=search, in_value=False).wants(*in_value(decoded))
+    header = Record(0, 0, None, None, (("h", FRAMED),)), DecodedRecord(key=None, value=None, headers=(("h", decoded),))
+    assert Filter(search=search).wants(*header) is found
+
+
+def test_the_bytes_are_searched_too() -> None:
+    assert Filter(search="\\U00FC").wants(*in_value(Decoded(format="json", text='"ü"'), b'"\\u00fc"'))
+    assert Filter(search="MÜLLER").wants(*in_value(FAILED, FRAMED + "Müller".encode()))
+
+
+def test_a_match_is_found_wherever_a_long_text_is_divided() -> None:
+    for length in range(1_975, 2_005):
+        text = normalize("NFD", f'["{"x" * length}" ,  "Ü서울"]')
+        assert Filter(search='x","ü서울"').wants(*in_value(avro(text))), length
+
+
+@given(JSON, st.data())
+def test_any_lines_of_the_page_are_found(value: object, draws: st.DataObject) -> None:
+    lines = json.dumps(value, indent=2, ensure_ascii=False).split("\n")
+    first = draws.draw(st.integers(0, len(lines) - 1))
+    copied = " ".join(lines[first : first + 3]).strip()
+    assert Filter(search=copied).wants(*in_value(avro(json.dumps(value, separators=(",", ":"), ensure_ascii=False))))
+
+
+@pytest.mark.parametrize(
+    ("key", "text", "found"),
+    [
+        ("ü-7", '"u\u0308-7"', True),
+        ('"ü-7"', '"ü-7"', True),
+        ("ü", '"ü-7"', False),
+        ("Ü-7", '"ü-7"', False),
+        ("7", "7", True),
+        ('{ "id": 7 }', '{"id":7}', True),
+        ('{"id": 7}', '{"id":70}', False),
+    ],
+)
+def test_whole_keys(key: str, text: str, found: bool) -> None:
+    assert Filter(key=key).wants(*in_key(avro(text))) is found
+
+
+@pytest.mark.parametrize(
+    ("condition", "text", "found"),
+    [
+        ("a = 9007199254740993", '{"a":9007199254740993.0}', True),
+        ("a = 9007199254740992.0", '{"a":9007199254740993}', False),
+        ("a = 0.1", '{"a":0.10000000000000000001}', False),
+        ("a = 12.5", '{"a":12.50}', True),
+        ("a = 1e400", '{"a":1e401}', False),
+        ('ü = "ü"', '{"u\u0308":"u\u0308"}', True),
+        pytest.param("a = 1", '{"b":' + "9" * 5_000 + ',"a":1}', True, id="digits"),
+        pytest.param("a = 1", "[" * 20_000 + '{"a":1}' + "]" * 20_000, True, id="deep"),
+    ],
+)
+def test_fields(condition: str, text: str, found: bool) -> None:
+    assert Filter(field=json_field(condition)).wants(*in_value(avro(text))) is found
+
+
+@given(JSON)
+def test_long_json_is_read_like_short_json(value: object) -> None:
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(fields, "_AT_ONCE_CHARACTERS", 0)
+        assert fields._parsed(json.dumps(value, indent=1)) == value
+
+
+@pytest.mark.parametrize("wanted", [Filter(search="ÜBER"), Filter(field=json_field("a = über"))])
+def test_a_large_value_is_matched_with_pauses(wanted: Filter) -> None:
+    pauses, context = [], contextvars.copy_context()
+    context.run(PAUSE.set, lambda: pauses.append(None))
+    assert context.run(wanted.wants, *in_value(avro('{"b":[' + "[]," * 100_000 + '0],"a":"über"}')))
+    assert len(pauses) > 100
+
+
+def test_a_record_counts_as_undecoded_only_if_that_could_hide_a_match() -> None:
+    assert Filter(search="a").is_blind_to(*in_value(FAILED))
+    assert Filter(field=json_field("a")).is_blind_to(*in_value(FAILED))
+    assert Filter(key="a").is_blind_to(*in_key(FAILED))
+    assert not Filter(search="a", in_value=False).is_blind_to(*in_value(FAILED))
+    assert not Filter(search="a", key="other").is_blind_to(*in_value(FAILED))
+    assert not Filter(search="a").is_blind_to(*in_value(Decoded(format="bytes", text=None)))
