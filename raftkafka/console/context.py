@@ -41,7 +41,7 @@ class Context:
             told=lambda time_ms, groups: self.live.tell(("lag", {"time_ms": time_ms, "groups": groups})),
         )
         self.throttle = Throttle(broker=self.broker, clients=clients)
-        self._sandbox = sandbox
+        self.sandbox = sandbox
         self.decoder = Decoder(RegistryClient(self._ask_registry), sandbox)
         self._unwatch = view.watch(self._on_change)
 
@@ -62,7 +62,7 @@ class Context:
             # These samples and schemas were taken with rights that may have been withdrawn. The next request starts new ones.
             self.lag.stop()
             self.throughput.stop()
-            self.decoder = Decoder(RegistryClient(self._ask_registry), self._sandbox)
+            self.decoder = Decoder(RegistryClient(self._ask_registry), self.sandbox)
         self.live.changed(changed)
 
 

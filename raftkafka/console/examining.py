@@ -13,6 +13,7 @@ from raftkafka.console.lanes import Seen
 from raftkafka.console.matching import Filter
 from raftkafka.model.slices import sliced
 from raftkafka.record.iterate import Record
+from raftkafka.schemas.decoder import DecodedRecord
 
 
 async def examine(
@@ -26,13 +27,12 @@ async def examine(
 ) -> list[Seen]:
     """`records` come from the consumer's last poll."""
     pairs = list(zip(records, await context.decoder.decode(partition.topic, records), strict=True))
-    matches = await in_slices(lambda: {each.offset for each, decoded in sliced(pairs) if wanted.wants(each, decoded)})
-    marks = await consumer.marks(partition, consumer.writers(partition, matches))
-    return await in_slices(
-        lambda: [
-            Seen(each, message(partition.partition, each, decoded, marks.get(each.offset), most))
-            if each.offset in matches
-            else Seen(each, None, is_undecoded=wanted.is_blind_to(each, decoded))
-            for each, decoded in sliced(pairs)
-        ]
-    )
+    verdicts = {each.offset: await wanted.verdict(each, decoded, context.sandbox) for each, decoded in pairs}
+    marks = await consumer.marks(partition, consumer.writers(partition, [each for each in verdicts if verdicts[each]]))
+
+    def seen(record: Record, decoded: DecodedRecord) -> Seen:
+        if not (verdict := verdicts[record.offset]):
+            return Seen(record, None, is_undecoded=verdict is None)
+        return Seen(record, message(partition.partition, record, decoded, marks.get(record.offset), most))
+
+    return await in_slices(lambda: [seen(*each) for each in sliced(pairs)])

@@ -1,4 +1,4 @@
-"""Matches messages against a search, by their bytes and by their decoded text. Layer 4, pure, with marks for pauses."""
+"""Matches messages against a search, by their bytes and by their decoded text. Layer 4."""
 
 from __future__ import annotations
 
@@ -6,14 +6,17 @@ import json
 import re
 from collections.abc import Callable, Iterator
 from functools import lru_cache
-from typing import Final
+from typing import Final, Literal, cast
 from unicodedata import normalize
 
-from raftkafka.console.json_field import JsonField, is_same_text
+from raftkafka.broker.turns import in_slices
 from raftkafka.model.frozen import frozen
 from raftkafka.model.slices import sliced
 from raftkafka.record.iterate import Record
-from raftkafka.schemas.decoder import Decoded, DecodedRecord
+from raftkafka.schemas.decoder import INLINE_BYTES_MAX, Decoded, DecodedRecord
+from raftkafka.schemas.errors import RegistryError
+from raftkafka.schemas.json_field import JsonField, is_same_text
+from raftkafka.schemas.sandbox import Sandbox
 
 _PIECE: Final = re.compile(r".{1,2000}[\W\u1160-\u11ff]{0,500}", re.DOTALL)
 """Ends before a letter, so that accents, Hangul syllables and the space around punctuation stay in one piece."""
@@ -33,20 +36,20 @@ class Filter:
     key: str | None = None
     field: JsonField | None = None
 
-    def wants(self, record: Record, decoded: DecodedRecord) -> bool:
-        return (
-            (self.key is None or _is_key(self.key, record.key, decoded.key))
-            and (self.search is None or any(_has(self.search, *each) for each in self._searched(record, decoded)))
-            and (self.field is None or self.field.is_in(_json_of(decoded.value) or record.value))
-        )
+    async def verdict(self, record: Record, decoded: DecodedRecord, sandbox: Sandbox) -> bool | None:
+        """None if the record might match, but a part of it cannot be decoded."""
+        verdicts = [await in_slices(self._has_texts, record, decoded)] if self.search or self.key is not None else []
+        if self.field is not None and False not in verdicts:
+            verdicts.append(await _has_field(self.field, record.value, decoded.value, sandbox))
+        return False if False in verdicts else None if None in verdicts else True
 
-    def is_blind_to(self, record: Record, decoded: DecodedRecord) -> bool:
-        """Whether a record that does not match might do so if all of it could be decoded."""
-        if self.key is not None and not _is_key(self.key, record.key, decoded.key):
-            return _has_failed(decoded.key)
-        return (self.field is not None and _has_failed(decoded.value)) or (
-            self.search is not None and any(_has_failed(each) for _, each in self._searched(record, decoded))
-        )
+    def _has_texts(self, record: Record, decoded: DecodedRecord) -> bool | None:
+        has_key = self.key is None or _is_key(self.key, record.key, decoded.key) or _missed(decoded.key)
+        if has_key is False or self.search is None:
+            return has_key
+        if any(_has(self.search, *each) for each in self._searched(record, decoded)):
+            return has_key
+        return None if any(_missed(each) is None for _, each in self._searched(record, decoded)) else False
 
     def _searched(self, record: Record, decoded: DecodedRecord) -> Iterator[tuple[bytes | None, Decoded | None]]:
         if self.in_value:
@@ -63,8 +66,20 @@ def _json_of(decoded: Decoded | None) -> str | None:
     return None if decoded is None or decoded.format == "text" else decoded.text
 
 
-def _has_failed(decoded: Decoded | None) -> bool:
-    return decoded is not None and decoded.problem is not None and _json_of(decoded) is None
+def _missed(decoded: Decoded | None) -> Literal[False] | None:
+    """The verdict on a part in which nothing was found."""
+    return None if decoded is not None and decoded.problem is not None else False
+
+
+async def _has_field(field: JsonField, raw: bytes | None, decoded: Decoded | None, sandbox: Sandbox) -> bool | None:
+    if _missed(decoded) is None:
+        return None
+    if len(value := _json_of(decoded) or raw or b"") <= INLINE_BYTES_MAX:
+        return await in_slices(field.is_in, value)
+    try:
+        return cast("bool | None", await sandbox.run("fields:is_in", field.steps, field.wanted, value))
+    except RegistryError:
+        return None
 
 
 def _is_key(key: str, raw: bytes | None, decoded: Decoded | None) -> bool:

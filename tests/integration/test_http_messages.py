@@ -111,7 +111,9 @@ async def test_a_stream_tells_the_outcome_of_open_messages(shared_single: Cluste
         await payer.init_transactions()
         with browser.stream("/topics/t/follow") as events:
             await going(events, plain)
-            for count, (end, mark) in enumerate([(payer.abort_transaction, "aborted"), (payer.commit_transaction, None)]):
+            for count, (end, mark) in enumerate(
+                [(payer.abort_transaction, "aborted"), (payer.commit_transaction, None)]
+            ):
                 await payer.begin_transaction()
                 offset = (await payer.send("t", b"pay", partition=0)).offset
                 assert (await until(events, "message", count + 1, got))[-1]["transaction"] == "open"
@@ -142,7 +144,9 @@ async def test_a_stream_counts_what_it_skips(shared_single: Cluster, browser: Br
             assert len(await until(events, "message", 30_000 - skipped[0]["count"], got)) < 30_000
 
 
-async def test_filters_see_decoded_text_and_count_what_they_cannot_see(shared_single: Cluster, browser: Browser) -> None:
+async def test_filters_see_decoded_text_and_count_what_they_cannot_see(
+    shared_single: Cluster, browser: Browser
+) -> None:
     async with Producer(shared_single.bootstrap) as producer:
         with browser.stream("/topics/t/follow?search=first") as events:
             await going(events, producer)
@@ -152,7 +156,11 @@ async def test_filters_see_decoded_text_and_count_what_they_cannot_see(shared_si
     for query in ("search=M%C3%9CLLER", "field=name%3DM%C3%BCller"):
         page = await browser.get(f"/topics/t/messages?{query}")
         ((found,), undecoded) = page["messages"], page["undecoded"]
-        assert (found["value"]["decoded"]["schema_id"], found["value"]["decoded"]["truncated"], undecoded) == (1, True, 1)
+        assert (found["value"]["decoded"]["schema_id"], found["value"]["decoded"]["truncated"], undecoded) == (
+            1,
+            True,
+            1,
+        )
     page = await browser.get("/topics/t/messages")
     assert page["undecoded"] == 0
     assert page["messages"][-1]["value"]["decoded"]["problem"]

@@ -8,12 +8,12 @@ from raftkafka.client.types import TopicPartition
 from raftkafka.console.api.errors import bad_request, refused_by
 from raftkafka.console.api.schema import INT64_MAX, Says, Size
 from raftkafka.console.context import Context
-from raftkafka.console.json_field import json_field
 from raftkafka.console.matching import Filter
 from raftkafka.console.own_broker import partition_of
 from raftkafka.model.api.cluster import TopicMetadata
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.ids import NO_NODE
+from raftkafka.schemas.json_field import json_field
 
 _PARTS: Final = frozenset({"key", "value", "headers"})
 

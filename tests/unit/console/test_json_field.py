@@ -8,7 +8,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from raftkafka.console.json_field import json_field
+from raftkafka.schemas.json_field import json_field
 
 VALUE = {
     "customer": {"id": 7, "city": "서울", "vip": True, "note": None, "code": "0042"},

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import contextvars
 import json
 from unicodedata import normalize
@@ -10,12 +11,12 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from raftkafka.console import json_field as fields
-from raftkafka.console.json_field import json_field
 from raftkafka.console.matching import Filter
 from raftkafka.model.slices import PAUSE
 from raftkafka.record.iterate import Record
 from raftkafka.schemas.decoder import Decoded, DecodedRecord
+from raftkafka.schemas.json_field import json_field
+from raftkafka.schemas.sandbox import Sandbox
 
 FRAMED = b"\0\0\0\0\7\xff"
 FAILED = Decoded(format="bytes", text=None, schema_id=7, problem="unknown")
@@ -23,6 +24,17 @@ JSON = st.recursive(
     st.none() | st.booleans() | st.integers() | st.text(),
     lambda inner: st.lists(inner, max_size=4) | st.dictionaries(st.text(), inner, max_size=4),
 )
+
+
+def verdict(wanted: Filter, pair: tuple[Record, DecodedRecord]) -> bool | None:
+    async def judge() -> bool | None:
+        sandbox = Sandbox()
+        try:
+            return await wanted.verdict(*pair, sandbox)
+        finally:
+            await sandbox.stop()
+
+    return asyncio.run(judge())
 
 
 def avro(text: str) -> Decoded:
@@ -57,22 +69,22 @@ def in_key(decoded: Decoded, raw: bytes = FRAMED) -> tuple[Record, DecodedRecord
 )
 def test_search(search: str, text: str, found: bool, form: str) -> None:
     decoded = avro(normalize(form, text))
-    assert Filter(search=search).wants(*in_value(decoded)) is found
-    assert Filter(search=search).wants(*in_key(decoded)) is found
-    assert not Filter(search=search, in_value=False).wants(*in_value(decoded))
+    assert verdict(Filter(search=search), in_value(decoded)) is found
+    assert verdict(Filter(search=search), in_key(decoded)) is found
+    assert verdict(Filter(search=search, in_value=False), in_value(decoded)) is False
     header = Record(0, 0, None, None, (("h", FRAMED),)), DecodedRecord(key=None, value=None, headers=(("h", decoded),))
-    assert Filter(search=search).wants(*header) is found
+    assert verdict(Filter(search=search), header) is found
 
 
 def test_the_bytes_are_searched_too() -> None:
-    assert Filter(search="\\U00FC").wants(*in_value(Decoded(format="json", text='"ü"'), b'"\\u00fc"'))
-    assert Filter(search="MÜLLER").wants(*in_value(FAILED, FRAMED + "Müller".encode()))
+    assert verdict(Filter(search="\\U00FC"), in_value(Decoded(format="json", text='"ü"'), b'"\\u00fc"'))
+    assert verdict(Filter(search="MÜLLER"), in_value(FAILED, FRAMED + "Müller".encode()))
 
 
 def test_a_match_is_found_wherever_a_long_text_is_divided() -> None:
     for length in range(1_975, 2_005):
         text = normalize("NFD", f'["{"x" * length}" ,  "Ü서울"]')
-        assert Filter(search='x","ü서울"').wants(*in_value(avro(text))), length
+        assert verdict(Filter(search='x","ü서울"'), in_value(avro(text))), length
 
 
 @given(JSON, st.data())
@@ -80,7 +92,7 @@ def test_any_lines_of_the_page_are_found(value: object, draws: st.DataObject) ->
     lines = json.dumps(value, indent=2, ensure_ascii=False).split("\n")
     first = draws.draw(st.integers(0, len(lines) - 1))
     copied = " ".join(lines[first : first + 3]).strip()
-    assert Filter(search=copied).wants(*in_value(avro(json.dumps(value, separators=(",", ":"), ensure_ascii=False))))
+    assert verdict(Filter(search=copied), in_value(avro(json.dumps(value, separators=(",", ":"), ensure_ascii=False))))
 
 
 @pytest.mark.parametrize(
@@ -96,7 +108,7 @@ def test_any_lines_of_the_page_are_found(value: object, draws: st.DataObject) ->
     ],
 )
 def test_whole_keys(key: str, text: str, found: bool) -> None:
-    assert Filter(key=key).wants(*in_key(avro(text))) is found
+    assert verdict(Filter(key=key), in_key(avro(text))) is found
 
 
 @pytest.mark.parametrize(
@@ -109,32 +121,36 @@ def test_whole_keys(key: str, text: str, found: bool) -> None:
         ("a = 1e400", '{"a":1e401}', False),
         ('ü = "ü"', '{"u\u0308":"u\u0308"}', True),
         pytest.param("a = 1", '{"b":' + "9" * 5_000 + ',"a":1}', True, id="digits"),
-        pytest.param("a = 1", "[" * 20_000 + '{"a":1}' + "]" * 20_000, True, id="deep"),
+        pytest.param("a = 1", "[" * 20_000 + '{"a":1}' + "]" * 20_000, None, id="deep"),
     ],
 )
 def test_fields(condition: str, text: str, found: bool) -> None:
-    assert Filter(field=json_field(condition)).wants(*in_value(avro(text))) is found
+    assert verdict(Filter(field=json_field(condition)), in_value(avro(text))) is found
 
 
-@given(JSON)
-def test_long_json_is_read_like_short_json(value: object) -> None:
-    with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(fields, "_AT_ONCE_CHARACTERS", 0)
-        assert fields._parsed(json.dumps(value, indent=1)) == value
+@pytest.mark.parametrize(
+    ("wanted", "found"),
+    [
+        (Filter(search='"a": "ÜBER"'), True),
+        (Filter(field=json_field("a = über")), True),
+        (Filter(field=json_field("c")), False),
+    ],
+)
+def test_large_values(wanted: Filter, found: bool) -> None:
+    assert verdict(wanted, in_value(avro('{"b":[' + "[]," * 100_000 + '0],"a":"über"}'))) is found
 
 
-@pytest.mark.parametrize("wanted", [Filter(search="ÜBER"), Filter(field=json_field("a = über"))])
-def test_a_large_value_is_matched_with_pauses(wanted: Filter) -> None:
+def test_a_long_text_is_searched_with_pauses() -> None:
     pauses, context = [], contextvars.copy_context()
     context.run(PAUSE.set, lambda: pauses.append(None))
-    assert context.run(wanted.wants, *in_value(avro('{"b":[' + "[]," * 100_000 + '0],"a":"über"}')))
+    assert context.run(Filter(search="ÜBER")._has_texts, *in_value(avro('"' + "x" * 300_000 + 'über"')))
     assert len(pauses) > 100
 
 
 def test_a_record_counts_as_undecoded_only_if_that_could_hide_a_match() -> None:
-    assert Filter(search="a").is_blind_to(*in_value(FAILED))
-    assert Filter(field=json_field("a")).is_blind_to(*in_value(FAILED))
-    assert Filter(key="a").is_blind_to(*in_key(FAILED))
-    assert not Filter(search="a", in_value=False).is_blind_to(*in_value(FAILED))
-    assert not Filter(search="a", key="other").is_blind_to(*in_value(FAILED))
-    assert not Filter(search="a").is_blind_to(*in_value(Decoded(format="bytes", text=None)))
+    assert verdict(Filter(search="a"), in_value(FAILED)) is None
+    assert verdict(Filter(field=json_field("a")), in_value(FAILED)) is None
+    assert verdict(Filter(key="a"), in_key(FAILED)) is None
+    assert verdict(Filter(search="a", in_value=False), in_value(FAILED)) is False
+    assert verdict(Filter(search="a", key="other"), in_value(FAILED)) is False
+    assert verdict(Filter(search="a"), in_value(Decoded(format="bytes", text=None))) is False

@@ -9,19 +9,15 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Iterator
-from contextlib import suppress
 from decimal import Decimal
 from typing import Any, Final
 from unicodedata import normalize
 
 from raftkafka.model.frozen import frozen
-from raftkafka.model.slices import pause, sliced
+from raftkafka.model.slices import sliced
 
 _STEP: Final = re.compile(r"""\.?([^\s.\[\]="']+)|\[(\d{1,9})\]|\["((?:[^"\\]|\\")*)"\]""")
 _ROOT: Final = re.compile(r"\$(?=[.\[])")
-_AT_ONCE_CHARACTERS: Final = 64 << 10
-_NEXT: Final = re.compile(r"[^\s,:]")
-_EXACT: Final = json.JSONDecoder(parse_int=Decimal, parse_float=Decimal)
 
 
 @frozen
@@ -31,16 +27,15 @@ class JsonField:
     steps: tuple[str | int, ...]
     wanted: str | None
 
-    def is_in(self, value: str | bytes | None) -> bool:
-        """Values that are not JSON have no fields."""
-        if value is None:
-            return False
+    def is_in(self, value: str | bytes | None) -> bool | None:
+        """Values that are not JSON have no fields. None if the value is nested too deeply to tell."""
         try:
-            text = value if isinstance(value, str) else value.decode(json.detect_encoding(value), "surrogatepass")
-            found = _parsed(text)
+            found = json.loads(value or "", parse_int=Decimal, parse_float=Decimal)
+            return any(self.wanted is None or _is(each, self.wanted) for each in _values(found, self.steps))
         except (ValueError, ArithmeticError):
             return False
-        return any(self.wanted is None or _is(each, self.wanted) for each in _values(found, self.steps))
+        except RecursionError:
+            return None
 
 
 def json_field(text: str) -> JsonField:
@@ -64,47 +59,19 @@ def is_same_text(found: str, wanted: str) -> bool:
     return len(found) <= 4 * len(wanted) and normalize("NFC", found) == normalize("NFC", wanted)
 
 
-def _parsed(text: str) -> Any:
-    """The library reads a short text. It would neither pause in a long one nor reach the bottom of a deep one."""
-    if len(text) <= _AT_ONCE_CHARACTERS:
-        with suppress(RecursionError):
-            return _EXACT.decode(text)
-    levels: list[list[Any]] = [[]]
-    position = 0
-    while token := _NEXT.search(text, position):
-        pause()
-        position = token.end()
-        if token[0] in "[{":
-            levels.append([])
-        elif token[0] in "]}" and len(levels) > 1:
-            items = levels.pop()
-            if token[0] == "}":
-                pairs = sliced(zip(items[::2], items[1::2], strict=True))
-                levels[-1].append({name: value for name, value in pairs if isinstance(name, str)})
-            else:
-                levels[-1].append(items)
-        else:
-            scalar, position = _EXACT.raw_decode(text, token.start())
-            levels[-1].append(scalar)
-    ((whole,),) = levels  # raises ValueError unless there is exactly one complete value
-    return whole
-
-
-def _values(whole: Any, steps: tuple[str | int, ...]) -> Iterator[Any]:
-    ahead = [(whole, 0)]
-    while ahead:
-        pause()
-        found, depth = ahead.pop()
-        if depth == len(steps):
-            yield found
-        elif isinstance(step := steps[depth], int):
-            if isinstance(found, list) and step < len(found):
-                ahead.append((found[step], depth + 1))
-        elif isinstance(found, list):
-            ahead += [(each, depth) for each in sliced(found) if isinstance(each, list | dict)]
-        elif isinstance(found, dict):
-            names = {step, normalize("NFC", step), normalize("NFD", step)}
-            ahead += [(found[name], depth + 1) for name in names if name in found]
+def _values(found: Any, steps: tuple[str | int, ...]) -> Iterator[Any]:
+    if not steps:
+        yield found
+        return
+    step, *rest = steps
+    if isinstance(step, str) and isinstance(found, list):
+        for each in sliced(found):
+            yield from _values(each, steps)
+    elif isinstance(step, str) and isinstance(found, dict):
+        for name in found.keys() & {step, normalize("NFC", step), normalize("NFD", step)}:
+            yield from _values(found[name], tuple(rest))
+    elif isinstance(step, int) and isinstance(found, list) and step < len(found):
+        yield from _values(found[step], tuple(rest))
 
 
 def _is(found: Any, wanted: str) -> bool:
@@ -112,7 +79,7 @@ def _is(found: Any, wanted: str) -> bool:
     if isinstance(found, str) and is_same_text(found, wanted):
         return True
     try:
-        parsed = _EXACT.decode(wanted)
+        parsed = json.loads(wanted, parse_int=Decimal, parse_float=Decimal)
     except (ValueError, ArithmeticError, RecursionError):
         return False
     if isinstance(found, str) and isinstance(parsed, str):
