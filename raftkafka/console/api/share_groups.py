@@ -147,7 +147,7 @@ async def get_dead_letters(call: Call[NoQuery, None]) -> Letters:
     letters = await admin.list_dead_letters(name, topic=topic, limit=LETTERS_MAX, scan_limit=SCANNED_MAX)
     shown = []
     for each in letters:
-        record = Record(each.offset, each.timestamp_ms, each.key, each.value, each.headers)
+        record = Record(each.offset, each.timestamp_ms, each.key, each.value, tuple(each.headers))
         (decoded,) = await context.decoder.decode(topic if each.source is None else each.source.topic, [record])
         shown.append(_letter(each, decoded))
     return Letters(topic=topic, letters=tuple(shown))
