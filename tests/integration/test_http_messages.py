@@ -7,9 +7,9 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from raftkafka.client import Producer, TopicPartition
+from raftkafka.client import Consumer, Producer, TopicPartition
 from raftkafka.client.consumer.marking import MarkingConsumer
-from tests.clusters import eventually
+from tests.clusters import PATIENCE_S, eventually
 from tests.http_client import Browser, EventSource
 
 if TYPE_CHECKING:
@@ -103,6 +103,17 @@ async def test_transactions_are_marked(shared_single: Cluster, browser: Browser,
                 assert (await consumer.marks(place, consumer.writers(place, [offset]))).get(offset) == mark
         await one.abort_transaction()
         await slow.abort_transaction()
+
+
+async def test_iteration_goes_on_after_a_buffer_of_markers(shared_single: Cluster, browser: Browser) -> None:
+    async with Producer(shared_single.bootstrap, transactional_id="payer") as payer:
+        for _ in range(3):
+            async with payer.transaction():
+                await payer.send("t", b"pay", partition=0)
+    async with Consumer(shared_single.bootstrap, auto_offset_reset="earliest", max_partition_fetch_bytes=1) as consumer:
+        consumer.assign([TopicPartition("t", 0)])
+        async with asyncio.timeout(PATIENCE_S):
+            assert [(await anext(consumer)).offset for _ in range(3)] == [0, 2, 4]
 
 
 async def test_a_stream_tells_the_outcome_of_open_messages(shared_single: Cluster, browser: Browser) -> None:

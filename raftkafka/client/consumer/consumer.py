@@ -464,6 +464,7 @@ class Consumer(Positions):
             self._raise_error()
             if not self._running:
                 raise StopAsyncIteration
+            self._fetcher.wake()  # the buffers may have been full of markers
             await self._wait()
 
     async def _poll(self, take: Callable[[], _Taken], timeout_ms: int) -> _Taken:
