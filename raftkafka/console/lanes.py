@@ -26,19 +26,22 @@ AHEAD_BYTES_MAX: Final = 8_000_000
 _GROWTH: Final = 4
 _GAP_MAX: Final = 4 * WINDOW_MAX
 """The largest window, in offsets, for crossing a compaction gap."""
+_DATES_MS: Final = range(1, 10**13)
+"""Any other timestamp, such as -1 or one in nanoseconds, makes no record before it due."""
 
 
 class Seen:
-    """A scanned record. `message` is None if it does not match the search."""
+    """A scanned record. `message` is None if it does not match the search; if `is_undecoded`, that is not certain."""
 
-    __slots__ = ("due", "message", "offset", "shown_bytes", "size")
+    __slots__ = ("due", "is_undecoded", "message", "offset", "shown_bytes", "size")
 
-    def __init__(self, record: Record, message: Message | None) -> None:
+    def __init__(self, record: Record, message: Message | None, *, is_undecoded: bool = False) -> None:
         self.offset = record.offset
         self.due = record.timestamp_ms
         self.size = len(record.key or b"") + len(record.value or b"")
         self.message = message
-        self.shown_bytes = 0 if message is None else shown_bytes(record)
+        self.is_undecoded = is_undecoded
+        self.shown_bytes = 0 if message is None else shown_bytes(message)
 
 
 class Lane:
@@ -82,10 +85,11 @@ class Lane:
         self.ahead.extend(seen if self._step > 0 else reversed(seen))
         due = None
         for each in reversed(self.ahead):
-            due = each.due if due is None else min(due, each.due) if self._step > 0 else max(due, each.due)
-            each.due = due
+            if each.due in _DATES_MS:
+                due = each.due if due is None else min(due, each.due) if self._step > 0 else max(due, each.due)
+            each.due = each.due if due is None else due
         if seen:
-            fitting = self._most_bytes * len(seen) // (1 + sum([each.size for each in seen]))
+            fitting = self._most_bytes * len(seen) // (1 + sum([max(each.size, each.shown_bytes) for each in seen]))
             self._window = max(1, min(self._window * _GROWTH, self._most, fitting))
         else:
             self._window = min(self._window * _GROWTH, _GAP_MAX)

@@ -9,9 +9,12 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Iterator
+from decimal import Decimal
 from typing import Any, Final
+from unicodedata import normalize
 
 from raftkafka.model.frozen import frozen
+from raftkafka.model.slices import sliced
 
 _STEP: Final = re.compile(r"""\.?([^\s.\[\]="']+)|\[(\d{1,9})\]|\["((?:[^"\\]|\\")*)"\]""")
 _ROOT: Final = re.compile(r"\$(?=[.\[])")
@@ -24,15 +27,15 @@ class JsonField:
     steps: tuple[str | int, ...]
     wanted: str | None
 
-    def is_in(self, value: bytes | None) -> bool:
-        """Values that are not JSON have no fields."""
-        if value is None:
-            return False
+    def is_in(self, value: str | bytes | None) -> bool | None:
+        """Values that are not JSON have no fields. None if the value is nested too deeply to tell."""
         try:
-            found = json.loads(value)
-        except (ValueError, RecursionError):
+            found = json.loads(value or "", parse_int=Decimal, parse_float=Decimal)
+            return any(self.wanted is None or _is(each, self.wanted) for each in _values(found, self.steps))
+        except (ValueError, ArithmeticError):
             return False
-        return any(self.wanted is None or _is(each, self.wanted) for each in _values(found, self.steps))
+        except RecursionError:
+            return None
 
 
 def json_field(text: str) -> JsonField:
@@ -51,28 +54,35 @@ def json_field(text: str) -> JsonField:
     return JsonField(steps=tuple(steps), wanted=rest.removeprefix("=").removeprefix("=").strip() if rest else None)
 
 
+def is_same_text(found: str, wanted: str) -> bool:
+    """Whether they differ at most in Unicode's normal form, which makes at most four characters of one."""
+    return len(found) <= 4 * len(wanted) and normalize("NFC", found) == normalize("NFC", wanted)
+
+
 def _values(found: Any, steps: tuple[str | int, ...]) -> Iterator[Any]:
     if not steps:
         yield found
         return
     step, *rest = steps
     if isinstance(step, str) and isinstance(found, list):
-        for each in found:
+        for each in sliced(found):
             yield from _values(each, steps)
     elif isinstance(step, str) and isinstance(found, dict):
-        if step in found:
-            yield from _values(found[step], tuple(rest))
+        for name in found.keys() & {step, normalize("NFC", step), normalize("NFD", step)}:
+            yield from _values(found[name], tuple(rest))
     elif isinstance(step, int) and isinstance(found, list) and step < len(found):
         yield from _values(found[step], tuple(rest))
 
 
 def _is(found: Any, wanted: str) -> bool:
     """Unquoted 7 matches both the number and the string. A quoted value matches only a string."""
-    if isinstance(found, str) and found == wanted:
+    if isinstance(found, str) and is_same_text(found, wanted):
         return True
     try:
-        parsed = json.loads(wanted)
-    except (ValueError, RecursionError):
+        parsed = json.loads(wanted, parse_int=Decimal, parse_float=Decimal)
+    except (ValueError, ArithmeticError, RecursionError):
         return False
+    if isinstance(found, str) and isinstance(parsed, str):
+        return is_same_text(found, parsed)
     # In Python, True is 1.
     return isinstance(parsed, bool) == isinstance(found, bool) and bool(parsed == found)
