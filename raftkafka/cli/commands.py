@@ -16,6 +16,7 @@ COMMANDS: Final = (
     "topic",
     "produce",
     "consume",
+    "schema",
     "group",
     "transaction",
     "config",

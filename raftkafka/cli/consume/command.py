@@ -4,19 +4,22 @@ from __future__ import annotations
 
 import sys
 from pathlib import Path
+from typing import Any
 
 import click
 
+from raftkafka.cli.consume.times import Time
 from raftkafka.cli.options import CONNECT_TIMEOUT_MS_MAX, bootstrap_option, json_option, timeout_option
+from raftkafka.cli.schema_access import registry_of, registry_option
 
 
 @click.command()
 @click.argument("topic")
 @click.option("--from-beginning", is_flag=True, help="Start at the earliest available record.")
 @click.option("--offset", metavar="N", type=click.IntRange(min=0), help="Start at this offset; needs --partition.")
-@click.option(
-    "--timestamp", metavar="N", type=click.IntRange(min=0), help="Start at this time, in milliseconds since the epoch."
-)
+@click.option("--timestamp", "--since", type=Time(), help="Start at a time: 2h ago, ISO 8601 (UTC), or epoch ms.")
+@click.option("--until", type=Time(), help="Like --until-end, but end each partition at this time.")
+@click.option("--last", metavar="N", type=click.IntRange(1, 10**9), help="Start with the last N records.")
 @click.option("--partition", metavar="N", type=click.IntRange(min=0), help="Only this partition; default: all.")
 @click.option("--group", metavar="GROUP", help="Join this consumer group and resume from its committed offsets.")
 @click.option("--max-messages", metavar="N", type=click.IntRange(min=1), help="Exit after this many records.")
@@ -41,37 +44,47 @@ from raftkafka.cli.options import CONNECT_TIMEOUT_MS_MAX, bootstrap_option, json
     help="In place of --format: TEXT for each record, with {topic}, {partition}, {offset}, {timestamp}, {time}, {key}, {value} "
     "and {headers} filled in; \\n is a line feed.",
 )
+@click.option("--decode", is_flag=True, help="Print Avro and Protobuf as JSON, and mark aborted and open records.")
 @click.option("--output", type=click.Path(path_type=Path), help="Write to this file instead of stdout.")
+@registry_option
 @bootstrap_option
 @timeout_option
 @json_option
 def consume(
-    topic: str,
-    from_beginning: bool,
-    offset: int | None,
-    timestamp: int | None,
     partition: int | None,
     group: str | None,
-    max_messages: int | None,
     until_end: bool,
     isolation_level: str,
     format: str,
     template: str | None,
+    decode: bool,
     output: Path | None,
+    schema_registry_url: str | None,
     bootstrap_server: str,
     timeout_ms: int,
     json: bool,
+    **given: Any,
 ) -> int:
     """Print the records of a topic as they arrive, until Ctrl-C.
 
-    By default, only new records are printed. With --group, reading resumes at the committed offsets, and
-    --from-beginning applies only where there are none. Offsets of printed records are committed every 5 s and on exit.
+    By default, only new records are printed. `--last 10 --until-end` prints the newest ten and exits. With --group,
+    reading resumes at the committed offsets, and --from-beginning applies only where there are none. Offsets of printed
+    records are committed every 5 s and on exit.
     """
-    if sum((from_beginning, offset is not None, timestamp is not None)) > 1:
-        raise click.BadParameter("choose one of --from-beginning, --offset and --timestamp", param_hint="--offset")
+    offset, timestamp, until, last = (given[name] for name in ("offset", "timestamp", "until", "last"))
+    starts = given["from_beginning"] + sum(each is not None for each in (offset, timestamp, last))
+    if starts > 1:
+        raise click.UsageError("choose one of --from-beginning, --offset, --timestamp and --last")
+    from_beginning = given["from_beginning"] = given["from_beginning"] or (until is not None and not starts)
+    if until is not None and until < (timestamp or 0):
+        raise click.BadParameter("is before the start", param_hint="--until")
+    if schema_registry_url is not None and not decode:
+        raise click.UsageError("--schema-registry-url needs --decode")
     if offset is not None and partition is None:
         raise click.BadParameter("an offset needs --partition", param_hint="--partition")
-    if group is not None and (offset is not None or timestamp is not None or partition is not None or until_end):
+    if group is not None and (
+        until_end or any(each is not None for each in (offset, timestamp, until, last, partition))
+    ):
         raise click.BadParameter(
             "the group chooses partitions and offsets; see `rk group reset-offsets`", param_hint="--group"
         )
@@ -86,7 +99,12 @@ def consume(
         filled = None if template is None else formats.template(template)
     except ValueError as error:
         raise click.BadParameter(str(error), param_hint="--template") from None
-    consumer = Consumer(
+    form, kind = "json" if json else format, Consumer
+    if isolation_level == "read_uncommitted" and (decode or form == "json"):
+        from raftkafka.cli.consume.transactions import Marking, Noticing
+
+        kind = Marking if decode else Noticing
+    consumer = kind(
         bootstrap_server,
         client_id="rk-consume",
         # An explicit offset that is out of range must fail instead of being reset.
@@ -99,34 +117,27 @@ def consume(
         isolation_level=isolation_level,
         **client_options(),
     )
-    form = "json" if json else format
-    reading = (
-        GroupReading(
-            consumer,
-            topic=topic,
-            max_messages=max_messages,
-            form=form,
-            template=filled,
-            waiting_for=(bootstrap_server, timeout_ms),
-        )
-        if group is not None
-        else Reading(
-            consumer,
-            topic=topic,
-            only_partition=partition,
-            from_beginning=from_beginning,
-            offset=offset,
-            timestamp=timestamp,
-            max_messages=max_messages,
-            until_end=until_end,
-            read_committed=isolation_level == "read_committed",
-            form=form,
-            template=filled,
-            waiting_for=(bootstrap_server, timeout_ms),
-        )
+    reading = (Reading if group is None else GroupReading)(
+        consumer,
+        only_partition=partition,
+        until_end=until_end or until is not None,
+        read_committed=isolation_level == "read_committed",
+        form=form,
+        template=filled,
+        waiting_for=(bootstrap_server, timeout_ms),
+        **given,
     )
+
+    async def read_decoded() -> None:
+        from raftkafka.cli.consume.decoded import decoded_lines
+        from raftkafka.schemas.decoder import Decoder
+
+        async with registry_of(bootstrap_server, timeout_ms, schema_registry_url) as tools:
+            reading.decoded = decoded_lines(Decoder(*tools), consumer, form, filled)
+            await reading.to(output)
+
     try:
-        run(reading.to(output), until_reader_leaves=output is None)
+        run(read_decoded() if decode else reading.to(output), until_reader_leaves=output is None)
     except KeyboardInterrupt:
         # Ctrl-C is the normal way to stop following a topic.
         sys.stdout.flush()

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 from typing import Any, Final
 
 from raftkafka.cli.escapes import unescaped
@@ -11,6 +11,8 @@ from raftkafka.record.iterate import Record
 
 Form = Callable[[TopicPartition, int, Sequence[Any]], bytes]
 """Partition, offset of the first item, items: values, or records for JSON."""
+Lines = Callable[[TopicPartition, Sequence[Record]], Awaitable[list[bytes]]]
+"""Gives the output of each record."""
 
 
 def values(partition: TopicPartition, first: int, items: Sequence[bytes | None]) -> bytes:
@@ -88,6 +90,11 @@ def _time(timestamp_ms: int) -> bytes:
 
 
 FORMS: Final[Mapping[str, Form]] = {"value": values, "offset": offsets, "json": json_documents}
+
+
+def line_of(form: str, filled: Form | None, partition: TopicPartition, record: Record) -> bytes:
+    """The output of one record, in the template or else in the named form."""
+    return (filled or FORMS[form])(partition, record.offset, [record if filled or form == "json" else record.value])
 
 
 def document(partition: TopicPartition, record: Record) -> dict[str, Any]:

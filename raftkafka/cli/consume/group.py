@@ -5,67 +5,29 @@ A record counts as read once it is written. After a failed or interrupted write,
 
 from __future__ import annotations
 
-from collections.abc import Sequence
 from pathlib import Path
-from typing import Any, Final
 
-from raftkafka.cli.consume.formats import FORMS, Form
-from raftkafka.cli.consume.partitions import known_partitions, writing_to
-from raftkafka.client.consumer.consumer import Consumer
-from raftkafka.client.types import TopicPartition
-
-_POLL_MS: Final = 500
-_RECORDS_PER_POLL: Final = 5_000
-
-Part = tuple[TopicPartition, int, Sequence[Any]]
-"""Partition, offset of the first item, items: values or records."""
+from raftkafka.cli.consume.partitions import POLL_MS, RECORDS_PER_POLL, Part, Reading, known_partitions, writing_to
 
 
-class GroupReading:
-    """One run, which starts and stops `consumer`. `waiting_for` holds the bootstrap servers and the timeout in ms."""
-
-    def __init__(
-        self,
-        consumer: Consumer,
-        *,
-        topic: str,
-        max_messages: int | None,
-        form: str,
-        template: Form | None = None,
-        waiting_for: tuple[str, int],
-    ) -> None:
-        self._consumer = consumer
-        self._topic = topic
-        self._left = max_messages
-        self._form: Form = template or FORMS[form]
-        self._whole_records = template is not None or form == "json"
-        self._waiting_for = waiting_for
+class GroupReading(Reading):
+    """A reading whose partitions and offsets the group chooses."""
 
     async def to(self, output: Path | None) -> None:
-        """Write to the file, or to stdout.
-
-        Raises:
-            ApiError: the group rejects this consumer.
-            OSError: the output cannot be written; BrokenPipeError if its reader has closed it.
-        """
-        async with writing_to(output) as write, self._consumer:
-            await known_partitions(self._consumer, self._topic, self._waiting_for)
-            self._consumer.subscribe([self._topic])
-            while self._left != 0:
-                for each, first, items in await self._next():
-                    await write(self._form(each, first, items))
-                    if self._left is not None:
-                        self._left -= len(items)
+        """Like `Reading.to`. Raises ApiError also if the group rejects this consumer."""
+        async with writing_to(output) as write, self.consumer:
+            await known_partitions(self.consumer, self.topic, self.waiting_for)
+            self.consumer.subscribe([self.topic])
+            while self.max_messages != 0:
+                for each, first, _, items in await self._next():
+                    await write(await self._text(each, first, items))
 
     async def _next(self) -> list[Part]:
-        if self._left is None and not self._whole_records:
-            return [
-                (each.topic_partition, each.first_offset, each.values)
-                for each in await self._consumer.poll_values(_POLL_MS)
-            ]
-        limit = _RECORDS_PER_POLL if self._left is None else min(self._left, _RECORDS_PER_POLL)
-        polled = await self._consumer.poll(_POLL_MS, limit)
+        if self.max_messages is None:
+            return await super()._next()
+        # Whatever is polled is committed, so the poll must respect the limit.
+        polled = await self.consumer.poll(POLL_MS, min(self.max_messages, RECORDS_PER_POLL))
         return [
-            (each, records[0].offset, records if self._whole_records else [record.value for record in records])
-            for each, records in polled.items()
+            (each, got[0].offset, got[-1].offset + 1, got if self._needs_records else [record.value for record in got])
+            for each, got in polled.items()
         ]

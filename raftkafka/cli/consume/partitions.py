@@ -10,11 +10,15 @@ import asyncio
 import sys
 from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, Sequence
 from contextlib import asynccontextmanager
+from dataclasses import dataclass, field
+from itertools import groupby
+from operator import itemgetter
 from pathlib import Path
 from typing import Any, Final
 
 from raftkafka.cli.admin import admin_of
-from raftkafka.cli.consume.formats import FORMS, Form
+from raftkafka.cli.consume.formats import FORMS, Form, Lines, line_of
+from raftkafka.cli.consume.last import last_records
 from raftkafka.cli.output import no_partition, say
 from raftkafka.cli.session import told_when_slow
 from raftkafka.cli.terminal import for_terminal
@@ -22,48 +26,38 @@ from raftkafka.client.consumer.consumer import Consumer
 from raftkafka.client.types import TopicPartition
 from raftkafka.model.api.offsets import LATEST
 from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.record.iterate import Record
 
-_POLL_MS: Final = 500
+POLL_MS: Final = 500
 _TOPIC_WAIT_S: Final = 1.0
 """How long to wait for a new topic to reach the broker's metadata."""
-_RECORDS_PER_POLL: Final = 5_000
+RECORDS_PER_POLL: Final = 5_000
 
 Part = tuple[TopicPartition, int, int, Sequence[Any]]
 """Partition, offset of the first item, next offset to read, and the items (values or records)."""
 Write = Callable[[bytes], Awaitable[None]]
 
 
+@dataclass(kw_only=True)
 class Reading:
     """One run, which starts and stops `consumer`. `waiting_for` holds the bootstrap servers and the timeout in ms."""
 
-    def __init__(
-        self,
-        consumer: Consumer,
-        *,
-        topic: str,
-        only_partition: int | None,
-        from_beginning: bool,
-        offset: int | None,
-        timestamp: int | None,
-        max_messages: int | None,
-        until_end: bool,
-        read_committed: bool = False,
-        form: str,
-        template: Form | None = None,
-        waiting_for: tuple[str, int],
-    ) -> None:
-        self._consumer = consumer
-        self._topic = topic
-        self._only_partition = only_partition
-        self._from_beginning = from_beginning
-        self._offset = offset
-        self._timestamp = timestamp
-        self._left = max_messages
-        self._until_end = until_end
-        self._read_committed = read_committed
-        self._form: Form = template or FORMS[form]
-        self._next = self._next_records if template is not None or form == "json" else self._next_values
-        self._waiting_for = waiting_for
+    consumer: Consumer = field(kw_only=False)
+    topic: str
+    only_partition: int | None
+    from_beginning: bool
+    offset: int | None
+    timestamp: int | None
+    max_messages: int | None
+    """How many records may still be written."""
+    until_end: bool
+    until: int | None = None
+    last: int | None = None
+    read_committed: bool = False
+    form: str
+    template: Form | None = None
+    decoded: Lines | None = None
+    waiting_for: tuple[str, int]
 
     async def to(self, output: Path | None) -> None:
         """Write to the file, or to stdout.
@@ -72,86 +66,115 @@ class Reading:
             ApiError: the topic, partition or start offset is not available.
             OSError: the output cannot be written; BrokenPipeError if its reader has closed it.
         """
-        async with self._consumer:
+        async with self.consumer:
             partitions = await self._partitions()
             # First, so that records which arrive in between do not look hidden.
-            written = await self._high_watermarks(partitions) if self._until_end and self._read_committed else {}
-            with told_when_slow(*self._waiting_for):
-                ends = await self._consumer.end_offsets(partitions)
+            written = await self._high_watermarks(partitions) if self.until_end and self.read_committed else {}
+            with told_when_slow(*self.waiting_for):
+                ends = await self.consumer.end_offsets(partitions)
                 for each, end in written.items():
-                    if end > (first := max(ends[each], self._offset or 0)):
+                    if end > (first := max(ends[each], self.offset or 0)):
                         say(
                             f"an open transaction hides the offsets {first} to {end - 1} of {each} from read_committed; "
                             "see `rk transaction describe`"
                         )
                 starts = await self._starts(partitions, ends)
-            self._consumer.assign(partitions)
+                if self.until is not None:
+                    ends = await self._offsets_at(self.until, ends)
+            last = [] if self.last is None else await last_records(self.consumer, self.last, ends)
+            self.consumer.assign(partitions)
             for each, start in starts.items():
-                self._consumer.seek(each, start)
+                self.consumer.seek(each, start)
             async with writing_to(output) as write:
+                await self._write_in_order(write, last[: self.max_messages])
                 await self._follow(write, starts, ends)
 
+    @property
+    def _needs_records(self) -> bool:
+        """Values alone are faster, but lack the offsets that an end among compaction gaps needs."""
+        return bool(self.template or self.decoded) or self.form == "json" or self.until is not None
+
+    async def _text(self, partition: TopicPartition, first: int, items: Sequence[Any]) -> bytes:
+        """The output for values or records, which count as written."""
+        if self.max_messages is not None:
+            self.max_messages -= len(items)
+        if self.decoded or self.until is not None:
+            return b"".join(await self._lines(partition, items))
+        return (self.template or FORMS[self.form])(partition, first, items)
+
+    async def _lines(self, partition: TopicPartition, records: Sequence[Record]) -> list[bytes]:
+        if self.decoded:
+            return await self.decoded(partition, records)
+        return [line_of(self.form, self.template, partition, each) for each in records]
+
+    async def _write_in_order(self, write: Write, records: Sequence[tuple[TopicPartition, Record]]) -> None:
+        grouped = groupby(sorted(records, key=itemgetter(0)), itemgetter(0))
+        lines = {each: iter(await self._lines(each, [record for _, record in pairs])) for each, pairs in grouped}
+        await write(b"".join([next(lines[each]) for each, _ in records]))
+        if self.max_messages is not None:
+            self.max_messages -= len(records)
+
     async def _partitions(self) -> list[TopicPartition]:
-        found = await known_partitions(self._consumer, self._topic, self._waiting_for)
-        only = self._only_partition
+        found = await known_partitions(self.consumer, self.topic, self.waiting_for)
+        only = self.only_partition
         if only is None:
             return found
         if only >= len(found):
-            raise ApiError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, no_partition(self._topic, only, len(found)))
+            raise ApiError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, no_partition(self.topic, only, len(found)))
         return [found[only]]
 
     async def _high_watermarks(self, partitions: Sequence[TopicPartition]) -> dict[TopicPartition, int]:
-        async with admin_of(*self._waiting_for) as admin:
+        async with admin_of(*self.waiting_for) as admin:
             found = await admin.list_offsets(dict.fromkeys(partitions, LATEST))
         return {each: found[each].offset for each in partitions}
 
     async def _starts(
         self, partitions: Sequence[TopicPartition], ends: Mapping[TopicPartition, int]
     ) -> Mapping[TopicPartition, int]:
-        if self._offset is not None:
-            beyond = [each for each in partitions if self._until_end and self._offset > ends[each]]
+        if self.offset is not None:
+            beyond = [each for each in partitions if self.until_end and self.offset > ends[each]]
             if beyond:
                 # Without a stop offset this check is not needed: the broker refuses the fetch, or the record arrives
                 # later.
                 where = f"{beyond[0].topic}-{beyond[0].partition} ends at {ends[beyond[0]]}"
-                raise ApiError(ErrorCode.OFFSET_OUT_OF_RANGE, f"{where}, before offset {self._offset}")
-            return dict.fromkeys(partitions, self._offset)
-        if self._from_beginning:
-            return await self._consumer.beginning_offsets(partitions)
-        if self._timestamp is not None:
-            found = await self._consumer.offsets_for_times(dict.fromkeys(partitions, self._timestamp))
-            return {each: place.offset if place is not None else ends[each] for each, place in found.items()}
+                raise ApiError(ErrorCode.OFFSET_OUT_OF_RANGE, f"{where}, before offset {self.offset}")
+            return dict.fromkeys(partitions, self.offset)
+        if self.from_beginning:
+            return await self.consumer.beginning_offsets(partitions)
+        if self.timestamp is not None:
+            return await self._offsets_at(self.timestamp, ends)
         return ends
+
+    async def _offsets_at(self, timestamp_ms: int, ends: Mapping[TopicPartition, int]) -> dict[TopicPartition, int]:
+        found = await self.consumer.offsets_for_times(dict.fromkeys(ends, timestamp_ms))
+        return {each: ends[each] if place is None else place.offset for each, place in found.items()}
 
     async def _follow(
         self, write: Write, starts: Mapping[TopicPartition, int], ends: Mapping[TopicPartition, int]
     ) -> None:
         """Output records until the limit or the end is reached, or the output is closed."""
         unfinished = {each for each, end in ends.items() if starts[each] < end}
-        while not (self._until_end and not unfinished):
+        while self.max_messages != 0 and not (self.until_end and not unfinished):
             for each, first, following, items in await self._next():
                 wanted = items
-                if self._until_end and following >= ends[each]:
-                    # This assumes contiguous offsets. With compaction gaps, a few extra records may be printed.
-                    wanted = items[: max(0, ends[each] - first)]
-                    self._consumer.pause(each)
+                if self.until_end and following >= ends[each]:
+                    if self._needs_records:
+                        wanted = [record for record in items if record.offset < ends[each]]
+                    else:
+                        # This assumes contiguous offsets. With compaction gaps, a few extra values may be printed.
+                        wanted = items[: max(0, ends[each] - first)]
+                    self.consumer.pause(each)
                     unfinished.discard(each)
-                if self._left is not None:
-                    wanted = wanted[: self._left]
-                    self._left -= len(wanted)
-                if wanted:
-                    await write(self._form(each, first, wanted))
-                if self._left == 0:
-                    return
-            if self._until_end:
+                if wanted := wanted[: self.max_messages]:
+                    await write(await self._text(each, first, wanted))
+            if self.until_end:
                 # The remaining offsets may hold only transaction markers or compaction gaps.
-                unfinished -= {each for each in unfinished if await self._consumer.position(each) >= ends[each]}
+                unfinished -= {each for each in unfinished if await self.consumer.position(each) >= ends[each]}
 
-    async def _next_values(self) -> list[Part]:
-        return list(await self._consumer.poll_values(_POLL_MS))
-
-    async def _next_records(self) -> list[Part]:
-        polled = await self._consumer.poll(_POLL_MS, _RECORDS_PER_POLL)
+    async def _next(self) -> list[Part]:
+        if not self._needs_records:
+            return list(await self.consumer.poll_values(POLL_MS))
+        polled = await self.consumer.poll(POLL_MS, RECORDS_PER_POLL)
         return [(each, records[0].offset, records[-1].offset + 1, records) for each, records in polled.items()]
 
 

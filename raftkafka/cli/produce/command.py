@@ -2,32 +2,34 @@
 
 from __future__ import annotations
 
-import sys
-from collections.abc import AsyncIterator, Iterator, Sequence
-from contextlib import contextmanager
+from collections.abc import AsyncIterator, Mapping, Sequence
+from contextlib import asynccontextmanager, nullcontext
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any
 
 import click
 
+from raftkafka.cli.conflicts import was_typed
 from raftkafka.cli.escapes import unescaped
-from raftkafka.cli.live_line import LiveLine
 from raftkafka.cli.options import CONNECT_TIMEOUT_MS_MAX, bootstrap_option, json_option, timeout_option
-from raftkafka.cli.output import as_json, no_partition, say, sentence
+from raftkafka.cli.output import say
+from raftkafka.cli.schema_access import registry_of, registry_option
 
 if TYPE_CHECKING:
-    import asyncio
-
-    from raftkafka.cli.produce.acknowledgements import DeliveryReport
-    from raftkafka.client.producer.producer import Producer
-    from raftkafka.client.types import BatchMetadata, Headers, RecordMetadata
-
-_PROGRESS_S: Final = 0.5
+    from raftkafka.client.types import Headers
+    from raftkafka.schemas.encoder import Encoder
 
 
 @click.command()
 @click.argument("topic")
 @click.option("--file", type=click.Path(path_type=Path), help="Read this file instead of stdin.")
+@click.option("--format", type=click.Choice(("value", "json")), default="value", help="json: read `rk consume --json`.")
+@click.option("--text/--raw", default=None, help="Convert byte-order marks, CRLF and UTF-16, or keep them silently.")
+@click.option("--subject", metavar="SUBJECT", help="Values are JSON: encode them with this subject's schema.")
+@click.option("--key-subject", metavar="SUBJECT", help="The same for keys, with the subject's latest version.")
+@click.option("--schema-version", metavar="N", type=click.IntRange(min=1), help="Of --subject; default: the latest.")
+@click.option("--message", metavar="NAME", help="The Protobuf message of --subject; default: the first.")
+@click.option("--repartition", is_flag=True, help="With --format json: choose partitions by key, not as given.")
 @click.option("--partition", metavar="N", type=click.IntRange(min=0), help="Default: spread, or by key.")
 @click.option("--key-separator", help="The text before this separator is the record's key; \\t is a tab.")
 @click.option("--header", "headers", metavar="NAME=VALUE", multiple=True, help="A header of every record; repeatable.")
@@ -59,46 +61,77 @@ _PROGRESS_S: Final = 0.5
     type=click.Path(path_type=Path),
     help="Write a JSON report of the acknowledged offsets to this file.",
 )
+@registry_option
 @bootstrap_option
 @timeout_option
 @json_option
 def produce(
-    topic: str,
-    file: Path | None,
-    partition: int | None,
+    format: str,
+    text: bool | None,
+    subject: str | None,
+    key_subject: str | None,
+    schema_version: int | None,
+    message: str | None,
     key_separator: str | None,
     headers: Sequence[str],
-    rate: float | None,
     acks: str,
     compression: str,
     delivery_timeout_ms: int,
     report: Path | None,
+    schema_registry_url: str | None,
     bootstrap_server: str,
     timeout_ms: int,
     json: bool,
+    **given: Any,
 ) -> int:
     """Send lines to a topic.
 
     The lines of one partition keep their order; the command ends when all are acknowledged. A topic that is missing is created where the brokers allow it.
     """
+    from raftkafka.cli.produce.records import Drafts
+    from raftkafka.cli.produce.sending import Sending
+    from raftkafka.cli.produce.text import Text
     from raftkafka.cli.session import run
 
     if key_separator == "":
         raise click.BadParameter("must not be empty", param_hint="--key-separator")
-    session = _Session(
-        topic=topic,
-        partition=partition,
-        key_separator=None if key_separator is None else unescaped(key_separator).encode(),
+    documents, encodes = format == "json", subject is not None or key_subject is not None
+    for name, needed, is_given in (
+        ("schema_version", "--subject", subject is not None),
+        ("message", "--subject", subject is not None),
+        ("key_subject", "--key-separator or --format json", documents or key_separator),
+        ("schema_registry_url", "--subject or --key-subject", encodes),
+        ("repartition", "--format json without --partition", documents and given["partition"] is None),
+        ("key_separator", "--format value", not documents),
+    ):
+        if was_typed(name) and not is_given:
+            raise click.UsageError(f"--{name.replace('_', '-')} needs {needed}")
+
+    @asynccontextmanager
+    async def encoders() -> AsyncIterator[Mapping[str, Encoder]]:
+        from raftkafka.schemas.encoder import Encoder
+
+        async with registry_of(bootstrap_server, timeout_ms, schema_registry_url) as tools:
+            found = {} if key_subject is None else {"key": await Encoder.of(*tools, key_subject)}
+            if subject is not None:
+                found["value"] = await Encoder.of(*tools, subject, str(schema_version or "latest"), message)
+            yield found
+
+    # JSON is text, and its line ends are no part of a record.
+    is_json = documents or subject is not None
+    separator = None if key_separator is None else unescaped(key_separator).encode()
+    session = Sending(
+        text=Text(convert=is_json if text is None else text, tell=None if is_json or text is False else say),
+        drafts=Drafts(documents=documents, key_separator=separator),
         headers=_headers(headers),
-        rate=rate,
         places_known=acks != "0",
-        file=file,
+        **given,
     )
     interrupted = False
     try:
         run(
             session.send_all(
-                file,
+                encoders() if encodes else nullcontext({}),
                 bootstrap_servers=bootstrap_server,
                 client_id="rk-produce",
                 acks=acks,
@@ -114,160 +147,6 @@ def produce(
     return 130 if interrupted else code
 
 
-class _Session:
-    """One run: lines go out, acknowledgements come in, the first failure ends it."""
-
-    def __init__(
-        self,
-        *,
-        topic: str,
-        partition: int | None,
-        key_separator: bytes | None,
-        headers: Headers,
-        rate: float | None,
-        places_known: bool,
-        file: Path | None,
-    ) -> None:
-        import time
-
-        from raftkafka.cli.produce.acknowledgements import DeliveryReport
-        from raftkafka.cli.produce.rate import Pace
-
-        self._topic = topic
-        self._partition = partition
-        self._key_separator = key_separator
-        self._headers = headers
-        self._pace = None if rate is None else Pace(rate, time.monotonic)
-        self._places_known = places_known
-        self._taken = self._without_key = 0
-        self._progress = LiveLine()
-        self._is_typed = file is None and sys.stdin.isatty()
-        self._shown_at = time.monotonic()
-        self._failure: BaseException | None = None
-        self._report: DeliveryReport = DeliveryReport(topic, lambda: time.monotonic() * 1000)
-
-    async def send_all(self, file: Path | None, **settings: Any) -> None:
-        """Send the lines of `file`, or of stdin, through a producer with these settings.
-
-        Raises:
-            ApiError: the topic or partition is not available. Later delivery failures are reported by `finish`.
-            RaftKafkaError: a line exceeds the maximum record size.
-            OSError: the lines cannot be read.
-        """
-        from raftkafka.cli.produce.lines import read_groups
-        from raftkafka.cli.security import client_options
-        from raftkafka.cli.session import told_when_slow
-        from raftkafka.client.producer.producer import Producer
-        from raftkafka.model.errors import ApiError, RaftKafkaError
-
-        with _source(file) as chunks:
-            async with Producer(**settings, **client_options()) as producer:
-                # Report an unavailable topic immediately, not after the first line.
-                with told_when_slow(settings["bootstrap_servers"], settings["max_block_ms"]):
-                    self._check_partition(await producer.partitions_for(self._topic))
-                try:
-                    async for group in read_groups(chunks):
-                        if self._failure is not None:
-                            break
-                        for part in (group,) if self._pace is None else self._pace.steps(group):
-                            if self._failure is None:
-                                await self._send(producer, part)
-                except ApiError as error:
-                    self._failure = self._failure or error
-                except ValueError as error:
-                    raise RaftKafkaError(f"{file or 'stdin'}: {error}") from error
-                await producer.flush()
-
-    def _check_partition(self, partitions: int) -> None:
-        from raftkafka.model.errors import ApiError, ErrorCode
-
-        if self._partition is not None and self._partition >= partitions:
-            raise ApiError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, no_partition(self._topic, self._partition, partitions))
-
-    def finish(self, report: Path | None, *, json: bool, interrupted: bool) -> int:
-        """Print the result and return the exit code."""
-        self._progress.close()
-        document = self._report.as_json()
-        if report is not None:
-            import json as encoder
-
-            report.write_text(encoder.dumps(document) + "\n", encoding="utf-8")
-        if json:
-            as_json(document)
-        if self._key_separator and self._without_key:
-            separator = self._key_separator.decode("utf-8", "replace")
-            say(f"{self._without_key} of {self._taken} lines have no {separator!r}: their records have no key")
-        unknown = self._taken - self._report.lines
-        if self._failure is not None or unknown:
-            reason = sentence(self._failure) if self._failure is not None else "interrupted"
-            say(f"{reason} ({self._report.lines} lines acknowledged, {unknown} failed or unknown)")
-            return 1
-        if not json and (interrupted or not sys.stdin.isatty()):
-            say(f"{self._report.lines} lines in {self._report.seconds:.2f} s")
-        return 0
-
-    async def _send(self, producer: Producer, group: Sequence[bytes]) -> None:
-        if self._pace is not None and (wait_s := self._pace.wait_s(len(group))):
-            import asyncio
-
-            await asyncio.sleep(wait_s)
-        self._taken += len(group)
-        self._show_progress()
-        if self._key_separator is None and not self._headers:
-            await self._send_group(producer, group)
-        else:
-            await self._send_one_by_one(producer, group)
-
-    async def _send_group(self, producer: Producer, group: Sequence[bytes]) -> None:
-        await producer.ready()  # no timeout needed: the first expired record ends the command
-        future = await producer.send_batch(self._topic, group, partition=self._partition)
-
-        def done(future: asyncio.Future[BatchMetadata]) -> None:
-            if self._succeeded(future):
-                self._acknowledged(future.result().partition, future.result().base_offset, group)
-
-        future.add_done_callback(done)
-
-    async def _send_one_by_one(self, producer: Producer, group: Sequence[bytes]) -> None:
-        await producer.ready()
-        for text in group:
-            key, found, value = text.partition(self._key_separator) if self._key_separator else (b"", b"", text)
-            if not found:
-                key, value = b"", text
-                self._without_key += 1
-
-            def done(future: asyncio.Future[RecordMetadata], text: bytes = text) -> None:
-                if self._succeeded(future):
-                    self._acknowledged(future.result().partition, future.result().offset, [text])
-
-            future = producer.send(
-                self._topic, value, key=key if found else None, partition=self._partition, headers=self._headers
-            )
-            future.add_done_callback(done)
-
-    def _show_progress(self) -> None:
-        import time
-
-        if self._progress.visible and not self._is_typed and time.monotonic() - self._shown_at > _PROGRESS_S:
-            self._shown_at = time.monotonic()
-            seconds = max(self._report.seconds, _PROGRESS_S)
-            self._progress.show(f"{self._report.lines:,} lines, {self._report.lines / seconds:,.0f} per second")
-
-    def _acknowledged(self, partition: int, first_offset: int, lines: Sequence[bytes]) -> None:
-        if self._places_known:
-            self._report.acknowledge(partition, first_offset, lines)
-        else:
-            self._report.count(lines)
-
-    def _succeeded(self, future: asyncio.Future[BatchMetadata] | asyncio.Future[RecordMetadata]) -> bool:
-        if future.cancelled():
-            return False
-        error = future.exception()
-        if error is not None:
-            self._failure = self._failure or error
-        return error is None
-
-
 def _headers(words: Sequence[str]) -> Headers:
     headers: list[tuple[str, bytes | None]] = []
     for word in words:
@@ -276,15 +155,3 @@ def _headers(words: Sequence[str]) -> Headers:
             raise click.BadParameter(f"{word!r} is not NAME=VALUE", param_hint="--header")
         headers.append((name, value.encode()))
     return tuple(headers)
-
-
-@contextmanager
-def _source(file: Path | None) -> Iterator[AsyncIterator[bytes]]:
-    """Chunks of the file, or of stdin. A special file such as a named pipe may block, like stdin."""
-    from raftkafka.cli.produce.lines import read_descriptor, read_file
-
-    if file is not None and file.is_file():
-        yield read_file(str(file))
-        return
-    with open(file or 0, "rb", buffering=0, closefd=file is not None) as source:
-        yield read_descriptor(source.fileno())
