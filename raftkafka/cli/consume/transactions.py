@@ -17,7 +17,7 @@ class Marking(MarkingConsumer):
     """For --decode."""
 
     @cached_property
-    def marked(self) -> dict[tuple[TopicPartition, int], Mark]:
+    def marked(self) -> dict[tuple[TopicPartition, int], Mark | None]:
         """The marks of polled records, by partition and offset. The caller removes those that it has used."""
         return {}
 
@@ -25,7 +25,7 @@ class Marking(MarkingConsumer):
         polled = await super().poll(timeout_ms, max_records)
         for each, records in polled.items():
             marks = await self.marks(each, self.writers(each, [record.offset for record in records]))
-            self.marked.update({(each, offset): mark for offset, mark in marks.items()})
+            self.marked.update({(each, record.offset): marks.get(record.offset) for record in records})
         return polled
 
 
