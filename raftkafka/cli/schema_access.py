@@ -31,9 +31,9 @@ async def registry_of(
         if schema_registry_url is None:
             transport = (await stack.enter_async_context(client_of(bootstrap_server, timeout_ms)[1])).ask_registry
         else:
-            from raftkafka.schemas.remote import http_transport
+            from raftkafka.schemas.transport import http_transport
 
-            transport = http_transport(schema_registry_url)
+            transport = http_transport(schema_registry_url, timeout_s=timeout_ms / 1000)
         sandbox = Sandbox()
         stack.push_async_callback(sandbox.stop)
         yield RegistryClient(transport), sandbox

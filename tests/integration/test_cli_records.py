@@ -14,6 +14,7 @@ import pytest
 
 from raftkafka.client.producer.producer import Producer
 from raftkafka.testing import BlockingCluster
+from tests.clusters import HOST, _free_port
 
 pytestmark = pytest.mark.integration
 
@@ -24,8 +25,9 @@ ALL = "--from-beginning --until-end"
 
 
 class Shell:
-    def __init__(self, cluster: BlockingCluster) -> None:
+    def __init__(self, cluster: BlockingCluster, url: str) -> None:
         self.cluster = cluster
+        self.url = url
 
     def run(self, words: str, given: str = "", *, code: int = 0) -> subprocess.CompletedProcess[str]:
         servers = ["--bootstrap-server", self.cluster.bootstrap]
@@ -42,8 +44,10 @@ class Shell:
 @pytest.fixture(scope="module")
 def rk() -> Iterator[Shell]:
     topics = {"encoded": 1, "recoded": 1, "source": 2, "copy": 2, "narrow": 1, "recent": 2, "marked": 1, "clean": 1}
-    with BlockingCluster(schema_registry=True, topics=topics) as cluster:
-        yield Shell(cluster)
+    address = f"{HOST}:{_free_port()}"
+    settings = {"schema.registry.listener": f"HTTP://{address}"}
+    with BlockingCluster(processes=True, properties=settings, topics=topics) as cluster:
+        yield Shell(cluster, f"http://{address}")
 
 
 def lines(*documents: object) -> str:
@@ -55,7 +59,7 @@ def test_a_subject_is_registered_checked_and_deleted(rk: Shell, tmp_path: Path) 
     (first,) = rk.documents(f"schema register a/b {tmp_path / 'a.avsc'}")
     assert first == {"subject": "a/b", "version": 1, "id": first["id"], "type": "AVRO"}
     assert first in rk.documents("schema list")[0]["schemas"]
-    shown = rk.run(f"schema show --id {first['id']} --schema-registry-url {rk.cluster.schema_registry_url}")
+    shown = rk.run(f"schema show --id {first['id']} --schema-registry-url {rk.url}")
     assert json.loads(shown.stdout) == json.loads(AVRO)
 
     assert "missing default value (" in rk.run("schema check a/b --type avro", STRICTER, code=1).stdout
