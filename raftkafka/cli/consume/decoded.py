@@ -51,7 +51,7 @@ def _shown(raw: bytes | None, found: Decoded | None) -> bytes:
 
 
 def _document(partition: TopicPartition, record: Record, found: DecodedRecord, mark: str | None) -> str:
-    fields = document(partition, record) | ({} if mark is None else {"transaction": mark})
+    fields: dict[str, Any] = document(partition, record) | ({} if mark is None else {"transaction": mark})
     pairs = zip(fields.pop("headers"), found.headers, strict=True)
     headers = ",".join([_object(raw, value=each) + "}" for raw, (_, each) in pairs])
     return f'{_object(fields, key=found.key, value=found.value)},"headers":[{headers}]}}'

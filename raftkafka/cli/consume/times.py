@@ -9,7 +9,7 @@ from contextlib import suppress
 import click
 
 
-class Time(click.ParamType):
+class Time(click.ParamType):  # type: ignore[type-arg]  # generic only in recent versions of click
     """Converts to milliseconds since the epoch."""
 
     name = "time"
@@ -25,4 +25,4 @@ class Time(click.ParamType):
         text = f"P{short[1] or ''}T{short[2]}".upper() if short else value
         with suppress(click.BadParameter):
             return max(0, round(time.time() * 1000) - duration_ms(text)) if text.startswith("P") else datetime_ms(text)
-        self.fail(f"{value!r} is not a time since 1970 like 90m, 2h, 1d, 2024-05-31T13:30Z or 1717162200000")
+        raise click.BadParameter(f"{value!r} is not a time since 1970 like 90m, 2h, 2024-05-31T13:30Z or 1717162200000")

@@ -35,6 +35,8 @@ class Draft:
 class _Number(str):
     """A JSON number as it was written, because a float would round a decimal."""
 
+    __slots__ = ()
+
 
 class Drafts:
     """Reads one input. `encoders` has an entry for "key" or "value" if it has a subject."""
