@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import re
 import ssl
 from base64 import b64encode
 from contextlib import closing
@@ -14,12 +15,12 @@ from typing import Final
 from urllib.parse import SplitResult, quote, unquote, urlsplit
 
 from raftkafka.model.errors import ConfigurationError
-from raftkafka.model.settings.keys.schemas import registry_urls
+from raftkafka.model.settings.keys.node import registry_urls
 from raftkafka.schemas.client import Transport
 from raftkafka.schemas.errors import Code, RegistryError
 
 REQUESTS_MAX: Final = 8
-ANSWER_BYTES_MAX: Final = 32 << 20
+ANSWER_BYTES_MAX: Final = 8 << 20
 
 
 def http_transport(url: str, *, user_info: str = "", ca_file: Path | None = None, timeout_s: float = 10) -> Transport:
@@ -37,7 +38,7 @@ def http_transport(url: str, *, user_info: str = "", ca_file: Path | None = None
     slots = asyncio.Semaphore(REQUESTS_MAX)
 
     async def transport(method: str, target: str, body: bytes) -> tuple[int, bytes]:
-        if not target.startswith("/") or ".." in unquote(target.partition("?")[0]).replace(";", "/").replace("\\", "/").split("/"):
+        if not target.startswith("/") or ".." in re.split(r"[/;\\]", unquote(target.partition("?")[0])):
             raise RegistryError(Code.NOT_FOUND, "HTTP 404 Not Found")
         for base in list(bases):
             login, _, address = base.netloc.rpartition("@")
@@ -52,11 +53,9 @@ def http_transport(url: str, *, user_info: str = "", ca_file: Path | None = None
             try:
                 async with asyncio.timeout(timeout_s / len(bases)), slots:
                     status, content = await _exchange(base, tls, "\r\n".join([*lines, "", ""]).encode() + body)
-                if content.lstrip()[:1] == b"{" and status not in range(300, 400) and status not in (502, 503, 504) or status < 300:
+                if status // 100 != 3 and status not in (502, 503, 504):
                     return status, content
                 reason = f"it answers with HTTP {status}"
-                if status in (401, 403, 404):
-                    raise RegistryError(Code.FORBIDDEN if status == 403 else Code(status), f"The registry at {address} answers with HTTP {status}")
             except OSError as error:
                 reason = str(error) or "no answer in time"
             except (HTTPException, ValueError):
