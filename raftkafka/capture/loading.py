@@ -20,12 +20,13 @@ from raftkafka.capture.staging import StagedLog
 from raftkafka.client.admin.admin import Admin
 from raftkafka.client.connection.security import SecurityOptions
 from raftkafka.client.types import OffsetAndMetadata, TopicPartition
-from raftkafka.metadata.topic_configs import why_invalid
+from raftkafka.metadata.topic_configs import why_invalid, why_not_for_schemas
 from raftkafka.model.api.offsets import LATEST
 from raftkafka.model.api.topics import NewTopic
 from raftkafka.model.errors import ApiError, CorruptionError
 from raftkafka.model.ids import NodeId, PartitionIndex
 from raftkafka.model.settings.values import INT64_MAX
+from raftkafka.model.topics import SCHEMAS_TOPIC
 from raftkafka.storage.directory.log_directory import STAGED_DIRECTORY
 
 CLIENT_ID: Final = "raftkafka-testing"
@@ -71,6 +72,9 @@ def loaded_configs(topic: CapturedTopic) -> dict[str, str]:
     configs = {
         key: value for key, value in topic.configs.items() if key not in _NOT_LOADED and why_invalid(key, value) is None
     }
+    if topic.name == SCHEMAS_TOPIC:  # a cluster with a schema registry refuses other values
+        configs = {key: it for key, it in configs.items() if not why_not_for_schemas({key: it})}
+        configs["cleanup.policy"] = "compact"
     configs |= {"retention.ms": "-1", "retention.bytes": "-1"}
     if "compact" in configs.setdefault("cleanup.policy", "delete"):
         configs["min.compaction.lag.ms"] = str(INT64_MAX)

@@ -12,6 +12,7 @@ from raftkafka.cli.admin import admin_of
 from raftkafka.cli.ending import FAILED
 from raftkafka.cli.options import bootstrap_option, json_option, node_option, timeout_option, warn_of_principal
 from raftkafka.cli.output import as_json, line, say, table
+from raftkafka.model.topics import SUBJECT_PREFIX
 
 if TYPE_CHECKING:
     from raftkafka.client.admin.admin import Admin
@@ -42,6 +43,7 @@ def _resources(command: Command) -> Command:
         click.option("--cluster", is_flag=True, help="The cluster itself."),
         repeatable("--transactional-id", "ID", "A transactional id."),
         repeatable("--group", "GROUP", "A consumer group."),
+        repeatable("--subject", "SUBJECT", "A subject of the schema registry; * is every subject."),
         repeatable("--topic", "TOPIC", "A topic; * is every topic."),
         click.option("--prefixed", is_flag=True, help="Treat all given names as prefixes."),
         repeatable("--host", "ADDRESS", "Only from this IP address, or this network in CIDR notation."),
@@ -78,7 +80,8 @@ def _adding(word: str) -> Callable[[Command], Command]:
 def allow(operations: Sequence[str], **given: Any) -> None:
     """Allow OPERATION... on the given resources.
 
-    To produce, a user needs write on the topic; to consume, read on the topic and on the group.
+    To produce, a user needs write on the topic; to consume, read on the topic and on the group. To fetch schemas, a user
+    needs read on their subject; to register one, write.
     """
     _add(operations, "ALLOW", given)
 
@@ -98,13 +101,15 @@ def _add(operations: Sequence[str], permission: str, given: dict[str, Any]) -> N
         raise click.UsageError("name the --user; * is every user")
     resources = list(_named(given))
     if not resources:
-        raise click.UsageError("name a resource with --topic, --group, --transactional-id or --cluster")
+        raise click.UsageError("name a resource with --topic, --subject, --group, --transactional-id or --cluster")
     _warn_of_literal_names(given)
     acls = [
         AclBinding(
             resource_type=kind,
             resource_name=name,
-            pattern_type=PatternType.PREFIXED if given["prefixed"] else PatternType.LITERAL,
+            pattern_type=PatternType.PREFIXED
+            if given["prefixed"] or _subject(kind, name) == ""
+            else PatternType.LITERAL,
             principal=principal,
             host=host,
             operation=operation,
@@ -132,7 +137,12 @@ def _warn_of_literal_names(given: dict[str, Any]) -> None:
     users = [each.partition(":")[2] for each in _principals(given)]
     for user in users:
         warn_of_principal(user)
-    for name in (*users, *given["group"], *given["transactional_id"]):
+    for name in (
+        *users,
+        *given["group"],
+        *given["transactional_id"],
+        *(each for each in given["subject"] if each != "*"),
+    ):
         if "*" in name and (name != "*" or (given["prefixed"] and name not in users)):
             say(f"the * in {name!r} is an ordinary character, not a wildcard")
         elif "," in name and "=" not in name:
@@ -194,7 +204,10 @@ def remove(
         for operation in _operations(operations) or [AclOperation.ANY]
     ]
     is_literal = literal or (is_named and not given["prefixed"])
-    filters = [replace(each, pattern_type=PatternType.LITERAL) for each in similar] if is_literal else similar
+    filters = [
+        replace(each, pattern_type=PatternType.LITERAL) if is_literal and each.pattern_type == PatternType.ANY else each
+        for each in similar
+    ]
 
     async def ask() -> tuple[list[AclBinding], set[AclBinding]]:
         async with admin_of(
@@ -270,19 +283,32 @@ def _named(given: dict[str, Any]) -> Iterator[tuple[int, str]]:
     ):
         for name in dict.fromkeys(given[option]):
             yield kind, name
+    for name in dict.fromkeys(given["subject"]):
+        if not name:
+            raise click.BadParameter("it is empty; * is every subject", param_hint="--subject")
+        yield AclResourceType.TOPIC, SUBJECT_PREFIX + ("" if name == "*" else name)
     if given["cluster"]:
         yield AclResourceType.CLUSTER, CLUSTER_NAME
+
+
+def _subject(kind: int, name: str | None) -> str | None:
+    """The subject that a resource stands for, if any. The empty one is the prefix of all."""
+    from raftkafka.model.rights import AclResourceType
+
+    if kind != AclResourceType.TOPIC or name is None or not name.startswith(SUBJECT_PREFIX):
+        return None
+    return name.removeprefix(SUBJECT_PREFIX)
 
 
 def _filters(given: dict[str, Any]) -> list[AclFilter]:
     from raftkafka.model.rights import AclFilter, AclResourceType, PatternType
 
     principals: list[str | None] = [*_principals(given)]
-    pattern = PatternType.PREFIXED if given["prefixed"] else PatternType.ANY
     resources: list[tuple[int, str | None]] = [*_named(given)]
     return [
         AclFilter(resource_type=kind, resource_name=name, pattern_type=pattern, principal=who, host=host)
         for kind, name in resources or [(AclResourceType.ANY, None)]
+        for pattern in [PatternType.PREFIXED if given["prefixed"] or _subject(kind, name) == "" else PatternType.ANY]
         for who in principals or [None]
         for host in given["host"] or [None]
     ]
@@ -300,14 +326,16 @@ def _show(acls: Sequence[AclBinding], *, json: bool) -> None:
             each.resource_name,
             PatternType(each.pattern_type).name.lower(),
             each.host,
+            None if (subject := _subject(each.resource_type, each.resource_name)) is None else subject or "*",
         )
         for each in acls
     )
     if json:
-        keys = ("principal", "permission", "operation", "resource_type", "resource_name", "pattern", "host")
+        keys = ("principal", "permission", "operation", "resource_type", "resource_name", "pattern", "host", "subject")
         as_json({"acls": [dict(zip(keys, row, strict=True)) for row in rows]})
     elif rows:
-        table(("PRINCIPAL", "PERMISSION", "OPERATION", "RESOURCE", "NAME", "PATTERN", "HOST"), rows)
+        shown = [row[:7] if row[7] is None else (*row[:3], "subject", row[7], *row[5:7]) for row in rows]
+        table(("PRINCIPAL", "PERMISSION", "OPERATION", "RESOURCE", "NAME", "PATTERN", "HOST"), shown)
     else:
         line("There are no access control lists.")
 
@@ -319,5 +347,7 @@ def sentence(acl: AclBinding) -> str:
     what = AclOperation(acl.operation).name.lower().replace("_", "-")
     kind = AclResourceType(acl.resource_type).name.lower().replace("_", "-")
     name = f"{acl.resource_name}*" if acl.pattern_type == PatternType.PREFIXED else acl.resource_name
+    if (subject := _subject(acl.resource_type, name)) is not None:
+        kind, name = "subject", subject
     where = "" if acl.host == ANYWHERE else f", from {acl.host}"
     return f"{acl.principal} {verb} {what} {kind} {name}{where}"

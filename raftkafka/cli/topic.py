@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+import sys
+from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
 import click
@@ -10,7 +11,7 @@ import click
 from raftkafka.cli.admin import admin_of
 from raftkafka.cli.conflicts import one_value_each
 from raftkafka.cli.options import bootstrap_option, json_option, timeout_option
-from raftkafka.cli.output import as_json, line, table
+from raftkafka.cli.output import as_json, line, say, table
 
 if TYPE_CHECKING:
     from raftkafka.model.api.cluster import TopicMetadata
@@ -98,34 +99,47 @@ def list_(internal: bool, bootstrap_server: str, timeout_ms: int, json: bool) ->
 @timeout_option
 @json_option
 def describe(topics: Sequence[str], bootstrap_server: str, timeout_ms: int, json: bool) -> None:
-    """Show leaders, replicas and in-sync replicas.
+    """Show leaders, replicas, in-sync replicas, offsets and sizes.
 
     Without an argument, shows all topics.
     """
-    from raftkafka.cli.session import run
+    import asyncio
 
-    async def describe_topics() -> Sequence[TopicMetadata]:
+    from raftkafka.cli.session import run
+    from raftkafka.client.admin.extents import offsets_of, sizes_of
+    from raftkafka.model.api.offsets import EARLIEST, LATEST
+
+    async def describe_topics() -> list[dict[str, Any]]:
         async with admin_of(bootstrap_server, timeout_ms) as admin:
             names = list(topics) or await admin.list_topics()
-            return await admin.describe_topics(names) if names else []
+            found, wait_s = await admin.describe_topics(names) if names else [], timeout_ms / 5_000
+            offsets = [offsets_of(admin, found, each, wait_s) for each in (EARLIEST, LATEST)]
+            figures = await asyncio.gather(*offsets, sizes_of(admin, found, wait_s))
+            return [_described(each, *figures) for each in found]
 
     found = run(describe_topics())
     if json:
-        as_json({"topics": [_described(each) for each in found]})
+        as_json({"topics": found})
         return
     rows = [
         (
-            each.name,
-            partition.partition,
-            partition.leader_id if partition.leader_id >= 0 else "none",
-            partition.leader_epoch,
-            _ids(partition.replica_nodes),
-            _ids(partition.isr_nodes),
+            each["topic"],
+            row["partition"],
+            row["leader"] if row["leader"] >= 0 else "none",
+            row["leader_epoch"],
+            *[",".join(map(str, row[key])) or "none" for key in ("replicas", "isr")],
+            *["-" if row[key] is None else row[key] for key in ("start_offset", "end_offset", "size_bytes")],
         )
         for each in found
-        for partition in each.partitions
+        for row in each["partitions"]
     ]
-    table(("TOPIC", "PARTITION", "LEADER", "EPOCH", "REPLICAS", "ISR"), rows)
+    table(("TOPIC", "PARTITION", "LEADER", "EPOCH", "REPLICAS", "ISR", "START", "END", "BYTES"), rows)
+    for each in found:
+        total = ["-" if each[key] is None else each[key] for key in ("offsets", "size_bytes")]
+        # Scripts take each line of the output for a partition.
+        (line if sys.stdout.isatty() else say)(f"{each['topic']} in total: {total[0]} offsets, {total[1]} bytes")
+    if any("-" in row[-3:] for row in rows):
+        say("- is unknown: offsets need a leader that answers, and sizes a replica and DESCRIBE on the cluster")
 
 
 @topic.command("alter")
@@ -233,15 +247,15 @@ def _configs(pairs: Sequence[str]) -> dict[str, str | None]:
     return one_value_each(configs, "--config")
 
 
-def _ids(nodes: Sequence[int]) -> str:
-    return ",".join(map(str, nodes))
-
-
-def _described(topic: TopicMetadata) -> dict[str, Any]:
+def _described(topic: TopicMetadata, *figures: Mapping[Any, int]) -> dict[str, Any]:
+    """`figures` are the start offsets, end offsets and sizes. A total is None unless all its parts are known."""
+    starts, ends, sizes = [[known.get((topic.name, each.partition)) for each in topic.partitions] for known in figures]
     return {
         "topic": topic.name,
         "topic_id": topic.topic_id.hex(),
         "internal": topic.is_internal,
+        "offsets": None if None in starts + ends else sum(filter(None, ends)) - sum(filter(None, starts)),
+        "size_bytes": None if None in sizes else sum(filter(None, sizes)),
         "partitions": [
             {
                 "partition": partition.partition,
@@ -250,7 +264,10 @@ def _described(topic: TopicMetadata) -> dict[str, Any]:
                 "replicas": list(partition.replica_nodes),
                 "isr": list(partition.isr_nodes),
                 "offline_replicas": list(partition.offline_replicas),
+                "start_offset": start,
+                "end_offset": end,
+                "size_bytes": size,
             }
-            for partition in topic.partitions
+            for partition, start, end, size in zip(topic.partitions, starts, ends, sizes, strict=True)
         ],
     }

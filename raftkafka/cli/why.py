@@ -74,13 +74,15 @@ def partition(name: str, bootstrap_server: str, timeout_ms: int, json: bool) -> 
 @timeout_option
 @json_option
 def group(name: str, bootstrap_server: str, timeout_ms: int, json: bool) -> None:
-    """Explain a group's state and coordinator.
+    """Explain a group's state, lag and coordinator.
 
     Shows recent rebalances with their reasons. This history is lost when the coordinator changes. With the consumer
     protocol, also shows which member has not released which partition, which member waits for it, and until when. For a
-    share group, shows why records wait: members, locks, back-offs, limits, dead letters and open transactions.
+    share group, shows why records wait: members, locks, back-offs, limits, dead letters and open transactions. For
+    other groups, explains the lag of each partition, and watches the commits of its member for up to 6 seconds.
     """
     from raftkafka.cli.group.history import group_document, group_sentences
+    from raftkafka.cli.group.lag_causes import Lag
     from raftkafka.cli.group.share_causes import Findings, findings_of
     from raftkafka.cli.session import run
     from raftkafka.client.admin.group_descriptions import SHARE, GroupDescription
@@ -91,15 +93,16 @@ def group(name: str, bootstrap_server: str, timeout_ms: int, json: bool) -> None
     from raftkafka.model.errors import ApiError, ErrorCode
     from raftkafka.model.topics import OFFSETS_TOPIC
 
-    async def ask() -> tuple[GroupDescription, TopicPartition, DescribePartitionHistoryResponse, Findings | None]:
+    async def ask() -> tuple[GroupDescription, TopicPartition, DescribePartitionHistoryResponse, Findings]:
         async with admin_of(bootstrap_server, timeout_ms) as admin:
             [found] = await groups_of(admin, [name], history=True)
             topics = await admin.known_topics([OFFSETS_TOPIC])
             if not topics:
                 raise ApiError(ErrorCode.COORDINATOR_NOT_AVAILABLE, f"the topic {OFFSETS_TOPIC} is gone")
             place = TopicPartition(OFFSETS_TOPIC, partition_of(name, len(topics[0].partitions)))
-            shared = (
-                await findings_of(admin, found, patience_s=timeout_ms / 2_000) if found.group_type == SHARE else None
+            wait_s, is_share = timeout_ms / 2_000, found.group_type == SHARE
+            shared = await (
+                findings_of(admin, found, patience_s=wait_s) if is_share else Lag(admin, found, wait_s).findings()
             )
             return found, place, await admin.describe_partition_history(place), shared
 

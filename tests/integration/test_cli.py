@@ -76,7 +76,7 @@ def test_topics_come_and_go(rk: Rk, topic: str) -> None:
     assert [partition["leader"] for partition in described["partitions"]] == [1, 1, 1]
     assert [partition["isr"] for partition in described["partitions"]] == [[1], [1], [1]]
     head, *rows = rk("topic", "describe", topic).stdout.splitlines()
-    assert head.split() == ["TOPIC", "PARTITION", "LEADER", "EPOCH", "REPLICAS", "ISR"]
+    assert head.split() == ["TOPIC", "PARTITION", "LEADER", "EPOCH", "REPLICAS", "ISR", "START", "END", "BYTES"]
     assert [row.split()[:3] for row in rows] == [[topic, str(number), "1"] for number in range(3)]
     again = rk("topic", "create", topic, fails=True)
     assert again.stderr.startswith("rk: TOPIC_ALREADY_EXISTS")

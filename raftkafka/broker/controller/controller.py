@@ -25,6 +25,7 @@ from raftkafka.broker.controller.leader_balance import LeaderBalance
 from raftkafka.broker.controller.liveness import BrokerLiveness
 from raftkafka.broker.controller.queue import ControllerQueue, Decide
 from raftkafka.broker.controller.returning_voters import ReturningVoters
+from raftkafka.broker.controller.schemas_guard import names_schemas, without_harm
 from raftkafka.broker.controller.upkeep import Mover
 from raftkafka.broker.controller.upkeep_requests import UpkeepRequests
 from raftkafka.broker.links.service import Links
@@ -235,9 +236,16 @@ class Controller:
         """Apply the guard with this node's image, to a request that does not pass through this node's queue."""
         return self._guarded(caller, self._store.image, request, proceed)
 
+    def protects(self, request: Request, image: Image | None = None) -> bool:
+        """Whether the request names `_schemas`, and this node runs a schema registry. May pause."""
+        is_on = self._settings.schema_registry_listener is not None
+        return is_on and names_schemas(image or self._store.image, request)
+
     def _guarded(
         self, caller: RequestContext | None, image: Image, request: Request, proceed: Callable[[Any], Any]
     ) -> Any:
+        if self.protects(request, image):
+            proceed = partial(without_harm, image, self._decide, proceed)
         if caller is None or self.guard is None:
             return proceed(request)
         return self.guard(caller, image, request, proceed)

@@ -161,6 +161,8 @@ def delete_records_before(partition: Partition, offset: Offset | None) -> Offset
     partition.check_leader(NO_EPOCH)
     if partition.mirror is not None:
         raise read_only(partition.topic, partition.mirror)
+    if (refusal := partition.appender.read_only) is not None:
+        raise ApiError(refusal.code, refusal.message)
     if partition.log.config.compacts and not partition.log.config.deletes:
         raise ApiError(ErrorCode.POLICY_VIOLATION, f"cleanup.policy of {partition} does not include delete")
     wanted = partition.high_watermark if offset is None else offset

@@ -38,7 +38,7 @@ from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.features import TRANSACTIONS
 from raftkafka.model.ids import NO_NODE, NodeId
 from raftkafka.model.slices import sliced
-from raftkafka.model.topics import INTERNAL_TOPICS, OFFSETS_TOPIC, TRANSACTIONS_TOPIC, why_illegal
+from raftkafka.model.topics import INTERNAL_TOPICS, OFFSETS_TOPIC, SCHEMAS_TOPIC, TRANSACTIONS_TOPIC, why_illegal
 from raftkafka.ports.consensus import Consensus
 
 APPLY_WAIT_S = 1.0
@@ -112,6 +112,8 @@ class MetadataHandler:
             for topic in answer.topics
             if topic.error_code not in made
         }
+        if refused.get(SCHEMAS_TOPIC) is ErrorCode.POLICY_VIOLATION:
+            refused[SCHEMAS_TOPIC] = ErrorCode.INVALID_TOPIC_EXCEPTION  # producers retry after any other code
         wanted = [name for name in names if name not in refused]
         await self._store.wait_for_each(wanted, lambda image, name: name in image.topic_ids, timeout_s=APPLY_WAIT_S)
         # A topic that exists but has not reached this node yet is not unknown.

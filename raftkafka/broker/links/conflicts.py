@@ -11,6 +11,7 @@ from raftkafka.metadata.image import Topic
 from raftkafka.model.api.offsets import EARLIEST
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import TopicId
+from raftkafka.model.topics import SCHEMAS_TOPIC
 from raftkafka.ports.source import Place, SourceCluster, SourceTopic
 from raftkafka.record.copying import is_same_batch
 from raftkafka.record.header import BatchHeader, read_header
@@ -83,4 +84,9 @@ class Conflicts:
 
 def _exists(topic: Topic, how: str) -> ApiError:
     text = f"topic {topic.name!r} exists here {how}; delete it here, or exclude it from the link"
+    if topic.name == SCHEMAS_TOPIC:
+        text += (
+            f". Two registries cannot be merged: --exclude-topics {SCHEMAS_TOPIC} keeps the schemas here, but not the "
+            "source's ids. To delete the topic with its schemas, first remove schema.registry.listener from all nodes"
+        )
     return ApiError(ErrorCode.TOPIC_ALREADY_EXISTS, text)

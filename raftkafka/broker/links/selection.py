@@ -11,7 +11,7 @@ from raftkafka.broker.groups.regexes import compile_plain_regex
 from raftkafka.model.api.links import LinkSettings
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.rights import AclBinding, AclResourceType, PatternType
-from raftkafka.model.topics import INTERNAL_TOPICS, why_illegal
+from raftkafka.model.topics import INTERNAL_TOPICS, SCHEMAS_TOPIC, SUBJECT_PREFIX, why_illegal
 from raftkafka.ports.source import SourceTopic
 
 PATTERN_CHARS_MAX: Final = 20_000
@@ -56,11 +56,11 @@ class Selection:
         return not topic.is_internal and topic.name not in _INTERNAL and self._topics(topic.name)
 
     def has_acl(self, acl: AclBinding) -> bool:
-        """All ACLs follow, except those that name one topic or group that the link leaves behind."""
+        """All ACLs follow, except those that name one topic, subject or group that the link leaves behind."""
         if acl.pattern_type != PatternType.LITERAL or acl.resource_name == "*":
             return True
         if acl.resource_type == AclResourceType.TOPIC:
-            return self._topics(acl.resource_name)
+            return self._topics(SCHEMAS_TOPIC if acl.resource_name.startswith(SUBJECT_PREFIX) else acl.resource_name)
         return acl.resource_type != AclResourceType.GROUP or self.has_group(acl.resource_name)
 
 

@@ -313,6 +313,7 @@ class LogDirs:
             device_failed=self.device_failed,
             space=opened.space,
             backlog=self.backlog,
+            has_registry=settings.schema_registry_listener is not None,
         )
         log.appender.unsynced = opened.writer.waiting
         opened.partitions[key] = partition

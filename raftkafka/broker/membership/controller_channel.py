@@ -6,7 +6,7 @@ without a check of the client's rights.
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from functools import cache, partial
 from typing import Any, Final
 
@@ -31,6 +31,7 @@ _CANNOT_CHECK: Final = frozenset({ErrorCode.UNSUPPORTED_VERSION, ErrorCode.SECUR
 FORWARDED_BYTES_MAX: Final = (1 << 20) - 4_096
 """The limit of a header in the native protocol, less the room for an envelope."""
 
+_Send = Callable[[Request], Awaitable[Response]]
 _shape_of: Final[Callable[[type], Shape[Any]]] = cache(Shape)
 
 
@@ -82,6 +83,12 @@ class ControllerChannel:
         if caller is not None and caller.kafka_version >= 0:
             await in_slices(_check_forwardable, request)
         send = partial(self._send, leader, timeout_s=timeout_s, purpose=purpose)
+        if caller is not None and await in_slices(self._controller.protects, request):
+            # The controller may run no schema registry.
+            return await self._checked_here(caller, request, partial(self._forward, caller, send))
+        return await self._forward(caller, send, request)
+
+    async def _forward(self, caller: RequestContext | None, send: _Send, request: Request) -> Response:
         if caller is None or self._controller.guard is None:
             return await send(request)
         try:
@@ -90,12 +97,15 @@ class ControllerChannel:
             if error.code not in _CANNOT_CHECK:
                 raise
             # This node's image may lag. A rule passes on no row for being unknown, so a newer topic is safe.
-            outcome: Response | Pending[Response] = self._controller.check_here(
-                caller, request, lambda left: Pending.of(send(left), is_pure=True)
-            )
-            return outcome if isinstance(outcome, Response) else await outcome
+            return await self._checked_here(caller, request, send)
         assert isinstance(envelope, EnvelopeResponse)
         return await in_slices(self.envelopes.enclosed_response, request, envelope)
+
+    async def _checked_here(self, caller: RequestContext, request: Request, send: _Send) -> Response:
+        outcome: Response | Pending[Response] = self._controller.check_here(
+            caller, request, lambda left: Pending.of(send(left), is_pure=True)
+        )
+        return outcome if isinstance(outcome, Response) else await outcome
 
     async def _send(self, leader: NodeId, request: Request, *, timeout_s: float, purpose: str) -> Response:
         try:

@@ -3,15 +3,18 @@
 from __future__ import annotations
 
 from raftkafka.metadata.links import Mirror, read_only
+from raftkafka.metadata.topic_configs import kept_for_schemas
 from raftkafka.model.api.links import MirrorState
 from raftkafka.model.errors import ApiError, ErrorCode
-from raftkafka.model.topics import INTERNAL_TOPICS
+from raftkafka.model.topics import INTERNAL_TOPICS, SCHEMAS_TOPIC
 from raftkafka.storage.log import Log
 
 
-def write_refusal(topic: str, mirror: Mirror | None) -> ApiError | None:
+def write_refusal(topic: str, mirror: Mirror | None, has_registry: bool) -> ApiError | None:
     """The error for a client's write, if any. During a promotion, it is one that clients retry."""
     if mirror is None:
+        if has_registry and topic == SCHEMAS_TOPIC:
+            return kept_for_schemas("clients cannot write or delete its records")
         if topic not in INTERNAL_TOPICS:
             return None
         # Only the coordinator may write here, because its state must match the log.

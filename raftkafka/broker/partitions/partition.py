@@ -75,7 +75,9 @@ class Partition:
         device_failed: Callable[[Partition, StorageError], None],
         space: DiskSpace,
         backlog: Backlog,
+        has_registry: bool = False,
     ) -> None:
+        self._has_registry = has_registry
         self.log = log
         self.appender = log.appender
         self.topic = topic
@@ -84,7 +86,7 @@ class Partition:
         self.mirror: Mirror | None = None
         """Set while only a link may write here."""
         self._promoted: Mirror | None = None
-        self.appender.read_only = write_refusal(self.topic, self.mirror)
+        self.appender.read_only = write_refusal(self.topic, self.mirror, self._has_registry)
         self.topic_partition: TopicIdPartition = log.topic_partition
         self.counters = PartitionCounters()
         self.waiting_fetches = FetchWaiters(self.appender.followers, self.appender.consumers)
@@ -218,7 +220,7 @@ class Partition:
             return
         was_mirrored = self.mirror is not None
         self.mirror, self._promoted = (None, mirror) if mirror is None or mirror.is_promoted else (mirror, None)
-        self.appender.read_only = write_refusal(self.topic, self.mirror)
+        self.appender.read_only = write_refusal(self.topic, self.mirror, self._has_registry)
         if self.leader is not None and was_mirrored != (self.mirror is not None):
             self._reset_backlog(len(self.leader.replicas) > 1)
             forget_foreign_producers(self.log, self._promoted)
@@ -426,7 +428,7 @@ class Partition:
         """Check a write of the broker itself. In a mirrored topic, only the link that acts on `mirror` may write."""
         if self.mirror is not mirror:
             self.check_leader(epoch)
-            raise (write_refusal(self.topic, self.mirror) if mirror is None else None) or ApiError(
+            raise (write_refusal(self.topic, self.mirror, False) if mirror is None else None) or ApiError(
                 ErrorCode.FENCED_LEADER_EPOCH
             )
         append_rules.check_writer(self.appender, epoch, needs_isr, False)

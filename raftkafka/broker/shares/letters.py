@@ -195,7 +195,7 @@ class DeadLetters:
             partition = self._replicas.require(topic.topic_id, index)
             if not self._commits.has_lease():
                 raise ApiError(ErrorCode.NOT_LEADER_OR_FOLLOWER, "this broker has lost touch with the controller")
-            end = partition.append(batch, NO_EPOCH, True, self._clock.now_ms()).last_offset + 1
+            end = partition.append(batch, NO_EPOCH, True, self._clock.now_ms(), is_client=True).last_offset + 1
         except ApiError as error:
             return ProducePartitionResponse(
                 topic_id=topic.topic_id, partition=index, error_code=error.code, error_message=error.message

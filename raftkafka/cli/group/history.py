@@ -8,7 +8,7 @@ from typing import Any, Final
 from raftkafka.cli.group.report import account_documents, places, progress_of, record_documents
 from raftkafka.cli.group.share_causes import Findings
 from raftkafka.cli.output import printable
-from raftkafka.client.admin.group_descriptions import CLASSIC, GroupDescription, MemberDescription
+from raftkafka.client.admin.group_descriptions import CLASSIC, SHARE, GroupDescription, MemberDescription
 from raftkafka.client.admin.group_holdups import Cause, Holdup, holdups
 from raftkafka.client.admin.partition_history import at, document, sentences
 from raftkafka.client.types import TopicPartition
@@ -32,13 +32,13 @@ def group_sentences(
     now = f"{printable(group.group_id)} is {group.state} in {counter} {group.generation_id}"
     began = _began(group)
     yield f"{now}." if began is None else f"{now} since {at(began.time_ms)}: {printable(began.reason)}."
-    if shared is not None:
+    if group.group_type == SHARE:
         yield "It is a share group."
-        for _, partition, text in shared.causes:
-            yield printable(text if partition is None else f"{partition}: {text}")
     elif group.assignment_epoch is not None:
         targets = f"the assignor {group.assignor} made the targets in epoch {group.assignment_epoch}"
         yield f"It uses the consumer protocol: {targets}." if group.members else "It uses the consumer protocol."
+    for _, partition, text in shared.causes if shared else ():
+        yield printable(text if partition is None else f"{partition}: {text}")
     yield from map(_holdup, holdups(group))
     yield f"Members: {len(group.members)}."
     for each in sorted(group.members, key=lambda member: member.member_id):
@@ -89,20 +89,17 @@ def group_document(
             for each in group.history
         ],
         "coordinator": {"broker": group.coordinator, "partition": place, **document(coordinator)},
-        **({} if shared is None else _share_document(shared)),
+        **({} if shared is None else _findings_document(group, shared)),
     }
 
 
-def _share_document(shared: Findings) -> dict[str, Any]:
+def _findings_document(group: GroupDescription, shared: Findings) -> dict[str, Any]:
     causes = [
         {"cause": name, "topic": place and place.topic, "partition": place and place.partition, "text": text}
         for name, place, text in shared.causes
     ]
-    return {
-        "causes": causes,
-        "records": record_documents(shared.unfinished),
-        "accounts": account_documents(shared.accounts),
-    }
+    shares = {"records": record_documents(shared.unfinished), "accounts": account_documents(shared.accounts)}
+    return {"causes": causes, **(shares if group.group_type == SHARE else {})}
 
 
 def _began(group: GroupDescription) -> GroupEvent | None:

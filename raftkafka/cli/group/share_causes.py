@@ -72,7 +72,7 @@ async def findings_of(admin: Admin, group: GroupDescription, *, patience_s: floa
             if configs.get("share.auto.offset.reset") == "latest":
                 causes += await _skipped(admin, found)
             if configs.get("share.isolation.level") == "read_committed":
-                causes += _of_transactions(await open_transactions(admin, unfinished))
+                causes += of_transactions(await open_transactions(admin, unfinished))
     except TimeoutError:
         say("further causes are not shown: the brokers that know them do not answer")
     except ApiError as error:
@@ -91,13 +91,11 @@ def _of_group(found: GroupReport) -> Iterator[Cause]:
             yield Cause("no_topic", None, f"Members subscribe to the topic {name}, which does not exist.")
         for name in sorted({each.partition.topic for each in found.partitions if each.lag} - subscribed):
             yield Cause("no_members", None, f"No member subscribes to {name}, which has unfinished records.")
-    for each in found.partitions:
-        if each.log_end_offset is None:
-            yield Cause(
-                "no_leader",
-                each.partition,
-                f"It has no leader: see {shell_command('rk why partition', each.partition)}.",
-            )
+    yield from [no_leader(each.partition) for each in found.partitions if each.log_end_offset is None]
+
+
+def no_leader(place: TopicPartition) -> Cause:
+    return Cause("no_leader", place, f"It has no leader that answers: see {shell_command('rk why partition', place)}.")
 
 
 def _of_partition(
@@ -176,7 +174,7 @@ async def _skipped(admin: Admin, found: GroupReport) -> list[Cause]:
     return [Cause("latest", None, text)]
 
 
-def _of_transactions(found: Sequence[OpenTransaction]) -> list[Cause]:
+def of_transactions(found: Sequence[OpenTransaction]) -> list[Cause]:
     firsts = {each.topic_partition: each for each in reversed(found)}
     return [Cause("transaction", place, " ".join(why_held(firsts[place]))) for place in sorted(firsts)]
 

@@ -73,6 +73,7 @@ if TYPE_CHECKING:
         NewTopic,
     )
     from raftkafka.model.risks import Assessment
+    from raftkafka.record.iterate import Record
 
 _Response = TypeVar("_Response")
 _RETRY_S: Final = 0.05
@@ -487,6 +488,15 @@ class Admin(
         return await list_offsets(
             self._router, cast("Mapping[TopicPartition, TimestampMs]", targets), timeout_s=self._timeout_s
         )
+
+    async def first_committed_record(self, partition: TopicPartition, offset: int) -> Record | None:
+        """The first record from `offset` on that a consumer with read_committed gets. Raises ApiError, CorruptionError."""
+        from raftkafka.client.admin.dead_letters import LogReader
+
+        reader = LogReader(self._router, self._timeout_s, isolation_level=1)
+        while not (read := await reader.read(partition, offset, records_max=1))[0] and read[1] > offset:
+            offset = read[1]
+        return read[0][0] if read[0] else None
 
     # Requests
 

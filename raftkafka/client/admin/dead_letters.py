@@ -8,6 +8,7 @@ from __future__ import annotations
 import asyncio
 from asyncio.tasks import sleep
 from collections.abc import Sequence
+from functools import partial
 from typing import Final
 
 from raftkafka.client.connection.router import Router
@@ -98,8 +99,9 @@ def _number(text: str | None) -> int | None:
 class LogReader:
     """Reads at any offset. It keeps its last read, because neighbouring letters often name records of one batch."""
 
-    def __init__(self, router: Router, timeout_s: float) -> None:
+    def __init__(self, router: Router, timeout_s: float, isolation_level: int = 0) -> None:
         self._router = router
+        self._isolation_level = isolation_level
         self._timeout_s = timeout_s
         self._last: tuple[TopicPartition | None, range, dict[int, Record]] = (None, range(0), {})
 
@@ -135,26 +137,31 @@ class LogReader:
         while asyncio.get_running_loop().time() < deadline:
             try:
                 found = await ask_leaders(
-                    self._router, {partition: Offset(offset)}, _request, _answers, timeout_s=self._timeout_s
+                    self._router,
+                    {partition: Offset(offset)},
+                    partial(_request, level=self._isolation_level),
+                    _answers,
+                    timeout_s=self._timeout_s,
                 )
             except ApiError as error:
                 if error.code is not ErrorCode.OFFSET_OUT_OF_RANGE:
                     raise
                 return b""
-            if len(found[partition].records) or offset >= found[partition].high_watermark:
-                return found[partition].records
+            row = found[partition]
+            if len(row.records) or offset >= (row.last_stable_offset if self._isolation_level else row.high_watermark):
+                return row.records
             await sleep(_RETRY_S)  # a broker that throttles, or lacks memory, responds without records
         raise ApiError(ErrorCode.REQUEST_TIMED_OUT, f"the leader of {partition} does not send offset {offset}")
 
 
-def _request(rows: Sequence[Row[Offset]]) -> Request:
+def _request(rows: Sequence[Row[Offset]], level: int = 0) -> Request:
     wanted = [
         FetchPartition(
             topic_id=topic_id, partition=index, current_leader_epoch=epoch, fetch_offset=offset, max_bytes=FETCH_BYTES
         )
         for topic_id, index, epoch, offset in rows
     ]
-    return Fetch(max_wait_ms=0, max_bytes=FETCH_BYTES, partitions=tuple(wanted))
+    return Fetch(max_wait_ms=0, max_bytes=FETCH_BYTES, isolation_level=level, partitions=tuple(wanted))
 
 
 def _answers(response: object) -> tuple[FetchPartitionResponse, ...]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from contextlib import nullcontext
 from types import SimpleNamespace
 
@@ -12,6 +13,7 @@ from raftkafka.cli.main import main
 from raftkafka.cli.scripts import acls as script
 from raftkafka.cli.scripts.entry import run_tool
 from raftkafka.console.api.rights import Right, remove_right
+from raftkafka.metadata.idle_acls import why_idle
 
 
 class Stored:
@@ -129,3 +131,26 @@ async def test_the_console_takes_no_filter_for_an_entry(stored):
     body = Right(principal="User:a", operation="ANY", resource_type="TOPIC", resource_name="t")
     with pytest.raises(Exception, match="there is no 'ANY'"):
         await remove_right(SimpleNamespace(context=SimpleNamespace(admin=admin), body=body))
+
+
+def test_subjects_are_named_shown_and_removed_apart_from_topics(stored, capsys):
+    assert stored.after(
+        "allow read --user a --subject * --subject orders-value --topic orders",
+        "allow write --user a --subject pay/ --prefixed",
+    ) == {
+        "User:a may read subject *",
+        "User:a may read subject orders-value",
+        "User:a may read topic orders",
+        "User:a may write subject pay/*",
+    }
+    assert not any(map(why_idle, stored.acls))
+    capsys.readouterr()
+    stored.after("list --subject *")
+    assert capsys.readouterr().out.split()[7:] == ["User:a", "allow", "read", "subject", "*", "prefixed", "*"]
+    stored.after("list --subject orders-value --json")
+    (row,) = json.loads(capsys.readouterr().out)["acls"]
+    assert (row["resource_type"], row["resource_name"]) == ("topic", "_schemas:orders-value")
+    assert row["subject"] == "orders-value"
+    assert main(["acl", "allow", "all", "--user", "a", "--subject", "", "--prefixed"]) == 2
+    left = stored.after("remove --subject * --subject orders-value", "remove --subject pay/ --prefixed")
+    assert left == {"User:a may read topic orders"}

@@ -13,6 +13,7 @@ from raftkafka.model.api.links import MirrorState
 from raftkafka.model.api.offsets import EARLIEST
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.slices import sliced
+from raftkafka.model.topics import SCHEMAS_TOPIC
 from raftkafka.ports.source import SourceCluster, SourceTopic
 
 SAMPLE_BYTES: Final = 32 << 10
@@ -60,6 +61,9 @@ async def _absent(found: Findings, follower: Follower, cluster: SourceCluster, t
             found.note("promotion", text, topic=each.name)
         elif "." not in each.name or not topics:
             found.note("topic", "does not exist at the source, and follows once it does", topic=each.name)
+    if SCHEMAS_TOPIC in cluster.topics and all(each.name != SCHEMAS_TOPIC for each in topics):
+        text = "holds the source's schema registry and is left behind, so the schema ids in copied records stay there"
+        found.note("topic", f"{text}; select it with --topics, and do not exclude it", topic=SCHEMAS_TOPIC)
     if not topics and not absent:
         found.note("topic", "no topic that the link's user may describe matches the patterns")
 

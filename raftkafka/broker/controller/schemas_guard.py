@@ -1,0 +1,84 @@
+"""Refuses the changes that would make `_schemas` lose or refuse schemas. Layer 3.
+
+It judges the commands that a request leads to. The caller does not count: a node's own request looks like a forwarded one.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+from typing import Any, Final
+
+from raftkafka.broker.requests.partial_refusals import Proceed, refuse_rows
+from raftkafka.metadata import commands
+from raftkafka.metadata.decide import Decision
+from raftkafka.metadata.image import Image
+from raftkafka.metadata.topic_configs import kept_for_schemas, why_not_for_schemas
+from raftkafka.model.api.configs import AlteredResource, IncrementalAlterConfigs
+from raftkafka.model.api.links import MirrorState
+from raftkafka.model.api.partitions import CreatePartitions, GrownTopic
+from raftkafka.model.api.topics import CreatedTopic, CreateTopics, DeletedTopic, DeleteTopics
+from raftkafka.model.api.znodes import ChangeZnodes
+from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.slices import sliced
+from raftkafka.model.topics import SCHEMAS_TOPIC
+
+_ROWS: Final[dict[type, tuple[str, Any, tuple[str, ...]]]] = {
+    CreateTopics: ("topics", CreatedTopic, ("name",)),
+    CreatePartitions: ("topics", GrownTopic, ("name",)),
+    DeleteTopics: ("topics", DeletedTopic, ("name", "topic_id")),
+    IncrementalAlterConfigs: ("resources", AlteredResource, ("resource_type", "resource_name")),
+}
+"""The field with the rows of a request, the answer to a row, and the fields that name its topic."""
+
+
+def names_schemas(image: Image, request: Any) -> bool:
+    """May pause."""
+    if isinstance(request, ChangeZnodes):
+        return any(
+            SCHEMAS_TOPIC in each.path for each in sliced(getattr(request.change, "operations", [request.change]))
+        )
+    rows, _, keys = _ROWS.get(type(request), ("", None, ()))
+    names = SCHEMAS_TOPIC, image.topic_ids.get(SCHEMAS_TOPIC, SCHEMAS_TOPIC)
+    return any(getattr(row, key) in names for key in keys for row in sliced(getattr(request, rows)))
+
+
+def without_harm(image: Image, decide: Callable[[Image, Any], Decision], proceed: Proceed, request: Any) -> Any:
+    """What `proceed` returns for the harmless rows, with the refusals added. Raises ApiError for a change of znodes."""
+    if isinstance(request, ChangeZnodes):
+        if why := _why_not(image, decide(image, request).commands):
+            raise ApiError(ErrorCode.CLUSTER_AUTHORIZATION_FAILED, kept_for_schemas(why).message)
+        return proceed(request)
+    rows, answer, keys = _ROWS[type(request)]
+
+    def refusal(row: Any, code: ErrorCode = ErrorCode.NONE) -> Any:
+        alone = type(request)(**{rows: (row,)})
+        why = _why_not(image, decide(image, alone).commands) if names_schemas(image, alone) else None
+        named = {key: value for key in keys if (value := getattr(row, key)) is not None or key != "topic_id"}
+        return why and answer(**named, error_code=code, error_message=kept_for_schemas(why).message)
+
+    codes = ErrorCode.POLICY_VIOLATION, ErrorCode.NONE
+    return refuse_rows(request, proceed, (rows, rows), lambda row: codes[refusal(row) is None], refusal)
+
+
+def _why_not(image: Image, changes: Iterable[commands.Command]) -> str | None:
+    topic, why = image.topic_by_name(SCHEMAS_TOPIC), None
+    for each in changes:
+        if isinstance(each, commands.ChangeKafkaNodes):
+            why = _why_not(image, each.effects)
+        elif isinstance(each, commands.CreateTopic) and each.name == SCHEMAS_TOPIC:
+            configs = {"cleanup.policy": None, **each.configs}
+            why = "it must have one partition" if len(each.partitions) > 1 else why_not_for_schemas(configs)
+        elif topic is None or getattr(each, "topic_id", None) != topic.topic_id:
+            continue
+        elif isinstance(each, commands.AlterTopicConfigs):
+            why = why_not_for_schemas({key: it for key, it in each.configs.items() if topic.configs.get(key) != it})
+        elif isinstance(each, commands.AddPartitions):
+            why = "it must have one partition"
+        elif isinstance(each, commands.DeleteTopic):
+            # A link mends a broken copy only by copying it again.
+            mirror = topic.mirror if topic.is_mirrored else None
+            is_broken = mirror is not None and (mirror.state is MirrorState.STOPPED or mirror.misses_tombstones)
+            why = None if is_broken else "it cannot be deleted"
+        if why is not None:
+            break
+    return why

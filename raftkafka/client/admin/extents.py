@@ -1,0 +1,53 @@
+"""The offsets and sizes of partitions, from the brokers that answer in time. Layer 3."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable, Iterable, Sequence
+from typing import TypeVar
+
+from raftkafka.client.admin.admin import Admin
+from raftkafka.client.types import TopicPartition
+from raftkafka.model.api.cluster import TopicMetadata
+from raftkafka.model.errors import ApiError
+
+_T = TypeVar("_T")
+
+
+async def offsets_of(
+    admin: Admin, topics: Sequence[TopicMetadata], time: int, wait_s: float
+) -> dict[TopicPartition, int]:
+    """`time` is EARLIEST or LATEST. Each leader is asked separately, so that a silent one hides only its own offsets."""
+    led: dict[int, dict[TopicPartition, int]] = {}
+    for topic in topics:
+        for each in topic.partitions:
+            led.setdefault(each.leader_id, {})[TopicPartition(topic.name, each.partition)] = time
+    answers = await _answered([admin.list_offsets(each) for leader, each in led.items() if leader >= 0], wait_s)
+    return {place: int(each.offset) for answer in answers for place, each in answer.items()}
+
+
+async def sizes_of(admin: Admin, topics: Sequence[TopicMetadata], wait_s: float) -> dict[TopicPartition, int]:
+    """The bytes of each partition's largest replica. Needs DESCRIBE on the cluster."""
+    names = [topic.name for topic in topics]
+    live = {
+        node
+        for topic in topics
+        for each in topic.partitions
+        for node in {*each.replica_nodes} - {*each.offline_replicas}
+    }
+    sizes: dict[TopicPartition, int] = {}
+    for answer in await _answered([admin.describe_log_dirs([node], topics=names) for node in live], wait_s):
+        for each in [each for dirs in answer.values() for directory in dirs for each in directory.partitions]:
+            place = TopicPartition(each.topic, each.partition)
+            sizes[place] = max(sizes.get(place, 0), each.size_bytes)
+    return sizes
+
+
+async def _answered(calls: Iterable[Awaitable[_T]], wait_s: float) -> list[_T]:
+    async def answer(call: Awaitable[_T]) -> _T | None:
+        try:
+            return await asyncio.wait_for(call, wait_s)
+        except (TimeoutError, ApiError):
+            return None
+
+    return [each for each in await asyncio.gather(*map(answer, calls)) if each is not None]
