@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from raftkafka.cli.admin import admin_of
+from raftkafka.cli.admin import admin_of, client_of
 from raftkafka.cli.conflicts import one_value_each
 from raftkafka.cli.options import bootstrap_option, json_option, timeout_option
 from raftkafka.cli.output import as_json, line, say, table
@@ -105,14 +105,16 @@ def describe(topics: Sequence[str], bootstrap_server: str, timeout_ms: int, json
     """
     import asyncio
 
-    from raftkafka.cli.session import run
+    from raftkafka.cli.session import run, told_when_slow
     from raftkafka.client.admin.extents import offsets_of, sizes_of
     from raftkafka.model.api.offsets import EARLIEST, LATEST
 
     async def describe_topics() -> list[dict[str, Any]]:
-        async with admin_of(bootstrap_server, timeout_ms) as admin:
-            names = list(topics) or await admin.list_topics()
-            found, wait_s = await admin.describe_topics(names) if names else [], timeout_ms / 5_000
+        servers, admin = client_of(bootstrap_server, timeout_ms)
+        async with admin:
+            with told_when_slow(servers, timeout_ms):
+                names = list(topics) or await admin.list_topics()
+                found, wait_s = await admin.describe_topics(names) if names else [], timeout_ms / 5_000
             offsets = [offsets_of(admin, found, each, wait_s) for each in (EARLIEST, LATEST)]
             figures = await asyncio.gather(*offsets, sizes_of(admin, found, wait_s))
             return [_described(each, *figures) for each in found]

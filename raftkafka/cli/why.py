@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import click
 
-from raftkafka.cli.admin import admin_of
+from raftkafka.cli.admin import admin_of, client_of
 from raftkafka.cli.options import bootstrap_option, json_option, timeout_option, topic_partition
 from raftkafka.cli.output import as_json, line, printable, say, sentence
 
@@ -84,7 +84,7 @@ def group(name: str, bootstrap_server: str, timeout_ms: int, json: bool) -> None
     from raftkafka.cli.group.history import group_document, group_sentences
     from raftkafka.cli.group.lag_causes import Lag
     from raftkafka.cli.group.share_causes import Findings, findings_of
-    from raftkafka.cli.session import run
+    from raftkafka.cli.session import run, told_when_slow
     from raftkafka.client.admin.group_descriptions import SHARE, GroupDescription
     from raftkafka.client.admin.group_lag import groups_of
     from raftkafka.client.types import TopicPartition
@@ -94,16 +94,17 @@ def group(name: str, bootstrap_server: str, timeout_ms: int, json: bool) -> None
     from raftkafka.model.topics import OFFSETS_TOPIC
 
     async def ask() -> tuple[GroupDescription, TopicPartition, DescribePartitionHistoryResponse, Findings]:
-        async with admin_of(bootstrap_server, timeout_ms) as admin:
-            [found] = await groups_of(admin, [name], history=True)
+        servers, admin = client_of(bootstrap_server, timeout_ms)
+        async with admin:
+            with told_when_slow(servers, timeout_ms):
+                [found] = await groups_of(admin, [name], history=True)
             topics = await admin.known_topics([OFFSETS_TOPIC])
             if not topics:
                 raise ApiError(ErrorCode.COORDINATOR_NOT_AVAILABLE, f"the topic {OFFSETS_TOPIC} is gone")
             place = TopicPartition(OFFSETS_TOPIC, partition_of(name, len(topics[0].partitions)))
             wait_s, is_share = timeout_ms / 2_000, found.group_type == SHARE
-            shared = await (
-                findings_of(admin, found, patience_s=wait_s) if is_share else Lag(admin, found, wait_s).findings()
-            )
+            finding = findings_of(admin, found, patience_s=wait_s) if is_share else Lag(admin, found, wait_s).findings()
+            shared = await finding
             return found, place, await admin.describe_partition_history(place), shared
 
     found, place, coordinator, shared = run(ask())

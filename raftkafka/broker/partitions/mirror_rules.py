@@ -10,7 +10,7 @@ from raftkafka.model.topics import INTERNAL_TOPICS, SCHEMAS_TOPIC
 from raftkafka.storage.log import Log
 
 
-def write_refusal(topic: str, mirror: Mirror | None, has_registry: bool) -> ApiError | None:
+def write_refusal(topic: str, mirror: Mirror | None, has_registry: bool = False) -> ApiError | None:
     """The error for a client's write, if any. During a promotion, it is one that clients retry."""
     if mirror is None:
         if has_registry and topic == SCHEMAS_TOPIC:

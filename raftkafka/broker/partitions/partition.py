@@ -428,7 +428,7 @@ class Partition:
         """Check a write of the broker itself. In a mirrored topic, only the link that acts on `mirror` may write."""
         if self.mirror is not mirror:
             self.check_leader(epoch)
-            raise (write_refusal(self.topic, self.mirror, False) if mirror is None else None) or ApiError(
+            raise (write_refusal(self.topic, self.mirror) if mirror is None else None) or ApiError(
                 ErrorCode.FENCED_LEADER_EPOCH
             )
         append_rules.check_writer(self.appender, epoch, needs_isr, False)

@@ -118,7 +118,7 @@ class Lag:
             if not self._group.members:
                 yield (
                     "no_members",
-                    f"The group has no members. A consumer that assigns itself partitions is none.{since}",
+                    f"The group has no members, which does not count consumers that use assign().{since}",
                 )
             elif self._group.state == "Stable":
                 yield "unassigned", f"No member has it: check the members' subscriptions.{since}"

@@ -22,28 +22,26 @@ async def offsets_of(
     for topic in topics:
         for each in topic.partitions:
             led.setdefault(each.leader_id, {})[TopicPartition(topic.name, each.partition)] = time
-    answers = await _answered([admin.list_offsets(each) for leader, each in led.items() if leader >= 0], wait_s)
+    answers = await _answered([admin.list_offsets(each) for node, each in led.items() if node >= 0], topics, wait_s)
     return {place: int(each.offset) for answer in answers for place, each in answer.items()}
 
 
 async def sizes_of(admin: Admin, topics: Sequence[TopicMetadata], wait_s: float) -> dict[TopicPartition, int]:
     """The bytes of each partition's largest replica. Needs DESCRIBE on the cluster."""
     names = [topic.name for topic in topics]
-    live = {
-        node
-        for topic in topics
-        for each in topic.partitions
-        for node in {*each.replica_nodes} - {*each.offline_replicas}
-    }
+    rows = [each for topic in topics for each in topic.partitions]
+    live = {node for each in rows for node in each.replica_nodes if node not in each.offline_replicas}
     sizes: dict[TopicPartition, int] = {}
-    for answer in await _answered([admin.describe_log_dirs([node], topics=names) for node in live], wait_s):
+    for answer in await _answered([admin.describe_log_dirs([node], topics=names) for node in live], topics, wait_s):
         for each in [each for dirs in answer.values() for directory in dirs for each in directory.partitions]:
             place = TopicPartition(each.topic, each.partition)
             sizes[place] = max(sizes.get(place, 0), each.size_bytes)
     return sizes
 
 
-async def _answered(calls: Iterable[Awaitable[_T]], wait_s: float) -> list[_T]:
+async def _answered(calls: Iterable[Awaitable[_T]], topics: Sequence[TopicMetadata], wait_s: float) -> list[_T]:
+    wait_s += sum(len(each.partitions) for each in topics) / 500  # thousands of partitions take a busy broker seconds
+
     async def answer(call: Awaitable[_T]) -> _T | None:
         try:
             return await asyncio.wait_for(call, wait_s)
