@@ -29,6 +29,7 @@ PAGES: Final = (
     "/reassign",
     "/election",
     "/messages",
+    "/schemas",
     "/timeline",
 )
 PHONE: Final = {"width": 360, "height": 740}

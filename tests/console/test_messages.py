@@ -281,3 +281,56 @@ async def test_the_first_visit_shows_the_busiest_topic(visitor: Visitor) -> None
         await visitor.page.locator(".messages [role=status]", has_text="100 messages").wait_for()
         assert await visitor.page.get_by_label("Topic", exact=True).input_value() == "hectic"
         await load.end()
+
+
+async def test_any_timestamp_is_shown_and_exported_with_all_its_digits(visitor: Visitor) -> None:
+    stamps = [0, 1_700_000_000_000_000, 8_640_000_000_000_001, 1_700_000_000_123_456_789, 2**63 - 1]
+    async with visitor.cluster.admin() as admin:
+        await admin.create_topic("stamped", configs={"message.timestamp.after.max.ms": str(2**63 - 1)})
+    async with Producer(visitor.cluster.bootstrap) as producer:
+        for stamp in stamps:
+            await producer.send_and_wait("stamped", b"[" * 20_000 + b"]" * 20_000, partition=0, timestamp_ms=stamp)
+    await visitor.open("/messages?topic=stamped&from=earliest")
+    assert "1970" in await visitor.row("Messages", "0-0").inner_text()
+    for offset, stamp in list(enumerate(stamps))[1:]:
+        assert str(stamp) in await visitor.row("Messages", f"0-{offset}").inner_text()
+    lines = (await exported(visitor, "jsonl", "shown")).splitlines()
+    assert [json.loads(each)["timestamp_ms"] for each in lines] == stamps
+    _, *rows = csv.reader(io.StringIO(await exported(visitor, "csv", "shown"), newline=""))
+    assert [row[2] for row in rows] == ["1970-01-01T00:00:00.000Z", *map(str, stamps[1:])]
+    await visitor.row("Messages", "0-4").press("Enter")
+    assert str(stamps[4]) in await visitor.page.locator("dialog .facts").inner_text()
+
+
+async def test_a_value_that_cannot_be_shown_spoils_only_its_cell(visitor: Visitor) -> None:
+    await visitor.open("/")
+    cells = await visitor.page.evaluate(
+        """async () => {
+            const [{ Table }, { parse }, { number }] = await Promise.all(["components/table", "api", "format"].map((name) => import(`/js/${name}.js`)));
+            const table = new Table({ label: "", key: String, columns: [{ name: "a", show: (row) => number(row.offset) }] });
+            table.setRows(parse('[null, {"offset": 9223372036854775807}]'));
+            return [...table.body.children].map((row) => row.textContent);
+        }"""
+    )
+    assert cells == ["?", f"{2**63 - 1:,}"]
+
+
+async def test_aborted_and_open_records_are_marked(visitor: Visitor) -> None:
+    await visitor.cluster.create_topic("marked", partitions=1)
+    async with Producer(visitor.cluster.bootstrap, transactional_id="marking") as producer:
+        for end in (producer.commit_transaction, producer.abort_transaction, None):
+            await producer.begin_transaction()
+            await producer.send_and_wait("marked", b"payment")
+            if end is not None:
+                await end()
+        await visitor.open("/messages?topic=marked&from=earliest")
+        marks = [await visitor.row("Messages", f"0-{at}").locator(".pill").all_inner_texts() for at in (0, 2, 4)]
+        assert marks == [[], ["aborted"], ["open"]]
+        await visitor.screenshot("marked")
+        lines = (await exported(visitor, "jsonl", "shown")).splitlines()
+        assert [json.loads(each).get("transaction") for each in lines] == [None, "aborted", "open"]
+        rows = csv.DictReader(io.StringIO(await exported(visitor, "csv", "shown"), newline=""))
+        assert [each["transaction"] for each in rows] == ["", "aborted", "open"]
+        await visitor.row("Messages", "0-2").press("Enter")
+        assert await visitor.page.locator("dialog .pill").inner_text() == "aborted"
+        await producer.abort_transaction()

@@ -18,6 +18,12 @@ export class ApiError extends Error {
 /** Whether a broker has refused the user for lack of a right. */
 export const isDenied = (error) => error.status === 403 && /_AUTHORIZATION_FAILED$/.test(error.code);
 
+/** An int64 that a Number would round. It calculates as a Number, and prints and serializes with all its digits. */
+const exact = (value, digits) => Object.assign(Object(value), { toString: () => digits, toJSON: () => JSON.rawJSON(digits) });
+
+/** Parses the node's JSON. Browsers that do not pass on the source text round large integers. */
+export const parse = (text) => JSON.parse(text, /\d{16}/.test(text) ? (_, value, { source = "" } = {}) => (/^-?\d+$/.test(source) && !Number.isSafeInteger(value) ? exact(value, source) : value) : undefined);
+
 const listeners = { unauthorized: () => {} };
 
 /** Sets the callback for when the node requires a login. */
@@ -37,7 +43,7 @@ export const del = (path, body = {}) => changing("DELETE", path, body);
 export const url = (path, query = {}) => BASE + path + queryString(query);
 export const segment = encodeURIComponent;
 
-function queryString(query) {
+export function queryString(query) {
   const given = Object.entries(query).filter(([, value]) => value !== undefined && value !== null && value !== "");
   return given.length ? `?${new URLSearchParams(given)}` : "";
 }
@@ -66,7 +72,7 @@ async function call(method, path, body, signal) {
     if (error.name === "AbortError") throw error;
     throw new ApiError(0, "UNREACHABLE", "");
   }
-  if (response.ok) return response.status === 204 || response.status === 202 ? null : response.json();
+  if (response.ok) return response.status === 204 || response.status === 202 ? null : parse(await response.text());
   throw await refusal(response);
 }
 

@@ -26,6 +26,7 @@ const ROUTES = [
   ["/reassign", () => import("./pages/reassign.js"), "reassign"],
   ["/election", () => import("./pages/election.js"), "election"],
   ["/messages", () => import("./pages/messages.js"), "messages"],
+  ...["/schemas", "/schemas/:subject", "/schemas/ids/:id"].map((pattern) => [pattern, () => import("./pages/schemas.js"), "schemas"]),
   ["/timeline", () => import("./pages/timeline.js"), "timeline"],
   ["/rights", () => import("./pages/rights.js"), "rights"],
   ["/login", () => import("./pages/login.js"), null],

@@ -12,7 +12,7 @@ function formatter(kind, options) {
 
 const absent = (value) => value === null || value === undefined || Number.isNaN(value);
 
-export const number = (value) => (absent(value) ? "–" : formatter(Intl.NumberFormat, {}).format(value));
+export const number = (value) => (absent(value) ? "–" : formatter(Intl.NumberFormat, {}).format(value instanceof Number ? String(value) : value));
 
 /** 3 significant digits: 12, 1.23k, 45.6M. */
 export const short = (value) => {
@@ -49,12 +49,16 @@ export function milliseconds(value) {
 const DAY = { year: "numeric", month: "2-digit", day: "2-digit" };
 const CLOCK = { hour: "2-digit", minute: "2-digit", second: "2-digit", hourCycle: "h23" };
 
+/** A producer may set any int64, such as nanoseconds. Dates end with the year 9999. */
+export const isDate = (ms) => Math.abs(ms) < Date.UTC(10_000, 0);
+
 export function time(ms) {
-  if (absent(ms) || ms < 0) return "–";
+  if (absent(ms) || ms === -1) return "–";
+  if (ms < 0 || !isDate(ms)) return String(ms);
   return formatter(Intl.DateTimeFormat, { ...DAY, ...CLOCK, fractionalSecondDigits: 3 }).format(ms);
 }
 
-export const clock = (ms) => formatter(Intl.DateTimeFormat, CLOCK).format(ms);
+export const clock = (ms) => (isDate(ms) ? formatter(Intl.DateTimeFormat, CLOCK).format(ms) : String(ms));
 
 /** Formats a duration in its two largest units. */
 export function duration(ms) {

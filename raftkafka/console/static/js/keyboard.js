@@ -18,6 +18,7 @@ const PLACES = {
   r: ["/reassign", "nav.reassign"],
   e: ["/election", "nav.election"],
   m: ["/messages", "nav.messages"],
+  s: ["/schemas", "nav.schemas"],
   l: ["/timeline", "nav.timeline"],
   u: ["/rights", "nav.rights"],
 };

@@ -2,7 +2,7 @@
 // Pages import the router, so it imports no page: app.js passes it the table of routes.
 
 import { h, put } from "./dom.js";
-import { isDenied } from "./api.js";
+import { isDenied, queryString } from "./api.js";
 import { t } from "./i18n/texts.js";
 import { problem } from "./components/notice.js";
 
@@ -19,19 +19,14 @@ export function startRouter(routes, main, onShow) {
 export const reopen = () => show();
 
 export function go(path, query = {}) {
-  const given = Object.entries(query).filter(([, value]) => value !== undefined && value !== null && value !== "");
-  const hash = `#${path}${given.length ? `?${new URLSearchParams(given)}` : ""}`;
+  const hash = `#${path}${queryString(query)}`;
   if (location.hash === hash) return show();
   location.hash = hash;
   return undefined;
 }
 
 /** Updates the URL's query without reopening the page, so that a reload or link shows the same view. */
-export function remember(query) {
-  const { path } = parse(location.hash);
-  const given = Object.entries(query).filter(([, value]) => value !== undefined && value !== null && value !== "");
-  history.replaceState(null, "", `#${path}${given.length ? `?${new URLSearchParams(given)}` : ""}`);
-}
+export const remember = (query) => history.replaceState(null, "", `#${current()}${queryString(query)}`);
 
 export const current = () => parse(location.hash).path;
 

@@ -11,7 +11,7 @@ import { showKeys } from "./keyboard.js";
 
 const NAV = [
   ["nav.look", [["overview", "/"], ["brokers", "/brokers"], ["topics", "/topics"], ["map", "/map"], ["groups", "/groups"], ["transactions", "/transactions"], ["links", "/links"]]],
-  ["nav.records", [["messages", "/messages"]]],
+  ["nav.records", [["messages", "/messages"], ["schemas", "/schemas"]]],
   ["nav.move", [["upkeep", "/upkeep"], ["reassign", "/reassign"], ["election", "/election"]]],
   ["nav.past", [["timeline", "/timeline"]]],
   ["nav.security", [["rights", "/rights"]]],

@@ -1,9 +1,11 @@
 // Messages as a file: CSV for spreadsheets, or JSON lines with the fields of POST /topics/{topic}/messages, and offset and time.
+// Key and value are the stored bytes. What a schema has decoded, and the state of a transaction, come in further fields.
 
 import { field } from "./parts.js";
 import { get, segment } from "../api.js";
 import { h } from "../dom.js";
-import { number } from "../format.js";
+import { isDate, number } from "../format.js";
+import { octets } from "./payload.js";
 import { openDialog } from "./dialog.js";
 import { t } from "../i18n/texts.js";
 
@@ -13,6 +15,16 @@ const CHUNK = 8_192;
 
 const isText = (part) => part === null || typeof part.text === "string";
 const parts = ({ key, value, headers }) => [key, value, ...headers.map(([, part]) => part)];
+const hasSchema = (part) => (part?.decoded?.schema_id ?? null) !== null;
+export const isCut = (part) => part?.truncated || part?.decoded?.truncated;
+
+/** Fields that most messages lack. A file has them only if a message needs them. */
+const EXTRAS = Object.entries({
+  decoded_key: ({ key }) => (hasSchema(key) ? key.decoded.text : null),
+  decoded_value: ({ value }) => (hasSchema(value) ? value.decoded.text : null),
+  transaction: ({ transaction }) => transaction ?? null,
+});
+const extras = (messages) => EXTRAS.filter(([, read]) => messages.some((each) => read(each) !== null));
 
 /** A cell that a spreadsheet would take for a formula gets an apostrophe, which makes it text. */
 function cell(value) {
@@ -22,33 +34,37 @@ function cell(value) {
 }
 
 export function toCsv(messages) {
-  const plain = (part) => (part === null ? null : part.text ?? part.base64);
+  const isPlain = (part) => isText(part) && !hasSchema(part); // a schema id may be valid UTF-8, but has NUL bytes
+  const plain = (part) => (part === null ? null : isPlain(part) ? part.text : base64(part));
+  const more = extras(messages);
   const rows = messages.map((each) => [
-    each.partition, each.offset, new Date(each.timestamp_ms).toISOString(), plain(each.key), plain(each.value),
+    each.partition, each.offset, isDate(each.timestamp_ms) ? new Date(each.timestamp_ms).toISOString() : each.timestamp_ms, plain(each.key), plain(each.value),
     each.headers.length ? JSON.stringify(each.headers.map(([name, part]) => [name, plain(part)])) : "",
-    [["key", [each.key]], ["value", [each.value]], ["headers", each.headers.map(([, part]) => part)]].filter(([, list]) => !list.every(isText)).map(([name]) => name).join(" "),
+    [["key", [each.key]], ["value", [each.value]], ["headers", each.headers.map(([, part]) => part)]].filter(([, list]) => !list.every(isPlain)).map(([name]) => name).join(" "),
+    ...more.map(([, read]) => read(each)),
   ]);
-  return BYTE_ORDER_MARK + [["partition", "offset", "time", "key", "value", "headers", "base64"], ...rows].map((row) => `${row.map(cell).join(",")}\r\n`).join("");
+  return BYTE_ORDER_MARK + [["partition", "offset", "time", "key", "value", "headers", "base64", ...more.map(([name]) => name)], ...rows].map((row) => `${row.map(cell).join(",")}\r\n`).join("");
 }
 
 /** As in the API, `encoding` covers key, value and headers: all use base64 if any of them is binary. */
 export function toJsonLine(message) {
   const encoding = parts(message).every(isText) ? "text" : "base64";
-  const written = (part) => (part === null ? null : encoding === "text" ? part.text : part.base64 ?? base64(part.text));
+  const written = (part) => (part === null ? null : encoding === "text" ? part.text : base64(part));
   const { partition, offset, timestamp_ms, key, value, headers } = message;
-  return JSON.stringify({ partition, offset, timestamp_ms, key: written(key), value: written(value), headers: headers.map(([name, part]) => [name, written(part)]), encoding });
+  return JSON.stringify({ partition, offset, timestamp_ms, key: written(key), value: written(value), headers: headers.map(([name, part]) => [name, written(part)]), encoding, ...Object.fromEntries(extras([message]).map(([name, read]) => [name, read(message)])) });
 }
 
-function base64(text) {
-  const octets = new TextEncoder().encode(text);
+function base64(part) {
+  if (!isText(part)) return part.base64;
+  const content = octets(part);
   let letters = "";
-  for (let at = 0; at < octets.length; at += CHUNK) letters += String.fromCharCode(...octets.subarray(at, at + CHUNK));
+  for (let at = 0; at < content.length; at += CHUNK) letters += String.fromCharCode(...content.subarray(at, at + CHUNK));
   return btoa(letters);
 }
 
 /** The message with all its bytes: a list has only the beginning of large ones. */
 export async function whole(topic, message) {
-  if (!parts(message).some((part) => part?.truncated)) return message;
+  if (!parts(message).some(isCut)) return message;
   return get(`/topics/${segment(topic)}/partitions/${message.partition}/messages/${message.offset}`);
 }
 

@@ -1,27 +1,37 @@
-// One message in full: pretty JSON, text, or bytes in hex; and its short form for a row of a table.
+// One message in full: decoded, as text, or bytes in hex; and its short form for a row of a table.
 
 import { bytes, number, time } from "../format.js";
 import { h, put } from "../dom.js";
 import { copy, resend } from "./resend.js";
-import { hexDump, jsonParts } from "./payload.js";
+import { coloured, hexDump, jsonParts, marked, octets, readable } from "./payload.js";
+import { formatPill } from "./schema.js";
 import { openDialog } from "./dialog.js";
 import { problem } from "./notice.js";
 import { t } from "../i18n/texts.js";
-import { button, tabs } from "./parts.js";
-import { toJsonLine, whole } from "./export.js";
+import { button, pill, tabs } from "./parts.js";
+import { isCut, toJsonLine, whole } from "./export.js";
 
 const PREVIEW_CHARACTERS = 300;
+const BEFORE_MATCH = 24;
 
-export function preview(part) {
+/** `pattern` is what the user has searched for, or null. The preview starts shortly before its first match. */
+export function preview(part, pattern = null) {
   if (part === null) return h("span.muted", {}, "null");
-  if (part.text === undefined || part.text === null) return h("span.muted", {}, t("message.binary", { size: bytes(part.size) }));
-  return part.text.slice(0, PREVIEW_CHARACTERS);
+  const text = readable(part);
+  const reason = part.decoded?.problem;
+  if (text === null) return h("span.muted", { title: reason }, t("message.binary", { size: bytes(part.size) }), reason ? h("span.warn", {}, ` · ${reason}`) : null);
+  const at = pattern === null ? 0 : text.search(pattern);
+  const start = at > 2 * BEFORE_MATCH ? at - BEFORE_MATCH : 0;
+  const shown = (start ? "…" : "") + text.slice(start, start + PREVIEW_CHARACTERS);
+  return h("span", { title: shown }, marked(shown, pattern));
 }
 
-/** Calls `onResent()` after the message is resent. */
-export function showMessage(topic, message, onResent = () => {}) {
-  const value = h("div");
-  const show = (part) => put(value, payload(part), part?.truncated ? h("div.bar", {}, h("span.small.muted", {}, t("message.truncated", { size: bytes(part.size) })), button(t("message.whole"), () => attempt(async () => show((await whole(topic, message)).value)), { kind: "small" })) : null);
+export const transactionPill = ({ transaction }) => (transaction ? pill(t(`message.transaction.${transaction}`), transaction === "open" ? "warn" : "bad") : null);
+
+/** Calls `onResent()` after the message is resent. `patterns`: what to mark in the key, the value and the headers. */
+export function showMessage(topic, message, onResent = () => {}, patterns = {}) {
+  const value = h("div.stack");
+  const show = (part) => put(value, origin(part), payload(part, patterns.value), isCut(part) ? h("div.bar", {}, h("span.small.muted", {}, t("message.truncated", { size: bytes(part.size) })), button(t("message.whole"), () => attempt(async () => show((await whole(topic, message)).value)), { kind: "small" })) : null);
   const line = h("span.small.muted", { role: "status" });
   async function attempt(act) {
     try {
@@ -42,11 +52,12 @@ export function showMessage(topic, message, onResent = () => {}) {
       h("dl.facts", {},
         h("dt", {}, t("topic")), h("dd.mono", {}, topic),
         h("dt", {}, t("time")), h("dd.num", {}, time(message.timestamp_ms)),
-        h("dt", {}, t("key")), h("dd", {}, payload(message.key, true)),
-        message.headers.map(([name, part]) => [h("dt.mono", {}, name), h("dd", {}, payload(part, true))])),
+        message.transaction ? [h("dt", {}, t("message.transaction")), h("dd", {}, transactionPill(message))] : null,
+        h("dt", {}, t("key")), h("dd", {}, origin(message.key), payload(message.key, patterns.key, !origin(message.key))),
+        message.headers.map(([name, part]) => [h("dt.mono", {}, marked(name, patterns.headers)), h("dd", {}, payload(part, patterns.headers, true))])),
       h("h3", {}, t("value"), " ", h("span.small.muted", {}, message.value === null ? "" : bytes(message.value.size))),
       value,
-      h("div.bar", {}, button(t("copy.value"), () => copied(({ value: part }) => part?.text ?? part?.base64 ?? "")), button(t("copy.message"), () => copied(toJsonLine)),
+      h("div.bar", {}, button(t("copy.value"), () => copied(({ value: part }) => (part === null ? "" : (part.decoded?.format === "json" ? part.text : readable(part)) ?? part.text ?? part.base64))), button(t("copy.message"), () => copied(toJsonLine)),
         button(t("resend.action"), () => resend(topic, message, () => {
           opened.close();
           onResent();
@@ -55,20 +66,25 @@ export function showMessage(topic, message, onResent = () => {}) {
   });
 }
 
-/** Shows every applicable view of the bytes, or only the best one if `small`. */
-function payload(part, small = false) {
-  if (part === null) return h("span.muted", {}, t("message.null"));
-  if (part.text === "" || part.size === 0) return h("span.muted", {}, t("message.empty"));
-  const ways = [];
-  const json = part.text === undefined || part.text === null ? null : jsonParts(part.text);
-  if (json !== null) ways.push(["json", "JSON", () => h("pre.payload", { tabindex: "0" }, json.map(([kind, text]) => (kind ? h(`span.${kind}`, {}, text) : text)))]);
-  if (part.text !== undefined && part.text !== null) ways.push(["text", t("message.text"), () => h("pre.payload", { tabindex: "0" }, part.text)]);
-  ways.push(["hex", t("message.hex"), () => h("pre.payload.hex", { tabindex: "0" }, hexDump(octets(part)))]);
-  if (!small) return tabs(ways, { chosen: ways[0][0], onChoose: () => {} });
-  return part.text === undefined || part.text === null ? h("code", {}, hexDump(octets(part)).trim()) : h("code", {}, part.text);
+/** The format and the schema of a key or value, or the reason why it is shown as bytes. */
+function origin(part) {
+  const { format = "json", schema_id: id, problem: reason } = part?.decoded ?? {};
+  if (format === "json" && !reason) return null;
+  return h("div.bar", {}, reason ? h("span.warn", {}, t("message.undecoded", { reason })) : format !== "bytes" && formatPill(format), id === null ? null : h("a", { href: `#/schemas/ids/${id}` }, t("schemas.numbered", { id })));
 }
 
-function octets(part) {
-  if (part.text !== undefined && part.text !== null) return new TextEncoder().encode(part.text);
-  return Uint8Array.from(atob(part.base64), (character) => character.charCodeAt(0));
+/** Shows every applicable view of the bytes, or only the best one if `small`. Hex always shows the stored bytes. */
+function payload(part, pattern, small = false) {
+  if (part === null) return h("span.muted", {}, t("message.null"));
+  if (part.size === 0) return h("span.muted", {}, t("message.empty"));
+  const text = readable(part);
+  if (small) return h("code", {}, text === null ? hexDump(octets(part)).trim() : marked(text, pattern));
+  const json = text === null ? null : jsonParts(text);
+  const box = (content) => h("pre.payload", { tabindex: "0" }, content);
+  const ways = [];
+  if (json !== null) ways.push(["json", "JSON", () => box(coloured(json, pattern))]);
+  if (text !== null) ways.push(["text", t("message.text"), () => box(marked(text, pattern))]);
+  if (part.decoded?.format === "json" && part.text !== text) ways.push(["stored", t("message.stored"), () => box(part.text)]);
+  ways.push(["hex", t("message.hex"), () => h("pre.payload.hex", { tabindex: "0" }, hexDump(octets(part)))]);
+  return tabs(ways, { chosen: ways[0][0], onChoose: () => {} });
 }

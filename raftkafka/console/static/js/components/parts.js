@@ -8,6 +8,7 @@ import { t } from "../i18n/texts.js";
 export const topicPath = (topic) => `#/topics/${segment(topic)}`;
 export const groupPath = (group) => `#/groups/${segment(group)}`;
 export const linkPath = (link) => `#/links/${segment(link)}`;
+export const subjectPath = (subject, version) => `#/schemas/${segment(subject)}${version ? `?version=${version}` : ""}`;
 export const topicLink = (topic) => h("a", { href: topicPath(topic) }, topic);
 
 /** `trail`: [[text, path], ...] above the heading. */

@@ -3,6 +3,7 @@
 import { check, field } from "./parts.js";
 import { h, put } from "../dom.js";
 import { localMoment } from "./reset.js";
+import { patternOf } from "./payload.js";
 import { remember } from "../router.js";
 import { t } from "../i18n/texts.js";
 
@@ -44,6 +45,7 @@ export function searchForm(query, onSubmit) {
   return {
     element,
     conditions,
+    patterns: () => Object.fromEntries(places.filter(({ input }) => input.checked && text.input.value !== "").map(({ input }) => [input.value, patternOf(text.input.value)])),
     topic: () => topic.input.value.trim(),
     partition: () => partition.input.value.trim() || "all",
     choose: (name) => {

@@ -8,6 +8,7 @@ import { problem, say } from "./notice.js";
 import { Table } from "./table.js";
 import { keepFresh } from "../fresh.js";
 import { openDialog } from "./dialog.js";
+import { preview } from "./message.js";
 import { t } from "../i18n/texts.js";
 
 const KINDS = { acquired: "good", backoff: "warn", archiving: "bad" };
@@ -57,7 +58,7 @@ export async function deadLetters(id, base, signal) {
     { name: "offset", title: t("offset"), right: true, width: "minmax(60px, 100px)", show: (row) => number(row.source_offset), sort: (row) => row.source_offset ?? -1 },
     { name: "deliveries", title: t("share.deliveries"), late: true, right: true, width: "96px", show: (row) => number(row.delivery_count) },
     { name: "cause", title: t("group.cause"), width: "minmax(100px, 1.8fr)", show: (row) => row.cause },
-    { name: "value", title: t("value"), late: true, mono: true, width: "minmax(100px, 1.8fr)", show: (row) => row.value?.text ?? row.value?.base64 ?? "–" },
+    { name: "value", title: t("value"), late: true, mono: true, width: "minmax(100px, 1.8fr)", cut: true, show: (row) => preview(row.value) },
   ] });
   const note = h("span");
   const action = button(t("redrive"), () => redrive(id, base, () => line.refresh()), { hidden: true });

@@ -11,6 +11,7 @@ const ROW_PX = 34; // --row of tokens.css
 const SPARE_ROWS = 6;
 const GAP_PX = 16; // between columns, and 12 at both ends
 const ENDS_PX = 24;
+const REST_MS = 80; // rows that scroll past are not completed
 const SELECT_PX = 18;
 const FITTED_PX_MAX = 480;
 const FITTED_CUT_PX_MAX = 640;
@@ -24,10 +25,11 @@ const WIDTH = /^(?:minmax\()?(\d+)px(?:, (.+)\))?$/;
  * `late`: on phones, the column comes after the others.
  * key(row): a stable row id. onOpen(row): called on Enter or a click. `selects`: rows have a check box.
  * last(row): whether the row stays at the end in every sort order.
+ * complete(row): fetches more fields of a row, once for each row object that stays in sight.
  */
 export class Table {
-  constructor({ label, columns, key, onOpen = null, selects = false, onSelect = () => {}, empty = t("table.empty"), sorted = null, short = false, last = () => false }) {
-    Object.assign(this, { columns: NARROW.matches ? [...columns.filter(({ late }) => !late), ...columns.filter(({ late }) => late)] : columns, key, onOpen, selects, onSelect, empty, last });
+  constructor({ label, columns, key, onOpen = null, selects = false, onSelect = () => {}, empty = t("table.empty"), sorted = null, short = false, last = () => false, complete = null }) {
+    Object.assign(this, { columns: NARROW.matches ? [...columns.filter(({ late }) => !late), ...columns.filter(({ late }) => late)] : columns, key, onOpen, selects, onSelect, empty, last, complete, completed: new WeakSet() });
     this.rows = [];
     this.given = [];
     this.sorted = sorted;
@@ -155,6 +157,15 @@ export class Table {
     for (const each of [...this.body.children]) if (wanted.get(each.dataset.key)?.element !== each) each.remove();
     this.made = wanted;
     this.#fit();
+    clearTimeout(this.resting);
+    if (this.complete) this.resting = setTimeout(() => this.#complete(), REST_MS);
+  }
+
+  #complete() {
+    for (const row of this.rows.slice(this.first, this.end).filter((each) => !this.completed.has(each))) {
+      this.completed.add(row);
+      this.complete(row).then((more) => Object.assign(row, more) && this.#draw(true), () => {}); // a failure leaves the cells as they are
+    }
   }
 
   #row(index, wanted) {
@@ -183,7 +194,7 @@ export class Table {
         if (this.onOpen && !event.target.closest("a, button, input, select, label") && String(getSelection()) === "") this.onOpen(row);
       },
     }, mark && h("div.cell", { role: "gridcell" }, mark), this.columns.map((column) => {
-      const content = column.show(row);
+      const content = cell(column, row);
       return h("div.cell", { role: "gridcell", class: [column.right && "right", column.mono && "mono"].filter(Boolean).join(" "), title: typeof content === "string" ? content : undefined }, content);
     }));
     return element;
@@ -239,6 +250,15 @@ export class Table {
     else if (top + ROW_PX > this.element.scrollTop + view) this.element.scrollTop = top + ROW_PX - view;
     this.#draw(true);
     this.made.get(this.focusedKey)?.element.focus({ preventScroll: true });
+  }
+}
+
+/** A value that cannot be shown spoils its own cell, and not the page. */
+function cell(column, row) {
+  try {
+    return column.show(row);
+  } catch (error) {
+    return h("span.bad", { title: error.message }, "?");
   }
 }
 

@@ -2,13 +2,14 @@
 
 import { button, card, head } from "../components/parts.js";
 import { bytes, number, time } from "../format.js";
-import { get, isDenied, segment, url } from "../api.js";
+import { get, isDenied, parse, segment, url } from "../api.js";
 import { h, put } from "../dom.js";
 import { problem, sayProblem } from "../components/notice.js";
-import { preview, showMessage } from "../components/message.js";
+import { preview, showMessage, transactionPill } from "../components/message.js";
 import { Table } from "../components/table.js";
 import { allTopics } from "./topics.js";
 import { exportMessages } from "../components/export.js";
+import { formatName } from "../components/schema.js";
 import { produce } from "../components/produce.js";
 import { searchForm } from "../components/search.js";
 import { t } from "../i18n/texts.js";
@@ -21,7 +22,8 @@ const FIRST_RATES_MS = 1_500; // the node measures topics only while a page want
 export async function open({ root, query, signal, title }) {
   title(t("nav.messages"));
   const form = searchForm(query, () => (follow.on ? start() : search()));
-  const table = new Table({ label: t("nav.messages"), key: (row) => `${row.partition}-${row.offset}`, columns: columns(), empty: t("messages.none"), onOpen: (row) => showMessage(state.topic, row, () => !follow.on && search()) });
+  const state = { topic: null, asked: {}, patterns: {}, rows: [], next: null, scanned: 0, undecoded: 0 };
+  const table = new Table({ label: t("nav.messages"), key: (row) => `${row.partition}-${row.offset}`, columns: columns(state), empty: t("messages.none"), onOpen: (row) => showMessage(state.topic, row, () => !follow.on && search(), state.patterns) });
   const line = h("div");
   const note = h("span", { role: "status" });
   const more = button(t("messages.more"), () => attempt(() => readOn(LIMIT)), { hidden: true });
@@ -32,7 +34,6 @@ export async function open({ root, query, signal, title }) {
     },
     cancel: () => running.abort(),
   }));
-  const state = { topic: null, asked: {}, rows: [], next: null, scanned: 0 };
   const follow = { on: false, source: null, skipped: 0, pending: [], button: button(t("messages.follow"), () => (follow.on ? stop() : start()), { "aria-pressed": "false" }) };
   let running = new AbortController();
   signal.addEventListener("abort", () => {
@@ -50,7 +51,8 @@ export async function open({ root, query, signal, title }) {
     if (form.topic() === "") return;
     if (follow.on) stop();
     form.remember();
-    Object.assign(state, { topic: form.topic(), asked: { ...form.query(), limit: LIMIT }, rows: [], next: null, scanned: 0 });
+    Object.assign(state, { topic: form.topic(), asked: { ...form.query(), limit: LIMIT }, patterns: form.patterns(), rows: [], next: null, scanned: 0, undecoded: 0 });
+    table.made.clear(); // the same rows get other marks
     put(note, t("messages.searching"));
     await attempt(() => readOn(LIMIT));
   }
@@ -76,9 +78,9 @@ export async function open({ root, query, signal, title }) {
     for (let round = 1, found = 0; ; round += 1) {
       const page = await get(`/topics/${segment(state.topic)}/messages`, { ...state.asked, ...continued(state.next) }, mine);
       found += page.messages.length;
-      Object.assign(state, { next: page.next, scanned: state.scanned + page.scanned });
+      Object.assign(state, { next: page.next, scanned: state.scanned + page.scanned, undecoded: state.undecoded + page.undecoded });
       show([...state.rows, ...page.messages].slice(-MOST_ROWS));
-      put(line, page.without_leader.length ? h("div.problem", {}, t("messages.without_leader", { partitions: page.without_leader.join(", ") })) : null);
+      put(line, page.without_leader.length ? h("div.problem", {}, t("messages.without_leader", { partitions: page.without_leader.join(", ") })) : null, undecoded());
       more.hidden = page.end_reached;
       const done = page.end_reached || found >= wanted || (round === MOST_ROUNDS && wanted === LIMIT);
       put(note, t(!done ? "messages.searched" : page.end_reached ? "messages.found.all" : "messages.found", {
@@ -88,20 +90,22 @@ export async function open({ root, query, signal, title }) {
     }
   }
 
+  const undecoded = () => (state.undecoded ? h("div.problem.denied", { role: "status" }, t("messages.undecoded", { count: state.undecoded, shown: number(state.undecoded) })) : null);
+
   function start() {
     if (form.topic() === "") return;
     stop();
     running.abort();
     form.remember();
     follow.on = true;
-    state.topic = form.topic();
+    Object.assign(state, { topic: form.topic(), patterns: form.patterns(), undecoded: 0 });
     follow.button.setAttribute("aria-pressed", "true");
     show([]);
     more.hidden = true;
     put(line);
     put(note, t("messages.following"));
     follow.source = new EventSource(url(`/topics/${segment(state.topic)}/follow`, { ...form.conditions(), partition: form.partition() }));
-    follow.source.addEventListener("message", (event) => arrived(JSON.parse(event.data)));
+    follow.source.addEventListener("message", (event) => arrived(parse(event.data)));
     follow.source.addEventListener("skipped", (event) => {
       follow.skipped += JSON.parse(event.data).count;
       tell();
@@ -163,6 +167,8 @@ export async function open({ root, query, signal, title }) {
   }, (error) => error.name !== "AbortError" && put(line, problem(error)));
 }
 
+const schemaLink = (decoded) => (decoded?.text && decoded.schema_id !== null ? h("a", { href: `#/schemas/ids/${decoded.schema_id}`, tabindex: "-1" }, `${formatName(decoded.format)} #${decoded.schema_id}`) : decoded?.format === "json" ? "JSON" : "");
+
 const continued = (next) => (next === null ? {} : { from: `next:${Object.entries(next).map(([partition, offset]) => `${partition}:${offset}`).join(",")}` });
 
 /** The topic with the most records per second, else the one with the most records; null where all are empty. */
@@ -177,13 +183,14 @@ async function busiest(signal) {
   return topics.sort((one, other) => by("records_in_per_s")(one, other) || by("records")(one, other))[0]?.name ?? null;
 }
 
-function columns() {
+function columns(state) {
   return [
     { name: "partition", title: t("partition.short"), right: true, width: "34px", show: (row) => String(row.partition) },
     { name: "offset", title: t("offset"), right: true, width: "minmax(52px, 84px)", show: (row) => number(row.offset) },
     { name: "time", title: t("time"), late: true, width: "196px", show: (row) => h("span.num", {}, time(row.timestamp_ms)) },
-    { name: "key", title: t("key"), mono: true, cut: true, width: "minmax(60px, 1.2fr)", show: (row) => preview(row.key) },
-    { name: "value", title: t("value"), mono: true, cut: true, width: "minmax(110px, 3fr)", show: (row) => preview(row.value) },
+    { name: "key", title: t("key"), mono: true, cut: true, width: "minmax(60px, 1.2fr)", show: (row) => preview(row.key, state.patterns.key) },
+    { name: "value", title: t("value"), mono: true, cut: true, width: "minmax(110px, 3fr)", show: (row) => [transactionPill(row), preview(row.value, state.patterns.value)] },
+    { name: "format", title: t("export.format"), late: true, width: "64px", show: (row) => schemaLink(row.value?.decoded) },
     { name: "headers", title: t("headers"), late: true, right: true, width: "72px", show: (row) => number(row.headers.length) },
     { name: "size", title: t("size"), late: true, right: true, width: "80px", show: (row) => bytes(row.value?.size ?? 0) },
   ];

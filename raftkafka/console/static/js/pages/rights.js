@@ -11,6 +11,11 @@ import { t } from "../i18n/texts.js";
 
 const OPERATIONS = ["READ", "WRITE", "CREATE", "DELETE", "ALTER", "DESCRIBE", "CLUSTER_ACTION", "DESCRIBE_CONFIGS", "ALTER_CONFIGS", "IDEMPOTENT_WRITE", "ALL"];
 const CLUSTER = "kafka-cluster";
+const SUBJECT = "_schemas:"; // an ACL names a subject as a topic with this prefix
+
+const isSubject = (row) => row.resource_type === "TOPIC" && row.resource_name.startsWith(SUBJECT);
+const typeOf = (row) => (isSubject(row) ? "SUBJECT" : row.resource_type);
+const nameOf = (row) => (isSubject(row) ? row.resource_name.slice(SUBJECT.length) : row.resource_name);
 
 export async function open({ root, signal, title }) {
   title(t("nav.rights"));
@@ -48,8 +53,8 @@ function rightColumns(again) {
     { name: "principal", title: t("rights.principal"), width: "minmax(120px, 2fr)", show: (row) => row.principal, sort: (row) => row.principal },
     { name: "permission", title: t("rights.permission"), width: "90px", show: (row) => pill(row.permission, row.permission === "DENY" ? "bad" : "good"), sort: (row) => row.permission },
     { name: "operation", title: t("rights.operation"), width: "minmax(90px, 160px)", show: (row) => row.operation, sort: (row) => row.operation },
-    { name: "type", title: t("rights.resource"), width: "minmax(80px, 150px)", show: (row) => row.resource_type, sort: (row) => row.resource_type },
-    { name: "resource", title: t("name"), width: "minmax(100px, 2fr)", show: (row) => (row.pattern_type === "PREFIXED" ? `${row.resource_name}…` : row.resource_name), sort: (row) => row.resource_name },
+    { name: "type", title: t("rights.resource"), width: "minmax(80px, 150px)", show: typeOf, sort: typeOf },
+    { name: "resource", title: t("name"), width: "minmax(100px, 2fr)", show: (row) => (row.pattern_type === "PREFIXED" ? (nameOf(row) ? `${nameOf(row)}…` : "*") : nameOf(row)), sort: nameOf },
     { name: "host", title: t("rights.host"), late: true, width: "minmax(60px, 140px)", show: (row) => row.host, sort: (row) => row.host },
     { name: "remove", title: "", width: "90px", show: (row) => button(t("remove"), () => removeRight(row, again), { kind: "small" }) },
   ];
@@ -58,7 +63,7 @@ function rightColumns(again) {
 function removeRight(row, again) {
   const parts = [
     [t("rights.principal"), row.principal], [t("rights.permission"), row.permission], [t("rights.operation"), row.operation],
-    [t("rights.resource"), row.resource_type], [t("name"), row.resource_name],
+    [t("rights.resource"), typeOf(row)], [t("name"), nameOf(row) || "*"],
     [t("rights.pattern"), row.pattern_type === "PREFIXED" ? t("rights.prefixed") : t("rights.literal")], [t("rights.host"), row.host],
   ];
   const { dialog } = openDialog({
@@ -91,7 +96,7 @@ function addRight(again) {
   const permission = field(t("rights.permission"), { options: ["ALLOW", "DENY"].map((each) => [each, each]) });
   const operation = field(t("rights.operation"), { options: OPERATIONS.map((each) => [each, each]) });
   const name = field(t("name"), { mono: true, required: true, hint: t("rights.name.hint") });
-  const type = field(t("rights.resource"), { options: ["TOPIC", "GROUP", "TRANSACTIONAL_ID", "CLUSTER"].map((each) => [each, each]), onchange: (event) => {
+  const type = field(t("rights.resource"), { options: ["TOPIC", "GROUP", "TRANSACTIONAL_ID", "SUBJECT", "CLUSTER"].map((each) => [each, each]), onchange: (event) => {
     const cluster = event.target.value === "CLUSTER";
     name.input.readOnly = cluster;
     if (cluster) name.input.value = CLUSTER;
@@ -102,6 +107,7 @@ function addRight(again) {
     await post("/rights", {
       principal: `User:${user.input.value.replace(/^User:/, "")}`, permission: permission.input.value, operation: operation.input.value, resource_type: type.input.value,
       resource_name: name.input.value, pattern_type: pattern.input.value, host: host.input.value,
+      ...(type.input.value !== "SUBJECT" ? {} : name.input.value === "*" ? { resource_type: "TOPIC", resource_name: SUBJECT, pattern_type: "PREFIXED" } : { resource_type: "TOPIC", resource_name: SUBJECT + name.input.value }),
     });
     again();
   } }] });

@@ -45,6 +45,7 @@ export async function open({ root, params, query, signal, title }) {
     actions: [
       write,
       button(t("topic.messages"), () => go("/messages", { topic: name })),
+      button(t("nav.schemas"), () => go("/schemas", { search: `${name}-` })),
       grow,
       button(t("reassign.action"), () => go("/reassign", { topics: name })),
       button(t("delete"), () => confirmByName({

@@ -1,0 +1,135 @@
+"""The subjects and schemas of the cluster's registry. Layer 4.
+
+The registry checks the caller's rights. A subject is a query parameter, because browsers drop the path segment `..`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from functools import partial
+from http import HTTPStatus
+from typing import Annotated, Any, Final, TypeVar
+from urllib.parse import quote
+
+from raftkafka.console.api.errors import HttpError
+from raftkafka.console.api.routes import INT32_MAX, Call, Route
+from raftkafka.console.api.schema import Range, Says, Size
+from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.frozen import frozen
+from raftkafka.schemas.client import RegistryClient
+from raftkafka.schemas.errors import RegistryError
+
+PAGE_MAX: Final = 5_000
+_T = TypeVar("_T")
+_REFUSALS: Final = {
+    403: (HTTPStatus.FORBIDDEN, "SUBJECT_AUTHORIZATION_FAILED"),
+    404: (HTTPStatus.NOT_FOUND, ErrorCode.RESOURCE_NOT_FOUND.name),
+    422: (HTTPStatus.BAD_REQUEST, ErrorCode.INVALID_REQUEST.name),
+}
+_UNAVAILABLE: Final = (HTTPStatus.SERVICE_UNAVAILABLE, "REGISTRY_NOT_AVAILABLE")
+
+
+@frozen
+class SubjectsQuery:
+    offset: Annotated[int, Range(0, INT32_MAX)] = 0
+    limit: Annotated[int, Range(1, PAGE_MAX)] = PAGE_MAX
+
+
+@frozen
+class SubjectQuery:
+    subject: Annotated[str, Size(1, 4_000)]
+
+
+@frozen
+class SchemaIdQuery:
+    id: Annotated[int, Range(0, INT32_MAX)]
+
+
+@frozen
+class SubjectVersion(SubjectQuery):
+    version: Annotated[int, Range(1, INT32_MAX)]
+
+
+@frozen
+class Subjects:
+    enabled: Annotated[bool, Says("false: no node has schema.registry.listener or schema.registry.url")]
+    subjects: Annotated[tuple[str, ...], Says("those that the caller may see; the last page is not full")]
+
+
+@frozen
+class Subject:
+    versions: tuple[int, ...]
+    format: Annotated[str, Says("that of the latest version")]
+    compatibility: Annotated[str | None, Says("the level in effect; null if the caller may not see it")]
+
+
+@frozen
+class RegisteredSchema:
+    id: int
+    format: Annotated[str, Says("AVRO, PROTOBUF or JSON")]
+    schema: str
+    references: Annotated[tuple[tuple[str, SubjectVersion], ...], Says("each with the name that the schema uses")]
+    versions: Annotated[tuple[SubjectVersion, ...], Says("the one asked for, or up to 5,000 that have the id")]
+
+
+async def list_subjects(call: Call[SubjectsQuery, None]) -> Subjects:
+    try:
+        names = await _ask(call, f"/subjects?offset={call.query.offset}&limit={call.query.limit}", tuple)
+    except ApiError as error:
+        if error.code is not ErrorCode.UNSUPPORTED_VERSION:
+            raise
+        return Subjects(enabled=False, subjects=())
+    return Subjects(enabled=True, subjects=names)
+
+
+async def describe_subject(call: Call[SubjectQuery, None]) -> Subject:
+    name = quote(call.query.subject, safe="")
+    versions = await _ask(call, f"/subjects/{name}/versions", tuple)
+    latest = await _ask(call, f"/subjects/{name}/versions/latest", partial(_schema, ()))
+    try:
+        level = await _ask(call, f"/config/{name}?defaultToGlobal=true", lambda found: found["compatibilityLevel"])
+    except HttpError:
+        level = None
+    return Subject(versions=versions, format=latest.format, compatibility=level)
+
+
+async def get_schema_version(call: Call[SubjectVersion, None]) -> RegisteredSchema:
+    target = f"/subjects/{quote(call.query.subject, safe='')}/versions/{call.query.version}?deleted=true"
+    return await _ask(call, target, partial(_schema, (call.query,)))
+
+
+async def get_schema_by_id(call: Call[SchemaIdQuery, None]) -> RegisteredSchema:
+    base = f"/schemas/ids/{call.query.id}"
+    versions = await _ask(call, f"{base}/versions?limit={PAGE_MAX}", lambda found: tuple(map(_version, found)))
+    return await _ask(call, base, lambda found: _schema(versions, found | {"id": call.query.id}))
+
+
+def _schema(versions: tuple[SubjectVersion, ...], found: Any) -> RegisteredSchema:
+    named = tuple([(each["name"], _version(each)) for each in found.get("references") or ()])
+    form = found.get("schemaType", "AVRO")
+    return RegisteredSchema(id=found["id"], format=form, schema=found["schema"], references=named, versions=versions)
+
+
+def _version(found: Any) -> SubjectVersion:
+    return SubjectVersion(subject=found["subject"], version=found["version"])
+
+
+async def _ask(call: Call[Any, None], target: str, read: Callable[[Any], _T]) -> _T:
+    registry = RegistryClient((await call.context.admin()).ask_registry)
+    try:
+        return read(await registry.call("GET", target))
+    except RegistryError as error:
+        raise HttpError(*_REFUSALS.get(error.code.status, _UNAVAILABLE), str(error)) from error
+    except (LookupError, TypeError, AttributeError) as error:
+        raise HttpError(*_UNAVAILABLE, f"the answer to GET {target} is not that of a schema registry") from error
+
+
+ROUTES: Final = tuple(
+    Route(method="GET", path=path, summary=summary, handler=handler, query=query, answer=answer)
+    for path, summary, handler, query, answer in (
+        ("/schemas", "List the subjects of the schema registry", list_subjects, SubjectsQuery, Subjects),
+        ("/schemas/subject", "Describe a subject", describe_subject, SubjectQuery, Subject),
+        ("/schemas/version", "Get a version of a subject", get_schema_version, SubjectVersion, RegisteredSchema),
+        ("/schemas/id", "Get a schema by its id", get_schema_by_id, SchemaIdQuery, RegisteredSchema),
+    )
+)
