@@ -285,8 +285,7 @@ async def test_the_first_visit_shows_the_busiest_topic(visitor: Visitor) -> None
 
 async def test_any_timestamp_is_shown_and_exported_with_all_its_digits(visitor: Visitor) -> None:
     stamps = [0, 1_700_000_000_000_000, 8_640_000_000_000_001, 1_700_000_000_123_456_789, 2**63 - 1]
-    async with visitor.cluster.admin() as admin:
-        await admin.create_topic("stamped", configs={"message.timestamp.after.max.ms": str(2**63 - 1)})
+    await visitor.cluster.create_topic("stamped", **{"message.timestamp.after.max.ms": str(2**63 - 1)})
     async with Producer(visitor.cluster.bootstrap) as producer:
         for stamp in stamps:
             await producer.send_and_wait("stamped", b"[" * 20_000 + b"]" * 20_000, partition=0, timestamp_ms=stamp)
@@ -333,4 +332,10 @@ async def test_aborted_and_open_records_are_marked(visitor: Visitor) -> None:
         assert [each["transaction"] for each in rows] == ["", "aborted", "open"]
         await visitor.row("Messages", "0-2").press("Enter")
         assert await visitor.page.locator("dialog .pill").inner_text() == "aborted"
+        await visitor.page.keyboard.press("Escape")
+        await visitor.button("Follow live").click()
+        await visitor.row("Messages", "0-4").wait_for(state="detached")
+        while await visitor.page.locator(".messages .pill.warn").count() == 0:
+            await producer.send_and_wait("marked", b"payment")
         await producer.abort_transaction()
+        await visitor.page.locator(".messages .pill.bad").first.wait_for()

@@ -11,6 +11,8 @@ import pytest_asyncio
 
 from raftkafka.client import Admin
 from raftkafka.model.rights import AclOperation, AclResourceType, PatternType
+from raftkafka.schemas.client import RegistryClient
+from tests import registries
 from tests.cluster_fixtures import assert_no_traceback
 from tests.console.browser import Visitor
 from tests.secure_cluster import PASSWORD, SUPER, SecureCluster
@@ -26,6 +28,7 @@ async def secured(browser: Browser, tmp_path_factory: pytest.TempPathFactory) ->
     cluster = SecureCluster(directory / "cluster", 1, {})
     visitor = Visitor(browser, cluster, directory)
     try:
+        registries.turn_on(cluster)
         cluster.start()
         await cluster.ready()
         await cluster.prepare()
@@ -113,3 +116,36 @@ async def test_an_administrator_gives_a_user_rights(secured: Visitor) -> None:
         await secured.dialog_button("Remove").click()
         await right.wait_for(state="detached")
         assert await admin.describe_acls() == [literal]
+
+
+async def test_a_user_sees_only_the_subjects_that_an_administrator_has_allowed(secured: Visitor) -> None:
+    secured.expected_statuses = {401, 403}
+    page, cluster = secured.page, secured.cluster
+    assert isinstance(cluster, SecureCluster)
+    await page.goto(f"{secured.url}#/rights")
+    await log_in(secured, SUPER, PASSWORD)
+    await secured.button("Allow or deny").click()
+    await secured.fill("User", "alice")
+    await page.get_by_label("Resource", exact=True).select_option("SUBJECT")
+    await secured.fill("Name", "orders-value")
+    await secured.dialog_button("Add").click()
+    right = page.get_by_role("grid", name="Rights", exact=True).locator(".grid-body > [data-key]")
+    assert (await right.inner_text()).split()[3:5] == ["SUBJECT", "orders-value"]
+    async with cluster.admin() as admin:
+        [acl] = await admin.describe_acls()
+        assert (acl.resource_type, acl.resource_name) == (AclResourceType.TOPIC, "_schemas:orders-value")
+        await admin.set_password("alice", PASSWORD)
+        for subject, schema in {"orders-value": '"string"', "salaries-value": '"long"'}.items():
+            await RegistryClient(admin.ask_registry).call("POST", f"/subjects/{subject}/versions", {"schema": schema})
+
+    await secured.button("Log out").click()
+    await log_in(secured, "alice", PASSWORD)
+    await secured.open("/schemas")
+    await secured.row("Subjects", "orders-value").get_by_text("Avro").wait_for()
+    assert "salaries" not in await page.inner_text("main")
+    await secured.fill("Search subjects", "salaries")
+    await page.get_by_text("You see only the subjects on which you have a right").wait_for()
+    await secured.open("/schemas/orders-value")
+    assert await page.locator(".payload").inner_text() == '"string"'
+    await secured.open("/schemas/salaries-value")
+    assert "a right on the subject" in await page.locator(".problem.denied").inner_text()

@@ -8,6 +8,7 @@ import csv
 import io
 import json
 import random
+import re
 from urllib.parse import parse_qs, quote, urlsplit
 
 import pytest
@@ -228,8 +229,8 @@ async def test_twenty_thousand_subjects_cost_requests_only_for_the_rows_in_sight
         described.add(route.request.url)
         await route.fulfill(json={"versions": [1, 7], "format": "JSON", "compatibility": "FULL"})
 
-    await reader.page.route("**/api/v1/schemas[?]*", listed)
-    await reader.page.route("**/api/v1/schemas/subject[?]*", describe)
+    await reader.page.route(re.compile(r"/api/v1/schemas\?"), listed)
+    await reader.page.route(re.compile(r"/api/v1/schemas/subject\?"), describe)
     await reader.open("/schemas")
     await reader.row("Subjects", names[0]).press("End")
     await reader.row("Subjects", names[-1]).get_by_text("FULL").wait_for()
@@ -255,7 +256,7 @@ async def test_differences_lead_from_one_text_to_the_other_and_are_bounded(reade
         assert [each[2:] for each in lines if each[0] != "-"] == after
     huge = [str(number) for number in range(20_000)]
     near, far = await reader.page.evaluate(_DIFFERENCES, [[huge, ["x", *huge[1:-1], "y"]], [huge, huge[::-1]]])
-    assert [each for each in near if each[0] in "+-"] == ["- 0", "+ x", "- 19999", "+ y"]
+    assert [each for each in near[1:] if each[0] in "+-"] == ["- 0", "+ x", "- 19999", "+ y"]
     assert len(near) < 20
     assert far[0].startswith("More than 1,000 lines differ")
 

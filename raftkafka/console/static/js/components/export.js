@@ -11,9 +11,9 @@ import { t } from "../i18n/texts.js";
 
 const BYTE_ORDER_MARK = "\uFEFF"; // without it, Excel does not read UTF-8
 const FORMULA = /^[=+\-@\t\r]/;
-const CHUNK = 8_192;
 
 const isText = (part) => part === null || typeof part.text === "string";
+const base64 = (part) => part.base64 ?? btoa(Array.from(octets(part), (each) => String.fromCharCode(each)).join(""));
 const parts = ({ key, value, headers }) => [key, value, ...headers.map(([, part]) => part)];
 const hasSchema = (part) => (part?.decoded?.schema_id ?? null) !== null;
 export const isCut = (part) => part?.truncated || part?.decoded?.truncated;
@@ -52,14 +52,6 @@ export function toJsonLine(message) {
   const written = (part) => (part === null ? null : encoding === "text" ? part.text : base64(part));
   const { partition, offset, timestamp_ms, key, value, headers } = message;
   return JSON.stringify({ partition, offset, timestamp_ms, key: written(key), value: written(value), headers: headers.map(([name, part]) => [name, written(part)]), encoding, ...Object.fromEntries(extras([message]).map(([name, read]) => [name, read(message)])) });
-}
-
-function base64(part) {
-  if (!isText(part)) return part.base64;
-  const content = octets(part);
-  let letters = "";
-  for (let at = 0; at < content.length; at += CHUNK) letters += String.fromCharCode(...content.subarray(at, at + CHUNK));
-  return btoa(letters);
 }
 
 /** The message with all its bytes: a list has only the beginning of large ones. */

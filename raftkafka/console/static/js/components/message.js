@@ -84,7 +84,7 @@ function payload(part, pattern, small = false) {
   const ways = [];
   if (json !== null) ways.push(["json", "JSON", () => box(coloured(json, pattern))]);
   if (text !== null) ways.push(["text", t("message.text"), () => box(marked(text, pattern))]);
-  if (part.decoded?.format === "json" && part.text !== text) ways.push(["stored", t("message.stored"), () => box(part.text)]);
+  if (part.text !== undefined && part.text !== text && (text === null || part.decoded.format === "json")) ways.push(["stored", t("message.stored"), () => box(part.text)]);
   ways.push(["hex", t("message.hex"), () => h("pre.payload.hex", { tabindex: "0" }, hexDump(octets(part)))]);
   return tabs(ways, { chosen: ways[0][0], onChoose: () => {} });
 }

@@ -51,7 +51,8 @@ export const readable = (part) => (part.decoded ? part.decoded.text : part.text)
 
 export const octets = (part) => (part.base64 === undefined ? new TextEncoder().encode(part.text) : Uint8Array.from(atob(part.base64), (character) => character.charCodeAt(0)));
 
-export const patternOf = (text) => new RegExp(`(${text.replace(/[\\^$.*+?()[\]{}|]/g, "\\$&")})`, "iu");
+/** Like the node's search, the pattern ignores case and the spaces around JSON's separators. */
+export const patternOf = (text) => new RegExp(`(${text.replace(/[\\^$.*+?()[\]{}|]/g, "\\$&").replace(/ ?([,:]) ?/g, " ?$1 ?")})`, "iu");
 
 /** The text with a <mark> around each match of `pattern`, which is null or comes from `patternOf`. */
 export function marked(text, pattern) {

@@ -3,7 +3,6 @@
 import { coloured, jsonParts } from "./payload.js";
 import { pill, subjectPath } from "./parts.js";
 import { h } from "../dom.js";
-import { number } from "../format.js";
 import { t } from "../i18n/texts.js";
 
 const FORMATS = { AVRO: "Avro", PROTOBUF: "Protobuf", JSON: "JSON Schema", "JSON-SCHEMA": "JSON Schema" };
@@ -59,5 +58,5 @@ export function differences(before, after) {
   if (count(" ") === script.length) return h("p.muted", {}, t("schemas.same"));
   const near = script.map((_, index) => script.slice(Math.max(0, index - LINES_AROUND), index + LINES_AROUND + 1).some(([sign]) => sign !== " "));
   const lines = script.map(([sign, line], index) => (near[index] ? h({ "+": "ins", "-": "del", " ": "div" }[sign], {}, `${sign} ${line}`) : near[index - 1] !== false && h("div.muted", {}, "  ⋯")));
-  return h("div.stack", {}, h("p.small.muted", { role: "status" }, t("schemas.changed", { added: number(count("+")), removed: number(count("-")) })), h("pre.payload.differences", { tabindex: "0" }, lines));
+  return h("div.stack", {}, h("p", { role: "status" }, h("b.good", {}, `+${count("+")}`), " ", h("b.bad", {}, `−${count("-")}`)), h("pre.payload.differences", { tabindex: "0" }, lines));
 }

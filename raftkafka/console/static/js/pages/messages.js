@@ -80,7 +80,7 @@ export async function open({ root, query, signal, title }) {
       found += page.messages.length;
       Object.assign(state, { next: page.next, scanned: state.scanned + page.scanned, undecoded: state.undecoded + page.undecoded });
       show([...state.rows, ...page.messages].slice(-MOST_ROWS));
-      put(line, page.without_leader.length ? h("div.problem", {}, t("messages.without_leader", { partitions: page.without_leader.join(", ") })) : null, undecoded());
+      put(line, page.without_leader.length ? h("div.problem", {}, t("messages.without_leader", { partitions: page.without_leader.join(", ") })) : null, blindSpots());
       more.hidden = page.end_reached;
       const done = page.end_reached || found >= wanted || (round === MOST_ROUNDS && wanted === LIMIT);
       put(note, t(!done ? "messages.searched" : page.end_reached ? "messages.found.all" : "messages.found", {
@@ -90,7 +90,7 @@ export async function open({ root, query, signal, title }) {
     }
   }
 
-  const undecoded = () => (state.undecoded ? h("div.problem.denied", { role: "status" }, t("messages.undecoded", { count: state.undecoded, shown: number(state.undecoded) })) : null);
+  const blindSpots = () => (state.undecoded ? h("div.problem.denied", { role: "status" }, t("messages.undecoded", { count: state.undecoded, shown: number(state.undecoded) })) : null);
 
   function start() {
     if (form.topic() === "") return;
@@ -105,11 +105,7 @@ export async function open({ root, query, signal, title }) {
     put(line);
     put(note, t("messages.following"));
     follow.source = new EventSource(url(`/topics/${segment(state.topic)}/follow`, { ...form.conditions(), partition: form.partition() }));
-    follow.source.addEventListener("message", (event) => arrived(parse(event.data)));
-    follow.source.addEventListener("skipped", (event) => {
-      follow.skipped += JSON.parse(event.data).count;
-      tell();
-    });
+    for (const [name, act] of Object.entries({ message: arrived, skipped: tell, undecoded: tell, decided })) follow.source.addEventListener(name, (event) => act(parse(event.data)));
     follow.source.addEventListener("refused", (event) => {
       const error = { ...JSON.parse(event.data), status: 403 };
       if (!isDenied(error)) return; // the browser tries again by itself
@@ -134,7 +130,15 @@ export async function open({ root, query, signal, title }) {
     });
   }
 
-  function tell() {
+  function decided({ partition, offset, transaction }) {
+    for (const row of [...follow.pending, ...state.rows]) if (row.partition === partition && String(row.offset) === String(offset)) row.transaction = transaction;
+    show(state.rows);
+  }
+
+  function tell({ count = 0, undecoded = 0 } = {}) {
+    follow.skipped += count;
+    state.undecoded += undecoded;
+    if (undecoded) put(line, blindSpots());
     put(note, t("messages.followed", { count: state.rows.length }), follow.skipped ? ` · ${t("messages.skipped", { count: number(follow.skipped) })}` : "");
   }
 

@@ -63,7 +63,7 @@ async function openSubject({ root, params: { subject }, query, signal, title }) 
   const content = h("div");
   const table = new Table({ label: t("schemas.versions"), key: (row) => row.version, complete: async (row) => ({ id: (await load(row.version)).id }), onOpen: (row) => choose(row.version, ""), columns: [
     { name: "version", title: t("schemas.version"), right: true, width: "56px", show: (row) => String(row.version) },
-    { name: "id", title: t("schemas.id"), right: true, width: "76px", show: (row) => String(row.id ?? "–") },
+    { name: "id", title: "ID", right: true, width: "76px", show: (row) => String(row.id ?? "–") },
     { name: "changes", title: "", right: true, show: (row) => row.previous && h("button.button.small", { type: "button", onclick: () => choose(row.version, row.previous) }, t("schemas.changes")) },
   ] });
   table.setRows(versions.map((version, index) => ({ version, previous: versions[index - 1] })).reverse());
