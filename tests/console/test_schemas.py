@@ -164,7 +164,7 @@ async def test_an_export_has_decoded_values_and_a_copy_the_stored_bytes(reader, 
 
 async def test_a_subject_shows_its_versions_references_and_differences(reader):
     page, subject = reader.page, "team/주문: 100%?#-value"
-    await register(reader, "../address", record({"name": "city", "type": "string"}, name="Address"))
+    await register(reader, "../address", record({"name": "city", "type": "string", "doc": "도시"}, name="Address"))
     first = await register(reader, subject, record(*FIELDS, name="Parcel"))
     await register(
         reader,
@@ -196,7 +196,7 @@ async def test_a_subject_shows_its_versions_references_and_differences(reader):
     address = page.url.partition("#")[2]
     await page.get_by_label("Compare with").select_option("")
     await page.get_by_role("link", name="../address v1").click()
-    await page.get_by_text('"city"').wait_for()
+    await page.get_by_text('"도시"').wait_for()
 
     await reader.enter(viewport=PHONE, locale="ko-KR", color_scheme="dark")
     for name, path in {"subjects": "/schemas", "differences": address, "id": f"/schemas/ids/{first}"}.items():

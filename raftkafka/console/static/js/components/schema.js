@@ -14,7 +14,8 @@ const LINES_AROUND = 4;
 export const formatName = (format) => FORMATS[format.toUpperCase()] ?? format;
 export const formatPill = (format) => pill(formatName(format));
 
-const indented = ({ schema }) => jsonParts(schema) ?? [["", schema]];
+/** Escaped letters in strings are decoded. */
+const indented = ({ schema }) => jsonParts(schema)?.map(([kind, text]) => [kind, text.startsWith("\"") ? JSON.stringify(JSON.parse(text)) : text]) ?? [["", schema]];
 
 /** Two versions may differ in their references alone, so these are lines too. */
 const linesOf = (found) => found.references.map(([name, { subject, version }]) => `// ${name} → ${subject} v${version}`).concat(indented(found).map(([, text]) => text).join("").trimEnd().split(/\r?\n/));
