@@ -6,6 +6,7 @@ The registry checks the caller's rights. A subject is a query parameter, because
 from __future__ import annotations
 
 from collections.abc import Callable
+from contextlib import suppress
 from functools import partial
 from http import HTTPStatus
 from typing import Annotated, Any, Final, TypeVar
@@ -42,7 +43,7 @@ class SubjectQuery:
 
 @frozen
 class SchemaIdQuery:
-    id: Annotated[int, Range(0, INT32_MAX)]
+    schema_id: Annotated[int, Range(0, INT32_MAX)]
 
 
 @frozen
@@ -59,7 +60,7 @@ class Subjects:
 @frozen
 class Subject:
     versions: tuple[int, ...]
-    format: Annotated[str, Says("that of the latest version")]
+    format: Annotated[str | None, Says("that of the latest version; null if the caller may not read it")]
     compatibility: Annotated[str | None, Says("the level in effect; null if the caller may not see it")]
 
 
@@ -85,12 +86,12 @@ async def list_subjects(call: Call[SubjectsQuery, None]) -> Subjects:
 async def describe_subject(call: Call[SubjectQuery, None]) -> Subject:
     name = quote(call.query.subject, safe="")
     versions = await _ask(call, f"/subjects/{name}/versions", tuple)
-    latest = await _ask(call, f"/subjects/{name}/versions/latest", partial(_schema, ()))
-    try:
+    form = level = None
+    with suppress(HttpError):
+        form = (await _ask(call, f"/subjects/{name}/versions/latest", partial(_schema, ()))).format
+    with suppress(HttpError):
         level = await _ask(call, f"/config/{name}?defaultToGlobal=true", lambda found: found["compatibilityLevel"])
-    except HttpError:
-        level = None
-    return Subject(versions=versions, format=latest.format, compatibility=level)
+    return Subject(versions=versions, format=form, compatibility=level)
 
 
 async def get_schema_version(call: Call[SubjectVersion, None]) -> RegisteredSchema:
@@ -99,9 +100,9 @@ async def get_schema_version(call: Call[SubjectVersion, None]) -> RegisteredSche
 
 
 async def get_schema_by_id(call: Call[SchemaIdQuery, None]) -> RegisteredSchema:
-    base = f"/schemas/ids/{call.query.id}"
+    base = f"/schemas/ids/{call.query.schema_id}"
     versions = await _ask(call, f"{base}/versions?limit={PAGE_MAX}", lambda found: tuple(map(_version, found)))
-    return await _ask(call, base, lambda found: _schema(versions, found | {"id": call.query.id}))
+    return await _ask(call, base, lambda found: _schema(versions, found | {"id": call.query.schema_id}))
 
 
 def _schema(versions: tuple[SubjectVersion, ...], found: Any) -> RegisteredSchema:

@@ -80,13 +80,13 @@ async function openSubject({ root, params: { subject }, query, signal, title }) 
   }
   await show();
   put(root, head(subject, { trail: trail() }),
-    h("div.tiles", {}, tile(t("export.format"), formatName(format)), countTile(t("schemas.latest"), versions.at(-1)), tile(t("schemas.compatibility"), compatibility ?? "–")),
+    h("div.tiles", {}, tile(t("export.format"), formatName(format ?? "–")), countTile(t("schemas.latest"), versions.at(-1)), tile(t("schemas.compatibility"), compatibility ?? "–")),
     h("div.subject", {}, card(t("schemas.versions"), table.element, { inside: false }), card(t("schemas.schema"), content, { actions: [shown, against] })));
 }
 
 async function openId({ root, params: { id }, signal, title }) {
   title(t("schemas.numbered", { id }));
-  const schema = await get("/schemas/id", { id }, signal);
+  const schema = await get("/schemas/id", { schema_id: id }, signal);
   const table = new Table({ label: t("schemas.subjects"), key: (row) => `${row.version} ${row.subject}`, short: true, columns: [
     { name: "subject", title: t("schemas.subject"), show: (row) => h("a", { href: subjectPath(row.subject, row.version) }, row.subject) },
     { name: "version", title: t("schemas.version"), right: true, width: "56px", show: (row) => String(row.version) },
