@@ -216,6 +216,29 @@ async def test_a_topic_leads_to_its_subjects_and_unknown_names_are_reported(read
         assert code in await reader.page.locator(".problem").inner_text()
 
 
+async def test_the_api_lists_subjects_page_by_page(reader):
+    async def listed(query):
+        return (await (await reader.page.request.get(f"{reader.url}api/v1/schemas?{query}")).json())["subjects"]
+
+    names = await listed("")
+    assert {f"{each}-value" for each in FORMATS} <= set(names)
+    assert [await listed("limit=2"), await listed("offset=2")] == [names[:2], names[2:]]
+
+
+async def test_exported_lines_can_be_produced_again(reader, node):
+    await reader.cluster.create_topic("restored", partitions=1)
+    await reader.open("/messages?topic=avro")
+    for line in (await exported(reader, "jsonl", "shown")).splitlines():
+        body = {name: value for name, value in json.loads(line).items() if name not in ("offset", "timestamp_ms")}
+        await reader.page.evaluate(
+            "async (body) => (await import('/js/api.js')).post('/topics/restored/messages', body)", body
+        )
+    async with Consumer(reader.cluster.bootstrap, auto_offset_reset="earliest") as consumer:
+        consumer.assign([TopicPartition("restored", 0)])
+        records = aiter(consumer)
+        assert [(await anext(records)).value for _ in node[1]["avro"]] == node[1]["avro"][::-1]
+
+
 async def test_twenty_thousand_subjects_cost_requests_only_for_the_rows_in_sight(reader):
     """The node's responses are mocked: only the page is under test."""
     names, described = [f"subject-{number:05d}" for number in range(20_000)], set()

@@ -12,7 +12,7 @@ import { button, pill, tabs } from "./parts.js";
 import { isCut, toJsonLine, whole } from "./export.js";
 
 const PREVIEW_CHARACTERS = 300;
-const BEFORE_MATCH = 24;
+const BEFORE_MATCH = 14;
 
 /** `pattern` is what the user has searched for, or null. The preview starts shortly before its first match. */
 export function preview(part, pattern = null) {
@@ -23,7 +23,7 @@ export function preview(part, pattern = null) {
   const at = pattern === null ? 0 : text.search(pattern);
   const start = at > 2 * BEFORE_MATCH ? at - BEFORE_MATCH : 0;
   const shown = (start ? "…" : "") + text.slice(start, start + PREVIEW_CHARACTERS);
-  return h("span", { title: shown }, marked(shown, pattern));
+  return h("span", { title: text.slice(0, PREVIEW_CHARACTERS) }, marked(shown, pattern));
 }
 
 export const transactionPill = ({ transaction }) => (transaction ? pill(t(`message.transaction.${transaction}`), transaction === "open" ? "warn" : "bad") : null);

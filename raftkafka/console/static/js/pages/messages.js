@@ -190,12 +190,12 @@ async function busiest(signal) {
 function columns(state) {
   return [
     { name: "partition", title: t("partition.short"), right: true, width: "34px", show: (row) => String(row.partition) },
-    { name: "offset", title: t("offset"), right: true, width: "minmax(52px, 84px)", show: (row) => number(row.offset) },
+    { name: "offset", title: t("offset"), right: true, width: "52px", show: (row) => number(row.offset) },
     { name: "time", title: t("time"), late: true, width: "196px", show: (row) => h("span.num", {}, time(row.timestamp_ms)) },
     { name: "key", title: t("key"), mono: true, cut: true, width: "minmax(60px, 1.2fr)", show: (row) => preview(row.key, state.patterns.key) },
-    { name: "value", title: t("value"), mono: true, cut: true, width: "minmax(110px, 3fr)", show: (row) => [transactionPill(row), preview(row.value, state.patterns.value)] },
+    { name: "value", title: t("value"), mono: true, cut: true, width: "minmax(110px, 4fr)", show: (row) => [transactionPill(row), preview(row.value, state.patterns.value)] },
     { name: "format", title: t("export.format"), late: true, width: "64px", show: (row) => schemaLink(row.value?.decoded) },
-    { name: "headers", title: t("headers"), late: true, right: true, width: "72px", show: (row) => number(row.headers.length) },
-    { name: "size", title: t("size"), late: true, right: true, width: "80px", show: (row) => bytes(row.value?.size ?? 0) },
+    { name: "headers", title: t("headers"), late: true, right: true, width: "56px", show: (row) => number(row.headers.length) },
+    { name: "size", title: t("size"), late: true, right: true, width: "60px", show: (row) => bytes(row.value?.size ?? 0) },
   ];
 }
