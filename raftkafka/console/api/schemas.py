@@ -116,9 +116,8 @@ def _version(found: Any) -> SubjectVersion:
 
 
 async def _ask(call: Call[Any, None], target: str, read: Callable[[Any], _T]) -> _T:
-    registry = RegistryClient((await call.context.admin()).ask_registry)
     try:
-        return read(await registry.call("GET", target))
+        return read(await RegistryClient((await call.context.admin()).ask_registry).call("GET", target))
     except RegistryError as error:
         raise HttpError(*_REFUSALS.get(error.code.status, _UNAVAILABLE), str(error)) from error
     except (LookupError, TypeError, AttributeError) as error:

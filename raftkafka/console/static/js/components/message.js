@@ -22,8 +22,7 @@ export function preview(part, pattern = null) {
   if (text === null) return h("span.muted", { title: reason }, t("message.binary", { size: bytes(part.size) }), reason ? h("span.warn", {}, ` · ${reason}`) : null);
   const at = pattern === null ? 0 : text.search(pattern);
   const start = at > 2 * BEFORE_MATCH ? at - BEFORE_MATCH : 0;
-  const shown = (start ? "…" : "") + text.slice(start, start + PREVIEW_CHARACTERS);
-  return h("span", { title: text.slice(0, PREVIEW_CHARACTERS) }, marked(shown, pattern));
+  return h("span", { title: text.slice(0, PREVIEW_CHARACTERS) }, start ? "…" : null, marked(text.slice(start, start + PREVIEW_CHARACTERS), pattern));
 }
 
 export const transactionPill = ({ transaction }) => (transaction ? pill(t(`message.transaction.${transaction}`), transaction === "open" ? "warn" : "bad") : null);
