@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 import click
 
+from raftkafka.cli.conflicts import was_typed
 from raftkafka.cli.output import line, say
 from raftkafka.compiled.status import status as compiled_status
 
@@ -47,7 +48,25 @@ _PORT: Final = click.IntRange(1, 65_000)
 )
 @click.option("--secure", is_flag=True, help="Enable TLS, logins and ACLs; they stay on for this DATA_DIR.")
 @click.option("--load", metavar="FILE", type=click.Path(readable=False), help="Serve a file written by rk capture.")
-def up(nodes: int | None, data_dir: Path, port: int, http_port: int, secure: bool, load: str | None = None) -> int:
+@click.option("--schema-registry", is_flag=True, help="Run the schema registry in every node.")
+@click.option(
+    "--schema-registry-port",
+    metavar="N",
+    type=_PORT,
+    default=8081,
+    show_default=True,
+    help="Registry port of the first node; implies --schema-registry.",
+)
+def up(
+    nodes: int | None,
+    data_dir: Path,
+    port: int,
+    http_port: int,
+    secure: bool,
+    load: str | None = None,
+    schema_registry: bool = False,
+    schema_registry_port: int = 8081,
+) -> int:
     """Run a cluster on loopback until Ctrl-C, a process per node.
 
     A node that exits is started again. With more --nodes than before, the cluster grows and keeps its topics.
@@ -55,7 +74,7 @@ def up(nodes: int | None, data_dir: Path, port: int, http_port: int, secure: boo
     from raftkafka.capture.file import read_capture
     from raftkafka.cli.up import secure as security
     from raftkafka.cli.up.existing import cluster_directory, nodes_in, voters_in
-    from raftkafka.cli.up.layout import consecutive_ports, plan, port_in_use, prepare
+    from raftkafka.cli.up.layout import consecutive_ports, plan, port_in_use, prepare, with_registry
     from raftkafka.cli.up.processes import Children
     from raftkafka.cli.up.status import StatusLine
     from raftkafka.cli.up.supervisor import Supervisor
@@ -70,11 +89,18 @@ def up(nodes: int | None, data_dir: Path, port: int, http_port: int, secure: boo
             f"{directory} has a cluster of {there} nodes: start it with --nodes {there}, or choose another --data-dir"
         )
     places = plan(directory, consecutive_ports(nodes, port, http_port))
+    secure = secure or security.is_secured(directory)
+    options = "--port and --http-port"
+    if schema_registry or was_typed("schema_registry_port"):
+        from raftkafka.schemas.sandbox import require_libraries
+
+        require_libraries()
+        places = with_registry(places, schema_registry_port, has_tls=secure)
+        options = "--port, --http-port and --schema-registry-port"
     # Check before starting a node: another program on its port would be mistaken for it.
     if (taken := port_in_use(places)) is not None:
-        raise StartupError(f"port {taken} is in use; choose others with --port and --http-port")
+        raise StartupError(f"port {taken} is in use; choose others with {options}")
     voters = voters_in(directory) if there else frozenset(place.node_id for place in places)
-    secure = secure or security.is_secured(directory)
     more = partial(security.properties, directory, nodes=len(places)) if secure else _nothing
     prepare(directory, places, voters=voters, more=more)
     if secure:
@@ -141,6 +167,8 @@ def _print_addresses(places: Sequence[NodePlace]) -> None:
         say(f"each node runs {code}")
     for place in places:
         line(f"node {place.node_id} is ready: {place.address}, metrics {place.metrics_url}, log {place.log}")
+    if places[0].registry is not None:
+        line(f"schema registry: {','.join(place.registry_url for place in places)}")
     where = "" if places[0].ports.client == 9092 else f" --bootstrap-server {places[0].address}"
     line(f"try: rk topic create logs{where}   (Ctrl-C stops)")
     sys.stdout.flush()

@@ -10,10 +10,12 @@ import secrets
 import socket
 from collections.abc import Callable, Container, Sequence
 from contextlib import ExitStack
+from dataclasses import replace
 from pathlib import Path
 from typing import Final, NamedTuple
 
 from raftkafka.model.frozen import frozen
+from raftkafka.model.settings.values import Listener
 
 HOST: Final = "127.0.0.1"
 
@@ -32,6 +34,7 @@ class NodePlace:
     directory: Path
     """The log directory. The output of the process goes to a file next to it."""
     ports: Ports
+    registry: Listener | None = None
 
     @property
     def address(self) -> str:
@@ -40,6 +43,10 @@ class NodePlace:
     @property
     def metrics_url(self) -> str:
         return f"http://{HOST}:{self.ports.http}/metrics"
+
+    @property
+    def registry_url(self) -> str:
+        return str(self.registry).lower()
 
     @property
     def properties(self) -> Path:
@@ -57,8 +64,12 @@ def consecutive_ports(nodes: int, first: int, first_http: int) -> list[Ports]:
 
 
 def port_in_use(places: Sequence[NodePlace]) -> int | None:
-    """The first of the nodes' ports that is already in use."""
-    for port in (port for place in places for port in place.ports):
+    """The first of the nodes' ports that is already in use, by another program or by another of their listeners."""
+    ports = [port for place in places for port in place.ports]
+    ports += [place.registry.port for place in places if place.registry is not None]
+    for port in ports:
+        if ports.count(port) > 1:
+            return port
         with socket.socket() as probe:
             # Bind as a server does, so that lingering connections of an earlier run do not count.
             probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
@@ -86,6 +97,14 @@ def plan(directory: Path, ports: Sequence[Ports]) -> list[NodePlace]:
     return [
         NodePlace(node_id=number, directory=directory / f"node-{number}", ports=some)
         for number, some in enumerate(ports, start=1)
+    ]
+
+
+def with_registry(places: Sequence[NodePlace], first_port: int, *, has_tls: bool) -> list[NodePlace]:
+    """The same nodes, each with a schema registry on a port of its own."""
+    return [
+        replace(place, registry=Listener(name="HTTPS" if has_tls else "HTTP", host=HOST, port=port))
+        for port, place in enumerate(places, start=first_port)
     ]
 
 
@@ -136,6 +155,8 @@ def properties_of(
         f"default.replication.factor={min(3, nodes)}",
         f"min.insync.replicas={2 if nodes >= 3 else 1}",
     ]
+    if place.registry is not None:
+        lines.append(f"schema.registry.listener={place.registry}")
     if nodes > 1:
         voters = places if voting is None else voting
         named = ",".join(f"{other.node_id}@{HOST}:{other.ports.raft}" for other in voters)

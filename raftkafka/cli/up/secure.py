@@ -127,4 +127,9 @@ def print_settings(directory: Path, places: Sequence[NodePlace]) -> None:
     line("Python (raftkafka.client, kafka-python):")
     line(f'  bootstrap_servers="{servers}", security_protocol="SASL_SSL", ssl_cafile="{authority}",')
     line(f'  sasl_mechanism="SCRAM-SHA-512", sasl_plain_username="{user}", sasl_plain_password="{password}"')
+    if places[0].registry is not None:
+        line("Schema registry (confluent-kafka's SchemaRegistryClient):")
+        line(f"  url={','.join(place.registry_url for place in places)}")
+        line(f"  ssl.ca.location={authority}")
+        line(f"  basic.auth.user.info={user}:{password}")
     line("")
