@@ -39,7 +39,13 @@ async def wait_for_own_names(settings: Settings) -> None:
 def _own_names(settings: Settings) -> list[str]:
     own_entry = next((each for each in settings.voters if each.node_id == settings.node_id), None)
     raft = settings.controller_listener or own_entry
-    bound = [*settings.listeners, raft, settings.http_listener, settings.zookeeper.listener]
+    bound = [
+        *settings.listeners,
+        raft,
+        settings.http_listener,
+        settings.schema_registry_listener,
+        settings.zookeeper.listener,
+    ]
     names = dict.fromkeys([each.host for each in bound if each is not None and not is_literal(each.host)])
     names.pop("localhost", None)
     has_peers = any(each.node_id != settings.node_id for each in settings.voters)

@@ -6,6 +6,7 @@ import json
 import os
 import re
 import signal
+import socket
 import subprocess
 import sys
 import time
@@ -165,6 +166,49 @@ def test_a_secured_cluster_prints_what_its_clients_need(tmp_path, monkeypatch):
             check=False,
         )
         assert (done.returncode, done.stdout) == (1, b"")
+
+
+def test_the_schema_registry_joins_an_existing_cluster_and_grows_with_it(tmp_path):
+    from confluent_kafka.schema_registry import Schema, SchemaRegistryClient
+
+    first, registry = PORT + 70, ("--schema-registry", "--schema-registry-port", str(PORT + 70))
+    with Up(tmp_path):
+        rk("topic", "create", "orders")
+    with Up(tmp_path, *registry) as up, SchemaRegistryClient({"url": f"http://127.0.0.1:{first}"}) as client:
+        up.hears(f"schema registry: http://127.0.0.1:{first}\n")
+        number = client.register_schema("orders-value", Schema('"string"', "AVRO"))
+    with Up(tmp_path, *registry[1:], "--nodes", "3") as up:
+        urls = [f"http://127.0.0.1:{first + each}" for each in range(3)]
+        up.hears(f"schema registry: {','.join(urls)}\n")
+        for url in urls:
+            with SchemaRegistryClient({"url": url}) as client:
+                assert client.get_latest_version("orders-value").schema_id == number
+
+
+def test_a_secured_cluster_prints_what_a_registry_client_needs(tmp_path):
+    from confluent_kafka.schema_registry import Schema, SchemaRegistryClient, SchemaRegistryError
+
+    with Up(tmp_path, "--secure", "--schema-registry-port", str(PORT + 70)) as up:
+        up.hears("basic.auth.user.info=")
+        said = up.out.read_text(encoding="utf-8").partition("SchemaRegistryClient")[2]
+        settings = dict(re.findall(r"^  ([a-z.]+)=(.+)$", said, re.MULTILINE))
+        assert settings["url"] == f"https://127.0.0.1:{PORT + 70}"
+        with SchemaRegistryClient(settings) as client:
+            assert client.register_schema("orders-value", Schema('"string"', "AVRO")) == 1
+        del settings["basic.auth.user.info"]
+        with SchemaRegistryClient(settings) as client, pytest.raises(SchemaRegistryError, match="401"):
+            client.get_subjects()
+
+
+@pytest.mark.parametrize("offset", [0, 71], ids=["by the node itself", "by another program"])
+def test_a_registry_port_in_use_gets_one_line(tmp_path, offset):
+    ports = ["--port", str(PORT), "--http-port", str(PORT + 50), "--schema-registry-port", str(PORT + offset)]
+    with socket.create_server(("127.0.0.1", PORT + 71)):
+        done = subprocess.run([RK, "up", "--data-dir", tmp_path / "data", *ports], capture_output=True, text=True)
+    [line] = done.stderr.splitlines()
+    assert (done.returncode, (tmp_path / "data").exists()) == (1, False)
+    assert f"port {PORT + offset} is in use" in line
+    assert "--schema-registry-port" in line
 
 
 def test_fewer_nodes_than_the_cluster_has_are_refused(tmp_path):

@@ -67,7 +67,7 @@ def validate(settings: Settings, *, where: Where = lambda _: "") -> None:
 
 def faults(settings: Settings) -> Iterator[Fault]:
     """All faults for which `validate` rejects these settings."""
-    for check in (_listeners, _exposure, _voters, _sizes, _times):
+    for check in (_listeners, _registry_port, _exposure, _voters, _sizes, _times):
         yield from check(settings)
 
 
@@ -90,6 +90,28 @@ def _listeners(settings: Settings) -> Iterator[Fault]:
             if is_every_interface(listener.host) and listener.host:
                 text = f"no client can connect to {listener.host}; set {key} to an address of this host"
                 yield Fault(key="listeners", text=f"listeners: {text}", others=(key,))
+
+
+def _registry_port(settings: Settings) -> Iterator[Fault]:
+    key, own = "schema.registry.listener", settings.schema_registry_listener
+    if own is None or not own.port:
+        return
+    for other in (
+        *settings.listeners,
+        controller_listener(settings),
+        settings.http_listener,
+        settings.zookeeper.listener,
+    ):
+        if other is not None and other.port == own.port and _overlap(own.host, other.host):
+            text = f"{key}: port {own.port} belongs to {other}; each listener needs a port of its own"
+            yield Fault(key=key, text=text, others=("listeners", "http.listener"))
+
+
+def _overlap(host: str, other: str) -> bool:
+    """Whether two listeners surely bind a common address."""
+    if {_family(host), _family(other)} == {4, 6}:
+        return False
+    return host == other or {host, other} == {"localhost", "127.0.0.1"} or any(map(is_every_interface, (host, other)))
 
 
 def _family(host: str) -> int:
@@ -118,6 +140,12 @@ def _exposure(settings: Settings) -> Iterator[Fault]:
     http, zookeeper, raft = settings.http_listener, settings.zookeeper.listener, controller_listener(settings)
     if http is not None and http.name not in tls:
         exposed.append(("http.listener", http, "it does not encrypt: use HTTPS, with a certificate"))
+    if (registry := settings.schema_registry_listener) is not None:
+        if not has_logins(settings):
+            text = "clients do not log in: use HTTPS, and SASL or ssl.client.auth=required on one of the listeners"
+            exposed.append(("schema.registry.listener", registry, text))
+        elif registry.name not in tls:
+            exposed.append(("schema.registry.listener", registry, "it does not encrypt: use HTTPS, with a certificate"))
     if zookeeper is not None and not (zookeeper.name in tls and settings.authorizer.enabled):
         text = "ZooKeeper clients log in there only if it encrypts (SSL://) and authorizer.class.name is set"
         exposed.append(("zookeeper.listener", zookeeper, text))

@@ -53,12 +53,10 @@ def _with_security(
         if listener.name != CONTROLLER_ONLY:
             security.add(listener.name)
     _add_controller(security, settings, keys, controllers)
-    for key, http in (
-        ("http.listener", settings.http_listener),
-        ("schema.registry.listener", settings.schema_registry_listener),
-    ):
-        if http is not None:
-            security.add(http.name, key=key, default="SSL" if http.name == "HTTPS" else "PLAINTEXT")
+    if (http := settings.http_listener) is not None:
+        security.add(http.name, key="http.listener", default="SSL" if http.name == "HTTPS" else "PLAINTEXT")
+    if settings.schema_registry_listener is not None:
+        _add_registry(security, settings.schema_registry_listener.name, keys, controllers)
     if settings.zookeeper.listener is not None:
         security.add(settings.zookeeper.listener.name, key="zookeeper.listener", default="PLAINTEXT")
     security.finish()
@@ -70,6 +68,17 @@ def _with_security(
         return tuple([(CONTROLLER if name in controllers else name, each) for name, each in found.items()])
 
     return replace(settings, tls=renamed(security.tls), sasl=renamed(security.sasl)), security.protocols
+
+
+def _add_registry(security: ListenerSecurity, name: str, keys: Keys, controllers: set[str]) -> None:
+    """A misspelt HTTPS must not become a listener without TLS."""
+    key, is_mapped = "schema.registry.listener", name in dict(keys.parsed(_PROTOCOLS, parsers.protocol_map) or ())
+    if name in {*controllers, CONTROLLER, CONTROLLER_ONLY}:
+        keys.error(key, f"{key}: {name} is the name of a listener for nodes; use HTTP or HTTPS")
+    elif name not in {"HTTP", "HTTPS"} and not is_mapped:
+        keys.error(key, f"{key}: must begin with HTTP://, HTTPS:// or a name in {_PROTOCOLS}, not {name}", _PROTOCOLS)
+    elif name not in security.protocols:
+        security.add(name, key=key, default="SSL" if name == "HTTPS" else "PLAINTEXT")
 
 
 def _add_controller(security: ListenerSecurity, settings: Settings, keys: Keys, controllers: set[str]) -> None:

@@ -54,7 +54,8 @@ def separate(nodes: Sequence[Node]) -> None:
             node.raft_port = own
         if len(machine.nodes) > 1:
             for node in machine.nodes:
-                _write_http_listener(node, machine)
+                _write_listener(node, machine, "http.listener", Settings().http_listener)
+                _write_listener(node, machine, "schema.registry.listener", None)
                 _write_directories(node, machine)
 
 
@@ -96,10 +97,10 @@ def _host(node: Node, listener: Listener) -> str:
     return node.address
 
 
-def _write_http_listener(node: Node, machine: _Machine) -> None:
-    value = node.draft.value("http.listener")
+def _write_listener(node: Node, machine: _Machine, key: str, default: Listener | None) -> None:
+    value = node.draft.value(key)
     try:
-        listener = Settings().http_listener if value is None else parsers.optional_listener(value)
+        listener = default if value is None else parsers.optional_listener(value)
     except ValueError:
         return
     if listener is None or not listener.port:
@@ -107,7 +108,7 @@ def _write_http_listener(node: Node, machine: _Machine) -> None:
     port = machine.port(listener.host, listener.port)
     if port != listener.port:
         why = "another node on this machine uses the original port"
-        node.draft.put("http.listener", str(replace(listener, port=port)), why, beside="listeners")
+        node.draft.put(key, str(replace(listener, port=port)), why, beside="listeners")
 
 
 def _write_directories(node: Node, machine: _Machine) -> None:
