@@ -27,7 +27,7 @@ from raftkafka.model.settings.variables.translation import (
 )
 from raftkafka.testing.container_files import ContainerFiles
 from raftkafka.testing.errors import ClusterError
-from raftkafka.testing.properties import OWN_KEYS
+from raftkafka.testing.properties import OWN_KEYS, REGISTRY_LISTENER
 
 _OWN_PREFIX: Final = f"{PREFIX}plaintext."
 
@@ -112,7 +112,7 @@ def node_id_of(environment: Mapping[str, object]) -> int:
 def _applies(key: str, prefix: str) -> bool:
     """False for settings that describe the container's own addresses, roles and further listeners."""
     is_other_listener = key.startswith(PREFIX) and not key.startswith(prefix)
-    return not (key in OWN_KEYS | SHAPING or key.startswith("zookeeper.") or is_other_listener)
+    return not (key in {*OWN_KEYS, *SHAPING, REGISTRY_LISTENER} or key.startswith("zookeeper.") or is_other_listener)
 
 
 def topics_of(environment: Mapping[str, object]) -> list[tuple[str, int, dict[str, str]]]:

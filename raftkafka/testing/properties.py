@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Final
@@ -15,6 +16,8 @@ SESSION_TIMEOUT_MS: Final = 3_000
 
 OWN_CLIENT_ID: Final = "raftkafka-testing"
 """The client id of the cluster's own clients. Faults and the story leave them out."""
+
+REGISTRY_LISTENER: Final = "schema.registry.listener"
 
 OWN_KEYS: Final = frozenset(
     {
@@ -46,6 +49,8 @@ def node_properties(
         if key in OWN_KEYS:
             raise ClusterError(f"{key} is set by the cluster itself")
     nodes, own = len(ports), ports[node_id]
+    if nodes > 1 and re.search(r":0*[1-9]\d*\s*$", str(given.get(REGISTRY_LISTENER, ""))):
+        raise ClusterError(f"{REGISTRY_LISTENER}: {nodes} nodes cannot share a port; use schema_registry=True")
     found = {
         "broker.id": str(node_id),
         "listeners": f"PLAINTEXT://{HOST}:{own.client.inside.number}",

@@ -174,6 +174,8 @@ def _report(
         _log.info("these variables have no effect: %s", ", ".join(harmless))
     if unknown := [value.origin for key, value in unused.items() if not guards.is_harmless(key)]:
         _log.warning("these variables are unknown and have no effect: %s", ", ".join(unknown))
+    if "schema.registry.url" in unused and not (settings.schema_registry_listener or settings.schema_registry_url):
+        _log.info("to decode records with the schemas of that registry, set KAFKA_CFG_SCHEMA_REGISTRY_URL")
     if not settings.sasl and (logins := [value.origin for key, value in extras.items() if ".user" in key]):
         _log.warning("%s: no listener uses SASL, so clients do not log in", ", ".join(logins))
     if not settings.tls and (

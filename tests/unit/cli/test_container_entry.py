@@ -47,6 +47,30 @@ def test_without_variables_clients_of_a_published_port_can_connect_and_one_warni
     assert [each.levelno for each in caplog.records if each.levelno > logging.INFO] == [logging.WARNING]
 
 
+def test_a_variable_turns_the_schema_registry_on_and_the_warning_names_it(caplog):
+    assert (
+        str(settings_of({"KAFKA_SCHEMA_REGISTRY_LISTENER": "HTTP://:8081"}).schema_registry_listener) == "HTTP://:8081"
+    )
+    [warning] = [each.getMessage() for each in caplog.records if each.levelno > logging.INFO]
+    assert warning.endswith("PLAINTEXT://:9092, HTTP://:8081")
+
+
+@pytest.mark.parametrize(
+    "name",
+    ["CONFLUENT_SCHEMA_REGISTRY_URL", "SCHEMA_REGISTRY_URL", "SCHEMA_REGISTRY_SSL_TRUSTSTORE_LOCATION"],
+)
+@pytest.mark.parametrize("value", ["http://registry:8081", "registry:8081"])
+def test_the_registry_variables_of_other_programs_have_no_effect(name, value, caplog):
+    caplog.set_level(logging.INFO)
+    assert settings_of({f"KAFKA_{name}": value}) == settings_of({})
+    assert f"these variables have no effect: KAFKA_{name}" in caplog.messages
+
+
+def test_another_registry_is_named_explicitly():
+    found = settings_of({"KAFKA_SCHEMA_REGISTRY_URL": "http://a:1", "KAFKA_CFG_SCHEMA_REGISTRY_URL": "http://b:1"})
+    assert dict(found.given)["schema.registry.url"] == "http://b:1"
+
+
 def test_a_node_on_a_host_ignores_the_variables(monkeypatch, tmp_path):
     monkeypatch.setenv("KAFKA_NUM_PARTITIONS", "9")
     (tmp_path / "empty").touch()

@@ -20,6 +20,7 @@ from raftkafka.model.settings.variables.translation import PROTOCOLS, Value
 _PROTECTIONS: Final = re.compile(r"(tls|ldap|kerberos|acls?|jaas|confluent\.(authorizer|metadata\.server))\.")
 _HARMLESS: Final = re.compile(
     r"(confluent|jmx|log4j|tools|heap|jvm|gc|rest|metric)\.|(opts|enable\.kraft|client\.listener\.name)$"
+    r"|schema\.registry\.(?!listener)"
 )
 """Variables for the JVM, for Confluent's additions and for the tools of an image."""
 _TLS_RESTRICTIONS: Final = ("jdk.tls.", "jdk.certpath.", "com.sun.net.ssl.", "java.security.properties")

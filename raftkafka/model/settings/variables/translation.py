@@ -31,6 +31,8 @@ _EXTRAS: Final = re.compile(
 """Keys that only the start script of an image reads."""
 _NO_SETTING: Final = re.compile(r"security\.protocol|listener\.name\.[^.]+")
 """These look like security settings. One is for the tools of an image, and the other only names a listener."""
+_FOR_TOOLS: Final = re.compile(r"KAFKA_SCHEMA_REGISTRY_(?!LISTENER)\w+")
+"""Compose files set these for other programs, so they must not make a node contact a registry. KAFKA_CFG_* does."""
 _SERVICE_LINK: Final = re.compile(r"\w+_(SERVICE_HOST|SERVICE_PORT\w*|PORT_\d+_(TCP|UDP|SCTP)\w*)=.*|\w+_PORT=\w+://.*")
 """Kubernetes sets such variables for each service, and a service is often named `kafka`."""
 
@@ -73,6 +75,9 @@ def translate(surroundings: Surroundings, *, listeners: Iterable[str] = (), has_
     unused: dict[str, Value] = {}
     for spelt, found in given.items():
         key, value = _with_prefix_restored(spelt, names), found
+        if _FOR_TOOLS.fullmatch(found.origin):
+            unused[key] = value
+            continue
         if key.endswith(".file") and not _is_read(key) and _is_read(key.removesuffix(".file")):
             key, value = key.removesuffix(".file"), content_of(value.text, value.origin, surroundings)
         if key in _STORE_NAMES:
