@@ -77,7 +77,7 @@ def build(output: Path) -> Path:
         content = Path(scratch) / "content"
         wheels = content / "wheels"
         wheels.mkdir(parents=True)
-        make_wheels(Path(scratch) / "source", wheels)
+        make_wheels(Path(scratch) / "source", wheels, extras="[registry]")
         version = version_of(wheels)
         for name in FROM_DEPLOY:
             shutil.copy(ROOT / "deploy" / name, content / name)
@@ -96,14 +96,16 @@ def copy_sources(source: Path, names: tuple[str, ...] = SOURCES) -> None:
             shutil.copy(origin, source / name)
 
 
-def make_wheels(source: Path, wheels: Path, *options: str, python: str | Path = sys.executable) -> None:
+def make_wheels(
+    source: Path, wheels: Path, *options: str, python: str | Path = sys.executable, extras: str = ""
+) -> None:
     """Build raftkafka's wheel from a copy of the sources, and fetch the wheels of its locked dependencies."""
     copy_sources(source)
     pip = [python, "-m", "pip", "--disable-pip-version-check", "--quiet"]
     # The link commands of pyenv and conda would put a library path of this machine into the modules.
     linker = {"LDSHARED": f"{os.environ.get('CC', 'cc')} -shared -pthread"} if sys.platform == "linux" else {}
     built = subprocess.run(
-        [*pip, "wheel", "--use-pep517", *options, "--wheel-dir", str(wheels), str(source)],
+        [*pip, "wheel", "--use-pep517", *options, "--wheel-dir", str(wheels), f"{source}{extras}"],
         # Omit debug information, which contains the build directory.
         env={**linker, **os.environ, **LOCKED, "SOURCE_DATE_EPOCH": str(EPOCH), "CFLAGS": "-O2 -g0"},
         check=False,

@@ -115,9 +115,9 @@ else
   run "$python" -m venv "$place"
   pip=("$place/bin/python" -m pip --disable-pip-version-check --quiet)
   case $from in
-    archive) run "${pip[@]}" --isolated install --no-index --find-links "$here/wheels" "raftkafka==$version" ;;
-    checkout) run "${pip[@]}" install "$source" ;;
-    registry) run "${pip[@]}" install "raftkafka==$version" ;;
+    archive) run "${pip[@]}" --isolated install --no-index --find-links "$here/wheels" "raftkafka[registry]==$version" ;;
+    checkout) run "${pip[@]}" install "${source}[registry]" ;;
+    registry) run "${pip[@]}" install "raftkafka[registry]==$version" ;;
   esac || fail "pip could not install raftkafka $version, see above"
   run touch "$place/.complete"
 fi

@@ -69,6 +69,12 @@ external:
   # For each Service. {id} stands for the ordinal, or for "bootstrap".
   annotations: {}
 
+schemaRegistry:
+  # Every node serves the schema registry, with the TLS, users and ACLs of the cluster.
+  enabled: false
+  # The port of the Service.
+  port: 8081
+
 metrics:
   # The label `cluster` of all series. Default: NAMESPACE/NAME.
   cluster: ""

@@ -20,6 +20,7 @@ SECURE: Final = {
     "clusterSecret": {"existingSecret": "ours", "key": "shared"},
     "racks": {"enabled": True},
     "external": {"enabled": True},
+    "schemaRegistry": {"enabled": True},
     "metrics": {**MONITORED, "user": "prometheus"},
 }
 VALUES: Final[dict[str, dict[str, Any]]] = {
@@ -31,6 +32,7 @@ VALUES: Final[dict[str, dict[str, Any]]] = {
     "large": {
         "replicas": 12,
         "voters": 5,
+        "schemaRegistry": {"enabled": True, "port": 80},
         "fullnameOverride": "k" * 45,
         "image": {"repository": "team/raftkafka", "digest": f"sha256:{'0' * 64}"},
         "imagePullSecrets": [{"name": "pull"}],

@@ -74,6 +74,22 @@ def test_the_external_address_of_a_pod(external, advertised, tmp_path):
     assert (listener.host, listener.port) == advertised
 
 
+@pytest.mark.parametrize(("name", "scheme", "port"), [("secure", "HTTPS", 8081), ("large", "HTTP", 80)])
+def test_the_service_leads_to_the_schema_registry(name, scheme, port, tmp_path):
+    manifests, listener = rendered(VALUES[name]), settings_of(VALUES[name], tmp_path).schema_registry_listener
+    ports = [port for each in manifests if each["kind"] == "Service" for port in each["spec"]["ports"]]
+    (served,) = [each for each in ports if each["name"] == "registry"]
+    (container,) = the("StatefulSet", manifests)["spec"]["template"]["spec"]["containers"]
+    assert {"name": served["targetPort"], "containerPort": listener.port} in container["ports"]
+    assert (served["port"], listener.name, listener.host) == (port, scheme, "")
+
+
+@pytest.mark.parametrize("values", [{}, {"schemaRegistry": None}], ids=["default", "values of an earlier release"])
+def test_the_schema_registry_is_off(values, tmp_path):
+    assert settings_of(values, tmp_path).schema_registry_listener is None
+    assert "name: registry" not in yaml.safe_dump(rendered(values))
+
+
 def test_pods_restart_for_settings_but_not_for_replicas():
     def template(**values):
         return the("StatefulSet", rendered({**SECURE, **values}))["spec"]["template"]
@@ -97,6 +113,8 @@ def test_nothing_takes_the_pod_of_the_hook_for_a_node():
         ({"voters": 4}, "voters"),
         ({"config": {"listeners": "PLAINTEXT://:1"}}, "the chart sets listeners itself"),
         ({"config": {"node.id": 1}}, "the chart sets node.id itself"),
+        ({"config": {"schema.registry.listener": "HTTP://:8081"}}, "use schemaRegistry.enabled"),
+        ({"schemaRegistry": {"enabled": True, "port": 9092}}, "schemaRegistry"),
         ({"replicas": 2, "config": {"default.replication.factor": 3}}, "needs at least that many replicas"),
         ({"users": {"superUsers": ["admin"]}}, "needs users.existingSecret"),
         ({"external": {"enabled": True, "type": "LoadBalancer"}}, "external.host must name"),

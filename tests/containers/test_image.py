@@ -1,5 +1,6 @@
 """The built image under runc: its user, its files, its defaults and its signals."""
 
+import json
 import os
 import signal
 import urllib.error
@@ -79,6 +80,21 @@ def test_the_console_opens_only_with_a_token(engine, token, status):
         assert get("/metrics", token) == 200
         assert get("/api/v1/topics", "") == status
         assert get("/api/v1/topics", token) == (200 if token else 404)
+
+
+@pytest.mark.long
+def test_a_variable_turns_on_the_schema_registry_with_a_read_only_root(engine):
+    engine.publish(8081, "kafka", 8081)
+    node = engine.run(env={"KAFKA_SCHEMA_REGISTRY_LISTENER": "HTTP://:8081"}).wait_for_log()
+    opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+    schemas = {"AVRO": '"string"', "JSON": '{"type":"string"}', "PROTOBUF": 'syntax = "proto3"; message Order {}'}
+    with engine.host.entered():
+        for number, (kind, text) in enumerate(schemas.items(), 1):
+            body, headers = json.dumps({"schemaType": kind, "schema": text}), {"Content-Type": "application/json"}
+            request = urllib.request.Request(f"http://127.0.0.1:8081/subjects/{kind}/versions", body.encode(), headers)
+            with opener.open(request) as response:
+                assert json.load(response)["id"] == number
+    assert node.stop() == 0
 
 
 def get(path, token):

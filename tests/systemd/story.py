@@ -36,6 +36,7 @@ class Story:
             self.one_node,
             self.all_nodes,
             self.records,
+            self.registry,
             self.kill,
             self.watchdog,
             self.bad_settings,
@@ -107,6 +108,20 @@ class Story:
         self.run("rk topic create orders --partitions 3 --replication-factor 3 --config min.insync.replicas=2")
         self.produce(20_000)
         self.assert_equal()
+
+    def registry(self) -> None:
+        self._page.say(
+            "## Turn on the schema registry\n\n"
+            "The sample settings have a commented line for the [registry](../guides/schema-registry.md)."
+        )
+        self.run("sed -i 's/^#schema.registry/schema.registry/' /etc/raftkafka/server-?.properties")
+        for node in NODES:
+            self.run(f"rk cluster may-stop {node} --wait 600 && systemctl restart raftkafka@{node}")
+            self.until(lambda node=node: self.serves(node), f"node {node} serves")
+            self.wait_in_sync()
+        self.run("""echo 'syntax = "proto3"; message Order { int64 id = 1; }' > order.proto""")
+        self.run("rk schema register orders-value order.proto")
+        assert "message Order" in self.run("rk schema show orders-value")
 
     def kill(self) -> None:
         self._page.say("## Kill a node\n\nsystemd restarts node 2, which then catches up.")

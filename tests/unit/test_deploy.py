@@ -171,7 +171,7 @@ def test_a_dry_run_shows_every_step_and_takes_none() -> None:
     steps = [line for line in done.stdout.splitlines() if line.startswith("+ ")]
     for expected in (
         r"\+ \S+ -m venv /opt/raftkafka/versions/[0-9.]+-[0-9a-f]{8}",
-        rf"\+ \S+/python -m pip .* install {re.escape(str(DEPLOY.parent))}",
+        rf"\+ \S+/python -m pip .* install {re.escape(str(DEPLOY.parent))}\\\[registry\\\]",
         r"\+ mv -T /opt/raftkafka/bin.new /opt/raftkafka/bin",
         r"\+ install .*raftkafka@.service .*/raftkafka@.service",
         r"\+ systemd-sysusers raftkafka.conf",

@@ -20,6 +20,11 @@
 {{ if .Values.tls.existingSecret }}HTTPS{{ else }}HTTP{{ end }}
 {{- end }}
 
+{{/* The Service's port for the schema registry, or nothing. With --reuse-values, an upgrade may lack these values. */}}
+{{- define "raftkafka.registryPort" -}}
+{{ with .Values.schemaRegistry }}{{ if .enabled }}{{ .port | default 8081 | int }}{{ end }}{{ end }}
+{{- end }}
+
 {{- define "raftkafka.releaseLabels" -}}
 app.kubernetes.io/name: {{ .Chart.Name }}
 app.kubernetes.io/instance: {{ .Release.Name | quote }}

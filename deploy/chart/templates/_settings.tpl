@@ -16,6 +16,12 @@
   "http.listener" (print (include "raftkafka.httpScheme" .) "://:9644")
   "cluster.secret.file" "/etc/raftkafka/cluster/secret"
 -}}
+{{- if include "raftkafka.registryPort" . -}}
+  {{- $_ := set $fixed "schema.registry.listener" (print (include "raftkafka.httpScheme" .) "://:8081") -}}
+{{- end -}}
+{{- if hasKey .Values.config "schema.registry.listener" -}}
+  {{- fail "config: the chart sets schema.registry.listener itself; use schemaRegistry.enabled" -}}
+{{- end -}}
 {{- $ofOneNode := list "node.id" "broker.id" "broker.rack" "broker.machine" "advertised.listeners" "process.roles"
   "controller.listener" "controller.quorum.voters" "log.dir" "log.dirs" "metadata.log.dir" "ssl.keystore.location" -}}
 

@@ -8,6 +8,9 @@ spec:
     {{- include "raftkafka.selector" . | nindent 4 }}
   ports:
     - {name: kafka, port: 9092, targetPort: kafka, appProtocol: tcp}
+    {{- with include "raftkafka.registryPort" . }}
+    - {name: registry, port: {{ . }}, targetPort: registry, appProtocol: {{ include "raftkafka.httpScheme" $ | lower }}}
+    {{- end }}
 ---
 # Gives each pod its name. The nodes must find each other before they are ready, and while they stop.
 apiVersion: v1

@@ -76,6 +76,9 @@ spec:
             - {name: external, containerPort: 9094}
             {{- end }}
             - {name: http, containerPort: 9644}
+            {{- if include "raftkafka.registryPort" . }}
+            - {name: registry, containerPort: 8081}
+            {{- end }}
           startupProbe:
             httpGet: {path: /health/live, port: http, scheme: {{ $scheme }}}
             periodSeconds: 2
