@@ -9,7 +9,15 @@ SEED = 1
 LIMIT_S = 45 * 60
 ENVIRONMENT = {"RAFTKAFKA_EXAMPLES": "0.1", "RAFTKAFKA_RAFT_SEEDS": "2"}
 
-_CLIENTS = ("client_releases", "kafka_clients", "kcat", "consumer_protocol", "share_groups", "security")
+_CLIENTS = (
+    "client_releases",
+    "kafka_clients",
+    "kcat",
+    "consumer_protocol",
+    "share_groups",
+    "security",
+    "registry_clients",
+)
 
 PARTS = with_pytest(
     [

@@ -64,7 +64,7 @@ PARTS = with_pytest(
             needs="jars-kafka-4.4",
         ),
         _client_tests("releases", "test_client_releases.py"),
-        _client_tests("clients", "test_kafka_clients.py test_franz_go_suite.py test_kcat.py"),
+        _client_tests("clients", "test_kafka_clients.py test_franz_go_suite.py test_kcat.py test_registry_clients.py"),
         _client_tests("groups", "test_consumer_protocol.py"),
         _client_tests("shares", "test_share_groups.py"),
         _client_tests("logins", "test_security.py"),

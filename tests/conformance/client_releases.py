@@ -188,14 +188,14 @@ def _compile_steps() -> None:
 
 def ci() -> None:
     """Only what the tests of the level `long` need. Go compiles faster without optimizations and debug information."""
-    _build_programs("-gcflags=all=-N -l -dwarf=false", "-ldflags=-w", "./franz", "./members", "./workers")
+    _build_programs("-gcflags=all=-N -l -dwarf=false", "-ldflags=-w", "./franz", "./members", "./workers", "./registry")
     _compile_steps()
     _install("confluent-kafka", CI_CONFLUENT, CONFLUENT[CI_CONFLUENT])
 
 
 def sample() -> None:
     """The programs of `clients/README.md` that take an action, with one to three releases of each client."""
-    _build_programs("./copier", "./franz", "./members", "./sarama", "./workers")
+    _build_programs("./copier", "./franz", "./members", "./registry", "./sarama", "./workers")
 
 
 def java_releases() -> None:

@@ -1,7 +1,8 @@
 """Runs the integration tests of confluent-kafka-python against raftkafka, and those that fail against Apache Kafka.
 
 The package does not include its tests, so the command needs a checkout of them. They run unchanged, with the installed
-client. The exit code is 1 if a test fails only on raftkafka.
+client. The exit code is 1 if a test fails only on raftkafka. Kafka has no schema registry, so a test of the registry may
+fail only if `KNOWN` matches it.
 """
 
 from __future__ import annotations
@@ -11,6 +12,7 @@ import asyncio
 import contextlib
 import json
 import os
+import re
 import subprocess
 import sys
 import tempfile
@@ -24,10 +26,14 @@ from raftkafka.testing import BlockingCluster
 from tests.clusters import Cluster
 from tests.conformance.apache_kafka import MISSING, ApacheKafka
 from tests.kafka_clients import PROGRAMS
+from tests.registries import turn_on
 
 TESTS: Final = tuple(f"tests/integration/{each}" for each in ("admin", "consumer", "producer", "serialization"))
 SHARE_TESTS: Final = ("tests/integration/share_consumer", "tests/integration/share_consumer_sasl")
 """Not `share_consumer_oauth`: it needs a broker that accepts unsigned tokens."""
+REGISTRY_TESTS: Final = "tests/integration/schema_registry"
+KNOWN: Final = re.compile(r"test_api_get_register_schema_invalid\[.*cp_7_0_1")
+"""Confluent Platform 7.0.1 answers an invalid schema with status 500. The same test expects 422 of later versions."""
 _PYTEST: Final = (sys.executable, "-m", "pytest", "-p", "running_clusters", "-p", "no:randomly", "--disable-warnings")
 _ENVIRONMENT: Final = {**os.environ, "PYTHONPATH": str(PROGRAMS), "BROKERS": ""}
 """With a value in BROKERS, the suite would use other brokers."""
@@ -52,25 +58,27 @@ _LOGIN: Final = {
     "sasl.username": "sasl_user",
     "sasl.password": "sasl_user",
 }
-_Start = Callable[[Path, bool], contextlib.AbstractContextManager[str]]
+_Start = Callable[[Path, bool], contextlib.AbstractContextManager[tuple[str, str]]]
+"""Yields the addresses of the brokers, and the URLs of their schema registry."""
 
 
 @contextlib.contextmanager
-def _raftkafka(directory: Path, has_sasl: bool) -> Iterator[str]:
+def _raftkafka(directory: Path, has_sasl: bool) -> Iterator[tuple[str, str]]:
     with contextlib.closing(Cluster(directory, 1 if has_sasl else 3, _SETTINGS)) as cluster:
         if has_sasl:
             cluster.configure(1, {**_SASL, "listeners": f"SASL_PLAINTEXT://{cluster.bootstrap}"})
+        urls = {} if has_sasl else turn_on(cluster)
         cluster.start()
         asyncio.run(cluster.ready())
-        yield cluster.bootstrap
+        yield cluster.bootstrap, ",".join(urls.values())
 
 
 @contextlib.contextmanager
-def _apache_kafka(directory: Path, has_sasl: bool) -> Iterator[str]:
+def _apache_kafka(directory: Path, has_sasl: bool) -> Iterator[tuple[str, str]]:
     more = _SETTINGS | (_SASL | _SASL_IN_KAFKA if has_sasl else {})
     kafka = ApacheKafka(directory, protocol="SASL_PLAINTEXT" if has_sasl else "PLAINTEXT", more=more)
-    with kafka.running():
-        yield kafka.bootstrap
+    with kafka.running(), BlockingCluster(schema_registry=True) as beside:
+        yield kafka.bootstrap, beside.schema_registry_url
 
 
 def _outcomes(start: _Start, checkout: Path, protocol: str, jobs: Sequence[Sequence[str]]) -> dict[str, str]:
@@ -79,14 +87,13 @@ def _outcomes(start: _Start, checkout: Path, protocol: str, jobs: Sequence[Seque
     The jobs run side by side. Each has its own clusters, because the suite deletes topics that it has not created.
     """
     with tempfile.TemporaryDirectory() as name, contextlib.ExitStack() as running:
-        registry = running.enter_context(BlockingCluster(schema_registry=True)).schema_registry_url
-        shared = _ENVIRONMENT | {"SUITE_REGISTRY": registry, "TEST_CONSUMER_GROUP_PROTOCOL": protocol}
+        shared = _ENVIRONMENT | {"TEST_CONSUMER_GROUP_PROTOCOL": protocol}
         environments = []
         for at in range(len(jobs)):
-            plain = running.enter_context(start(Path(name, f"plain-{at}"), False))
-            sasl = running.enter_context(start(Path(name, f"sasl-{at}"), True))
+            plain, registry = running.enter_context(start(Path(name, f"plain-{at}"), False))
+            sasl, _ = running.enter_context(start(Path(name, f"sasl-{at}"), True))
             clusters = {"none": {"bootstrap.servers": plain}, "PLAIN": {"bootstrap.servers": sasl, **_LOGIN}}
-            environments.append(shared | {"SUITE_CLUSTERS": json.dumps(clusters)})
+            environments.append(shared | {"SUITE_CLUSTERS": json.dumps(clusters), "SUITE_REGISTRY": registry})
         reports = {}
         for at, (tests, environment) in enumerate(zip(jobs, environments, strict=True)):
             report = Path(name, f"report-{at}.xml")
@@ -126,21 +133,25 @@ def main() -> int:
     parser.add_argument("checkout", type=Path, help="a directory with the repository of confluent-kafka-python")
     parser.add_argument("tests", nargs="*", help="paths or pytest ids in the checkout")
     parser.add_argument("--protocol", choices=("classic", "consumer"), default="consumer", help="default: consumer")
-    parser.add_argument("--shares", action="store_true", help="run the tests of the share consumer")
+    chosen = parser.add_mutually_exclusive_group()
+    chosen.add_argument("--shares", action="store_true", help="run the tests of the share consumer")
+    chosen.add_argument("--registry", action="store_true", help="run the tests of the schema registry")
     parser.add_argument("--jobs", type=int, choices=range(1, 17), default=1, metavar="N", help="tests at a time")
     arguments = parser.parse_intermixed_args()
     if not (arguments.checkout / "tests" / "integration").is_dir():
         parser.error(f"{arguments.checkout} has no directory tests/integration")
-    jobs = _divided(arguments.checkout, arguments.tests or (SHARE_TESTS if arguments.shares else TESTS), arguments.jobs)
+    usual = SHARE_TESTS if arguments.shares else (REGISTRY_TESTS,) if arguments.registry else TESTS
+    jobs = _divided(arguments.checkout, arguments.tests or usual, arguments.jobs)
     ours = _outcomes(_raftkafka, arguments.checkout, arguments.protocol, jobs)
     print("raftkafka:", _summary(ours), flush=True)
-    if not (failed := [test for test, outcome in ours.items() if outcome == "failed"]):
-        return 0
-    if MISSING is not None:
-        sys.exit(f"the comparison {MISSING}")
-    theirs = _outcomes(_apache_kafka, arguments.checkout, arguments.protocol, [failed])
-    print(f"raftkafka: {_summary(ours)}; the failed tests on Apache Kafka: {_summary(theirs)}")
-    only_here = [test for test in failed if theirs[test] != "failed"]
+    failed = [test for test, outcome in ours.items() if outcome == "failed" and not KNOWN.search(test)]
+    theirs = {}
+    if comparable := [test for test in failed if not test.startswith(REGISTRY_TESTS)]:
+        if MISSING is not None:
+            sys.exit(f"the comparison {MISSING}")
+        theirs = _outcomes(_apache_kafka, arguments.checkout, arguments.protocol, [comparable])
+        print(f"raftkafka: {_summary(ours)}; the failed tests on Apache Kafka: {_summary(theirs)}")
+    only_here = [test for test in failed if theirs.get(test) != "failed"]
     for test in only_here:
         print("fails only on raftkafka:", test)
     return 1 if only_here else 0
