@@ -270,7 +270,7 @@ def test_an_archive_installs_what_is_in_it_and_nothing_that_is_damaged(tmp_path:
     if f"-{same}-" in tag:
         done = script(*options, directory=unpacked)
         assert (done.returncode, done.stderr) == (0, "")
-        assert re.search(r"--no-index --find-links \S+/wheels raftkafka==1\.2\.3\n", done.stdout)
+        assert re.search(r"--no-index --find-links \S+/wheels raftkafka\\\[registry\\\]==1\.2\.3\n", done.stdout)
     description = unpacked / "ARCHIVE"
     sums = unpacked / "SHA256SUMS"
     (unpacked / "wheels" / "raftkafka-1.2.3-py3-none-any.whl").write_bytes(b"a whee1")

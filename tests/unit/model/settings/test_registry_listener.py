@@ -60,6 +60,8 @@ def test_a_mistake_gets_one_line(listener, more, message):
 def test_nodes_on_one_machine_get_a_port_each():
     text = f"listeners=PLAINTEXT://localhost:9092\nzookeeper.connect=localhost:2181\n{KEY}=HTTP://localhost:8081\n"
     files = [(f"server-{node}", f"broker.id={node}\n{text}".encode()) for node in (1, 2, 3)]
-    drafts = repair(files, Known(addresses={}, is_trusted=False, secret_file="/etc/s")).drafts
+    drafts = repair(
+        files, Known(addresses=dict.fromkeys((1, 2, 3), "localhost"), is_trusted=False, secret_file="/etc/s")
+    ).drafts
     ports = [load(each.content, source="p").settings.schema_registry_listener.port for each in drafts]
     assert ports == [8081, 8082, 8083]
