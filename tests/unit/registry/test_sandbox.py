@@ -102,6 +102,11 @@ async def test_the_parser_asks_each_question_once():
     assert len(asked) == 2 * len(sources)
 
 
+async def test_enormous_references_reach_no_child():
+    with pytest.raises(LimitError, match="characters with its references"):
+        await Parser(None).problems(INT, INT._replace(imports=(("a", " " * 1_000_000),) * 16))
+
+
 def test_a_missing_library_stops_the_start(monkeypatch):
     require_libraries()
     monkeypatch.setattr(module, "_LIBRARIES", ("avro", "absent_namespace.protobuf"))
@@ -277,7 +282,7 @@ async def test_shared_definitions_do_not_multiply_the_work_of_a_comparison(sandb
         lambda inner: {"anyOf": [inner, inner | {"title": "b"}]},
     ):
         assert 0 < len(await parser.problems(linked("string", level), linked("null", level))) <= 100
-    wide, wider = (Source("AVRO", json.dumps(record("R", ["int"] * count))) for count in (27_000, 27_001))
+    wide, wider = (Source("AVRO", json.dumps(record("R", ["int"] * count))) for count in (12_000, 12_001))
     assert await parser.problems(wide, wide) == await parser.problems(wide, wider) == []
 
 
