@@ -171,7 +171,7 @@ def test_a_dry_run_shows_every_step_and_takes_none() -> None:
     steps = [line for line in done.stdout.splitlines() if line.startswith("+ ")]
     for expected in (
         r"\+ \S+ -m venv /opt/raftkafka/versions/[0-9.]+-[0-9a-f]{8}",
-        rf"\+ \S+/python -m pip .* install {re.escape(str(DEPLOY.parent))}",
+        rf"\+ \S+/python -m pip .* install {re.escape(str(DEPLOY.parent))}\\\[registry\\\]",
         r"\+ mv -T /opt/raftkafka/bin.new /opt/raftkafka/bin",
         r"\+ install .*raftkafka@.service .*/raftkafka@.service",
         r"\+ systemd-sysusers raftkafka.conf",
@@ -270,7 +270,7 @@ def test_an_archive_installs_what_is_in_it_and_nothing_that_is_damaged(tmp_path:
     if f"-{same}-" in tag:
         done = script(*options, directory=unpacked)
         assert (done.returncode, done.stderr) == (0, "")
-        assert re.search(r"--no-index --find-links \S+/wheels raftkafka==1\.2\.3\n", done.stdout)
+        assert re.search(r"--no-index --find-links \S+/wheels raftkafka\\\[registry\\\]==1\.2\.3\n", done.stdout)
     description = unpacked / "ARCHIVE"
     sums = unpacked / "SHA256SUMS"
     (unpacked / "wheels" / "raftkafka-1.2.3-py3-none-any.whl").write_bytes(b"a whee1")
