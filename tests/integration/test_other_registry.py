@@ -5,6 +5,8 @@ from __future__ import annotations
 import pytest
 
 from raftkafka.client import Admin
+from raftkafka.client.admin.configs import ConfigResource
+from raftkafka.model.api.configs import ResourceType
 from raftkafka.record.iterate import Record
 from raftkafka.schemas.client import RegistryClient
 from raftkafka.schemas.decoder import Decoder
@@ -35,5 +37,9 @@ async def test_records_are_decoded_through_the_node(new_cluster):
             with pytest.raises(RegistryError) as caught:
                 await registry.call(*registration)
             assert caught.value.code is Code.NOT_PERMITTED
+            node = ConfigResource(ResourceType.BROKER, "1")
+            shown = repr(await admin.describe_configs([node], include_synonyms=True))
+            assert url in shown
+            assert "hunter2" not in shown
     finally:
         await sandbox.stop()

@@ -69,6 +69,9 @@ def faults(settings: Settings) -> Iterator[Fault]:
     """All faults for which `validate` rejects these settings."""
     for check in (_listeners, _registry_port, _exposure, _voters, _sizes, _times):
         yield from check(settings)
+    if settings.schema_registry_url and settings.schema_registry_listener is not None:
+        text = "schema.registry.url: this node has a registry of its own; remove this key or schema.registry.listener"
+        yield Fault(key="schema.registry.url", text=text, others=("schema.registry.listener",))
 
 
 def _listeners(settings: Settings) -> Iterator[Fault]:

@@ -180,3 +180,8 @@ async def test_https_needs_a_trusted_certificate(tmp_path: Path) -> None:
         assert await http_transport(url, ca_file=trusted)("GET", "/subjects", b"") == (200, b"[]")
         with pytest.raises(RegistryError, match="certificate verify failed"):
             await http_transport(url)("GET", "/subjects", b"")
+
+
+def test_a_node_has_one_registry() -> None:
+    with pytest.raises(ConfigurationError, match="this node has a registry of its own"):
+        load("schema.registry.url=http://a\nschema.registry.listener=HTTP://localhost:1", source="file")
