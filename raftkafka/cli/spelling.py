@@ -28,6 +28,7 @@ COMMANDS: Final[Mapping[str, Sequence[str]]] = {
     "ls": ("topic", "list"),
     "producer": ("produce",),
     "ps": ("cluster", "status"),
+    "schemas": ("schema",),
     "status": ("cluster", "status"),
     "tail": ("consume",),
     "topics": ("topic",),

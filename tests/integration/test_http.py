@@ -128,7 +128,7 @@ async def test_messages(cluster: Cluster) -> None:
     assert found["end_reached"]
     assert found["messages"][0]["value"]["text"] == '{"number": 0, "word": "한국어"}'
     assert found["messages"][0]["headers"][1] == ["none", None]
-    assert found["messages"][-2]["value"] == {"base64": raw, "size": 8, "truncated": False}
+    assert found["messages"][-2]["value"] == {"base64": raw, "size": 8, "truncated": False, "decoded": None}
     assert found["messages"][-1]["value"] is None
 
     seen: list[tuple[int, int]] = []

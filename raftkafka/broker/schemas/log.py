@@ -30,6 +30,13 @@ CHUNK_BYTES: Final = 256 << 10
 CONFIRM_S: Final = 1.0
 COMMIT_S: Final = 5.0
 _REPLICAS_MAX: Final = 3
+_CONFIGS: Final = {
+    "cleanup.policy": "compact",
+    "unclean.leader.election.enable": "false",
+    "delete.retention.ms": "86400000",
+    "max.message.bytes": "1048588",
+}
+"""Set on the topic, so that no default of the cluster can lose schemas."""
 _PARTITION: Final = PartitionIndex(0)
 _HISTORY: Final = DescribePartitionHistory(topic=SCHEMAS_TOPIC, partition=_PARTITION)
 
@@ -73,7 +80,7 @@ class SchemaLog:
         image = self._services.store.image
         nodes = max(len(image.members()), len(self._services.consensus.voters())) - len(image.controllers_only())
         replicas = max(1, min(nodes, _REPLICAS_MAX))
-        configs = ("cleanup.policy", "compact"), ("min.insync.replicas", str((replicas + 1) // 2))
+        configs = *_CONFIGS.items(), ("min.insync.replicas", str((replicas + 1) // 2))
         return NewTopic(name=SCHEMAS_TOPIC, num_partitions=1, replication_factor=replicas, configs=configs)
 
     async def _lead(self, topic: Topic, request: SyncSchemas) -> SyncSchemasResponse:
