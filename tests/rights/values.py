@@ -104,6 +104,8 @@ BY_ACTION = {
     "POST /reassignments": {"assignments": UNKNOWN},
     "POST /topics": {"partitions": 1, "configs": {}},
     "GET /topics": {"offset": None},
+    "GET /schemas": {"offset": None},
+    "GET /schemas/version": {"version": 1},
     "BrokerRegistration": {"cluster_id": ""},
     "AlterZkSession": {"session_id": 1, "password": bytes(16)},
     "ChangeZnodes": {"session_id": 1},

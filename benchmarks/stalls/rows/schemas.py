@@ -9,6 +9,7 @@ from typing import Any
 from benchmarks.stalls.contents import PREFIX
 from benchmarks.stalls.links import demand
 from benchmarks.stalls.row import Row, ask, job, nothing
+from benchmarks.stalls.rows.http import call
 from benchmarks.stalls.scene import USER, Scene
 from raftkafka.model.api.acls import CreateAcls
 from raftkafka.model.api.registry import AskRegistry, SyncSchemas
@@ -69,10 +70,17 @@ def _registration(scene: Scene) -> AskRegistry:
     return AskRegistry(method="POST", target=f"/subjects/{scene.fresh('s')}/versions", body=body)
 
 
+async def _console_page(scene: Scene) -> None:
+    await with_schemas(scene)
+    listed = json.loads(await call(scene, "/api/v1/schemas"))["subjects"]
+    demand(len(listed) == min(scene.size, 5_000), f"the page has {len(listed)} subjects")
+
+
 ROWS = [
     *ask(SyncSchemas, _writing, items=nothing, check=lambda _, responses: responses[0]["is_written"]),
     job("reading of schemas", _replay, "follower of the schemas", "reads of the schemas"),
     *_call("all subjects", lambda _: AskRegistry(target="/subjects")),
     *_call("all schemas", lambda _: AskRegistry(target="/schemas")),
     *_call("a schema with many fields", _registration),
+    Row("http GET /schemas", _console_page),
 ]

@@ -34,6 +34,8 @@ from raftkafka.model.errors import ErrorCode
 from raftkafka.model.frozen import frozen
 from raftkafka.record.iterate import Record
 
+_Exported = Annotated[str | None, Says("ignored; a line of the console's export may have it")]
+
 
 @frozen
 class FollowQuery:
@@ -55,6 +57,9 @@ class NewMessage:
     encoding: Annotated[Literal["text", "base64"], Says("the encoding of the key, the value and header values")] = (
         "text"
     )
+    decoded_key: _Exported = None
+    decoded_value: _Exported = None
+    transaction: _Exported = None
 
 
 @frozen
