@@ -5,13 +5,14 @@ from __future__ import annotations
 import asyncio
 import json
 import ssl
+from uuid import uuid4
 
 import httpx2
 import pytest
 
 from raftkafka.cli.certs import issue_into
 from raftkafka.client import AclBinding, AclOperation, AclResourceType, Admin, ApiError, ErrorCode, TopicPartition
-from raftkafka.model.api.registry import AskRegistry, AskRegistryResponse
+from raftkafka.model.api.registry import AskRegistry, AskRegistryResponse, SyncSchemas, SyncSchemasResponse
 from raftkafka.model.api.topics import NewTopic
 from tests.cluster_fixtures import QUICK, assert_no_traceback
 from tests.clusters import eventually
@@ -83,6 +84,22 @@ async def test_the_leader_needs_no_registry_of_its_own(new_cluster, http):
         assert await race(http, [*urls.values()], range(1, 21)) == list(range(1, 21))
         status, body = await admin.ask_registry("GET", "/subjects/s7/versions")
     assert (status, json.loads(body)) == (200, [1])
+
+
+async def test_requests_above_the_size_of_a_header_reach_the_leader(new_cluster, http):
+    cluster = new_cluster(2, QUICK)
+    urls = turn_on(cluster)
+    cluster.start()
+    await cluster.ready()
+    for size, url in [*urls.items()] * 2:
+        padded = {"schema": schema(size)["schema"] + " " * 2_000_000}
+        assert (await http.post(f"{url}/subjects/{uuid4()}/versions", json=padded)).json()["id"] == size
+    async with Admin(cluster.bootstrap) as admin:
+        end = await admin._read(SyncSchemas(), SyncSchemasResponse)
+        changes = ((b'{"keytype":"NOOP"}', bytes(700_000)), (b'{"keytype":"NOOP"}', None)) * 3
+        request = SyncSchemas(topic_id=end.topic_id, offset=end.end_offset, changes=changes)
+        assert (await admin._read(request, SyncSchemasResponse)).is_written
+        assert not (await admin._read(request, SyncSchemasResponse)).is_written
 
 
 async def test_a_cluster_without_a_registry_says_so(shared_single):

@@ -10,7 +10,7 @@ from functools import cache
 from importlib import import_module
 from typing import Final
 
-from raftkafka.model.api import Request, requests, response_of
+from raftkafka.model.api import Request, name_of, requests, response_of
 from raftkafka.model.shape import Shape
 from raftkafka.wire.native.codec import Api, without_records
 
@@ -21,8 +21,10 @@ BY_HAND: Final[Mapping[str, str]] = {
     "Metadata": "metadata",
     "DescribeConfigs": "configs",
     "ChangeZnodes": "znodes",
+    "AskRegistry": "registry",
+    "SyncSchemas": "registry",
 }
-"""Maps a request name to the module of this package whose `API` is its handwritten codec."""
+"""Maps a request name to the module of this package with its handwritten codec: `API`, or else its own name in capitals."""
 
 
 class _Apis(dict[type[Request], Api]):
@@ -32,7 +34,8 @@ class _Apis(dict[type[Request], Api]):
         if module is None:
             api = without_records(Shape(request), Shape(response_of(request)))
         else:
-            api = import_module(f"raftkafka.wire.native.{module}").API
+            found = vars(import_module(f"raftkafka.wire.native.{module}"))
+            api = found.get("API") or found[name_of(request)]
         self[request] = api
         return api
 
