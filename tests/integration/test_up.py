@@ -211,6 +211,16 @@ def test_a_registry_port_in_use_gets_one_line(tmp_path, offset):
     assert "--schema-registry-port" in line
 
 
+def test_a_registry_without_its_libraries_gets_one_line(tmp_path):
+    program = "import runpy, sys; sys.modules['grpc_tools'] = None; runpy.run_module('raftkafka.cli.main', run_name='__main__')"
+    ports = ["--port", str(PORT), "--http-port", str(PORT + 50), "--schema-registry-port", str(PORT + 70)]
+    command = [sys.executable, "-c", program, "up", "--data-dir", tmp_path / "data", *ports]
+    done = subprocess.run(command, capture_output=True, text=True, timeout=PATIENCE_S)
+    [line] = done.stderr.splitlines()
+    assert (done.returncode, (tmp_path / "data").exists()) == (1, False)
+    assert "raftkafka[registry]" in line
+
+
 def test_fewer_nodes_than_the_cluster_has_are_refused(tmp_path):
     (tmp_path / "data").mkdir()
     for number in (1, 2, 3):
