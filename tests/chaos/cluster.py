@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable, Mapping, Sequence
+from functools import partial
 from pathlib import Path
 from typing import Final
 
@@ -79,6 +80,13 @@ class ChaosCluster(Cluster):
         if self.hosts is not None:
             host, port = self.hosts.address(node_id), _HTTP_PORT
         return self.is_running(node_id) and await asyncio.to_thread(readiness_at, host, port) == "ready"
+
+    async def ready(self, *node_ids: int) -> None:
+        if self.hosts is None:
+            await super().ready(*node_ids)
+            return
+        for node_id in node_ids or self.node_ids:
+            await self.eventually(partial(self.is_ready, node_id), f"node {node_id} is ready")
 
     def cut_power(self, *node_ids: int) -> None:
         """Cut the power of these nodes at the same moment, losing unsynced data. They stay off until `mount`."""

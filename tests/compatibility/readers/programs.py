@@ -30,8 +30,10 @@ _DOCUMENTED: Final = {
     "OpenTelemetryTracer": "raftkafka.adapters.tracing",
     "TracedProducer": "raftkafka.client.tracing",
     "process": "raftkafka.client.tracing",
+    "InvalidSchemaError": "raftkafka.testing.registry.errors",
+    "RegistryError": "raftkafka.testing.registry.errors",
 }
-"""Names that the documentation imports from a module."""
+"""Names that the documentation imports from a module, and exceptions that have moved out of the packages."""
 _ACCEPTED: Final = (
     (Producer, "acks", (0, 1, -1, "0", "1", "-1", "all")),
     (Producer, "compression_type", ("none", "gzip", "snappy", "lz4", "zstd")),
