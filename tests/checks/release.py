@@ -85,6 +85,7 @@ PARTS = with_pytest(
         ),
         Part("chart", tests="chart", needs=".tools/kubernetes"),
         Part("chaos", commands=(f"python -m tests.chaos.run {_FRESH} --rounds 1",)),
+        Part("registrations", commands=("python -m tests.chaos.registrations --seed $RAFTKAFKA_SEED",)),
         Part("power-cuts", commands=("python -m tests.chaos.power_cuts --seed $RAFTKAFKA_SEED",)),
         Part("soak", commands=(_CHURN,)),
         Part("soak-sanitized", commands=(f"python -m tests.sanitized {_CHURN} --minutes 10 --no-memory",)),
