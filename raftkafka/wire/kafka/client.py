@@ -30,6 +30,7 @@ from raftkafka.wire.kafka.layout import (
     Structure,
     Write,
     array,
+    rows,
 )
 
 Message = dict[str, Any]
@@ -50,10 +51,6 @@ class ClientApi(NamedTuple):
 def _served(name: str, key: int, low: int, high: int) -> ClientApi:
     api = apis.APIS[key]
     return ClientApi(name, key, low, high, api.request, api.response, api.flexible)
-
-
-def _array(name: str, *fields: Field, **options: int) -> Field:
-    return Field(name, array(Structure(dict, *fields).kind), **options)
 
 
 LIST_OFFSETS: Final = _served("ListOffsets", 2, 2, 5)
@@ -82,7 +79,9 @@ API_VERSIONS: Final = ClientApi(
     high=0,
     request=Structure(dict),
     response=Structure(
-        dict, Field("error_code", ERROR), _array("apis", Field("key", INT16), Field("low", INT16), Field("high", INT16))
+        dict,
+        Field("error_code", ERROR),
+        rows("apis", dict, Field("key", INT16), Field("low", INT16), Field("high", INT16)),
     ),
 )
 FETCH: Final = ClientApi(
@@ -100,11 +99,13 @@ FETCH: Final = ClientApi(
         Field("isolation_level", INT8),
         Field("session_id", INT32, since=7),
         Field("session_epoch", INT32, since=7, default=-1),
-        _array(
+        rows(
             "topics",
+            dict,
             *_TOPIC,
-            _array(
+            rows(
                 "partitions",
+                dict,
                 Field("partition", INT32),
                 Field("current_leader_epoch", INT32, since=9, default=-1),
                 Field("fetch_offset", INT64),
@@ -113,7 +114,7 @@ FETCH: Final = ClientApi(
                 Field("max_bytes", INT32),
             ),
         ),
-        _array("forgotten", *_TOPIC, Field("partitions", array(INT32)), since=7),
+        rows("forgotten", dict, *_TOPIC, Field("partitions", array(INT32)), since=7),
         Field("rack_id", STRING, since=11),
     ),
     response=Structure(
@@ -121,17 +122,19 @@ FETCH: Final = ClientApi(
         Field("throttle_time_ms", INT32),
         Field("error_code", ERROR, since=7),
         Field("session_id", INT32, since=7),
-        _array(
+        rows(
             "topics",
+            dict,
             *_TOPIC,
-            _array(
+            rows(
                 "partitions",
+                dict,
                 Field("partition", INT32),
                 Field("error_code", ERROR),
                 Field("high_watermark", INT64),
                 Field("last_stable_offset", INT64),
                 Field("log_start_offset", INT64, since=5, default=-1),
-                _array("aborted", Field("producer_id", INT64), Field("first_offset", INT64), nullable=0),
+                rows("aborted", dict, Field("producer_id", INT64), Field("first_offset", INT64), nullable=0),
                 Field("preferred_read_replica", INT32, since=11),
                 Field("records", _RECORDS),
             ),

@@ -44,6 +44,7 @@ from raftkafka.wire.kafka.layout import (
     Field,
     Structure,
     array,
+    rows,
 )
 from raftkafka.wire.kafka.shared_arrays import shared_array
 
@@ -153,13 +154,11 @@ METADATA: Final = Api(
     flexible=9,
     request=Structure(
         dict,
-        Field(
+        rows(
             "topics",
-            array(
-                Structure(
-                    dict, Field("topic_id", UUID, since=10, default=NO_TOPIC_ID), Field("name", STRING, nullable=10)
-                ).kind
-            ),
+            dict,
+            Field("topic_id", UUID, since=10, default=NO_TOPIC_ID),
+            Field("name", STRING, nullable=10),
             nullable=1,
         ),
         Field("allow_auto_topic_creation", BOOL, since=4, default=True),
@@ -262,18 +261,14 @@ DESCRIBE_CLUSTER: Final = Api(
         Field("endpoint_type", INT8, since=1, default=1),
         Field("cluster_id", STRING),
         Field("controller_id", INT32),
-        Field(
+        rows(
             "brokers",
-            array(
-                Structure(
-                    DescribedBroker,
-                    Field("node_id", INT32),
-                    Field("host", STRING),
-                    Field("port", INT32),
-                    Field("rack", STRING, nullable=0),
-                    Field("fenced", BOOL, since=2),
-                ).kind
-            ),
+            DescribedBroker,
+            Field("node_id", INT32),
+            Field("host", STRING),
+            Field("port", INT32),
+            Field("rack", STRING, nullable=0),
+            Field("fenced", BOOL, since=2),
         ),
         Field("authorized_operations", INT32, default=NOT_ASKED),
     ),
@@ -318,61 +313,35 @@ DESCRIBE_QUORUM: Final = Api(
     flexible=0,
     request=Structure(
         dict,
-        Field(
-            "topics",
-            array(
-                Structure(
-                    dict,
-                    Field("name", STRING),
-                    Field("partitions", array(Structure(dict, Field("partition", INT32)).kind)),
-                ).kind
-            ),
-        ),
+        rows("topics", dict, Field("name", STRING), rows("partitions", dict, Field("partition", INT32))),
     ),
     response=Structure(
         dict,
         Field("error_code", ERROR),
         Field("error_message", STRING, since=2, nullable=2),
-        Field(
+        rows(
             "topics",
-            array(
-                Structure(
-                    dict,
-                    Field("name", STRING),
-                    Field(
-                        "partitions",
-                        array(
-                            Structure(
-                                dict,
-                                Field("partition", INT32),
-                                Field("error_code", ERROR),
-                                Field("error_message", STRING, since=2, nullable=2),
-                                Field("leader_id", INT32),
-                                Field("leader_epoch", INT32),
-                                Field("high_watermark", INT64),
-                                Field("voters", array(_REPLICA.kind)),
-                                Field("observers", array(_REPLICA.kind)),
-                            ).kind
-                        ),
-                    ),
-                ).kind
+            dict,
+            Field("name", STRING),
+            rows(
+                "partitions",
+                dict,
+                Field("partition", INT32),
+                Field("error_code", ERROR),
+                Field("error_message", STRING, since=2, nullable=2),
+                Field("leader_id", INT32),
+                Field("leader_epoch", INT32),
+                Field("high_watermark", INT64),
+                Field("voters", array(_REPLICA.kind)),
+                Field("observers", array(_REPLICA.kind)),
             ),
             default=(),
         ),
-        Field(
+        rows(
             "nodes",
-            array(
-                Structure(
-                    dict,
-                    Field("node_id", INT32),
-                    Field(
-                        "listeners",
-                        array(
-                            Structure(dict, Field("name", STRING), Field("host", STRING), Field("port", UINT16)).kind
-                        ),
-                    ),
-                ).kind
-            ),
+            dict,
+            Field("node_id", INT32),
+            rows("listeners", dict, Field("name", STRING), Field("host", STRING), Field("port", UINT16)),
             since=2,
             default=(),
         ),
@@ -402,17 +371,13 @@ UPDATE_FEATURES: Final = Api(
     request=Structure(
         UpdateFeatures,
         Field("timeout_ms", INT32),
-        Field(
+        rows(
             "updates",
-            array(
-                Structure(
-                    FeatureUpdate,
-                    Field("feature", STRING),
-                    Field("max_version_level", INT16),
-                    Field("allow_downgrade", BOOL, until=0),
-                    Field("upgrade_type", INT8, since=1),
-                ).kind
-            ),
+            FeatureUpdate,
+            Field("feature", STRING),
+            Field("max_version_level", INT16),
+            Field("allow_downgrade", BOOL, until=0),
+            Field("upgrade_type", INT8, since=1),
         ),
         Field("validate_only", BOOL, since=1, default=False),
     ),
@@ -421,16 +386,12 @@ UPDATE_FEATURES: Final = Api(
         Field("throttle_time_ms", INT32),
         Field("error_code", ERROR),
         Field("error_message", STRING, nullable=0),
-        Field(
+        rows(
             "results",
-            array(
-                Structure(
-                    dict,
-                    Field("feature", STRING),
-                    Field("error_code", ERROR),
-                    Field("error_message", STRING, nullable=0),
-                ).kind
-            ),
+            dict,
+            Field("feature", STRING),
+            Field("error_code", ERROR),
+            Field("error_message", STRING, nullable=0),
             until=1,
         ),
     ),

@@ -30,7 +30,7 @@ from raftkafka.model.errors import ErrorCode
 from raftkafka.model.ids import NO_TOPIC_ID
 from raftkafka.model.slices import sliced, sliced_rows
 from raftkafka.wire.kafka.api import Api, TopicNames, With
-from raftkafka.wire.kafka.layout import BOOL, ERROR, INT32, INT64, NEVER, STRING, UUID, Field, Structure, array
+from raftkafka.wire.kafka.layout import BOOL, ERROR, INT32, INT64, NEVER, STRING, UUID, Field, Structure, array, rows
 
 BY_ID: Final = 10
 """The first version that identifies topics by id instead of by name."""
@@ -92,38 +92,23 @@ OFFSET_COMMIT: Final = Api(
         Field("member_id", STRING),
         Field("group_instance_id", STRING, since=7, nullable=7),
         Field("retention_time_ms", INT64, since=2, until=4, default=-1),
-        Field(
+        rows(
             "topics",
-            array(
-                Structure(
-                    OffsetCommitTopic,
-                    Field("name", STRING, until=9, default=""),
-                    Field("topic_id", UUID, since=BY_ID, default=NO_TOPIC_ID),
-                    Field("partitions", array(_COMMITTED.kind)),
-                ).kind
-            ),
+            OffsetCommitTopic,
+            Field("name", STRING, until=9, default=""),
+            Field("topic_id", UUID, since=BY_ID, default=NO_TOPIC_ID),
+            Field("partitions", array(_COMMITTED.kind)),
         ),
     ),
     response=Structure(
         OffsetCommitResponse,
         Field("throttle_time_ms", INT32, since=3),
-        Field(
+        rows(
             "topics",
-            array(
-                Structure(
-                    OffsetCommitTopicResponse,
-                    Field("name", STRING, until=9),
-                    Field("topic_id", UUID, since=BY_ID),
-                    Field(
-                        "partitions",
-                        array(
-                            Structure(
-                                OffsetCommitPartitionResponse, Field("partition", INT32), Field("error_code", ERROR)
-                            ).kind
-                        ),
-                    ),
-                ).kind
-            ),
+            OffsetCommitTopicResponse,
+            Field("name", STRING, until=9),
+            Field("topic_id", UUID, since=BY_ID),
+            rows("partitions", OffsetCommitPartitionResponse, Field("partition", INT32), Field("error_code", ERROR)),
         ),
     ),
     asks=_commit,
@@ -228,27 +213,19 @@ OFFSET_FETCH: Final = Api(
         dict,
         Field("group_id", STRING, until=7),
         Field("topics", array(_TOPIC.kind), until=7, nullable=2),
-        Field(
+        rows(
             "groups",
-            array(
-                Structure(
-                    dict,
-                    Field("group_id", STRING),
-                    Field("member_id", STRING, since=9, nullable=9),
-                    Field("member_epoch", INT32, since=9, default=-1),
-                    Field(
-                        "topics",
-                        array(
-                            Structure(
-                                dict,
-                                Field("name", STRING, until=9),
-                                Field("topic_id", UUID, since=BY_ID),
-                                Field("partitions", array(INT32)),
-                            ).kind
-                        ),
-                        nullable=8,
-                    ),
-                ).kind
+            dict,
+            Field("group_id", STRING),
+            Field("member_id", STRING, since=9, nullable=9),
+            Field("member_epoch", INT32, since=9, default=-1),
+            rows(
+                "topics",
+                dict,
+                Field("name", STRING, until=9),
+                Field("topic_id", UUID, since=BY_ID),
+                Field("partitions", array(INT32)),
+                nullable=8,
             ),
             since=8,
         ),
@@ -259,16 +236,12 @@ OFFSET_FETCH: Final = Api(
         Field("throttle_time_ms", INT32, since=3),
         Field("topics", array(_TOPIC_OFFSETS.kind), until=7, default=()),
         Field("error_code", ERROR, since=2, until=7),
-        Field(
+        rows(
             "groups",
-            array(
-                Structure(
-                    OffsetFetchGroupResponse,
-                    Field("group_id", STRING),
-                    Field("topics", array(_TOPIC_OFFSETS.kind)),
-                    Field("error_code", ERROR),
-                ).kind
-            ),
+            OffsetFetchGroupResponse,
+            Field("group_id", STRING),
+            Field("topics", array(_TOPIC_OFFSETS.kind)),
+            Field("error_code", ERROR),
             since=8,
             default=(),
         ),
@@ -284,37 +257,17 @@ OFFSET_DELETE: Final = Api(
     request=Structure(
         OffsetDelete,
         Field("group_id", STRING),
-        Field(
-            "topics",
-            array(
-                Structure(
-                    OffsetDeleteTopic,
-                    Field("name", STRING),
-                    Field("partitions", array(INT32)),
-                ).kind
-            ),
-        ),
+        rows("topics", OffsetDeleteTopic, Field("name", STRING), Field("partitions", array(INT32))),
     ),
     response=Structure(
         OffsetDeleteResponse,
         Field("error_code", ERROR),
         Field("throttle_time_ms", INT32),
-        Field(
+        rows(
             "topics",
-            array(
-                Structure(
-                    OffsetDeleteTopicResponse,
-                    Field("name", STRING),
-                    Field(
-                        "partitions",
-                        array(
-                            Structure(
-                                OffsetDeletePartitionResponse, Field("partition", INT32), Field("error_code", ERROR)
-                            ).kind
-                        ),
-                    ),
-                ).kind
-            ),
+            OffsetDeleteTopicResponse,
+            Field("name", STRING),
+            rows("partitions", OffsetDeletePartitionResponse, Field("partition", INT32), Field("error_code", ERROR)),
         ),
     ),
 )

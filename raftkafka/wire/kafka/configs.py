@@ -51,6 +51,7 @@ from raftkafka.wire.kafka.layout import (
     Field,
     Structure,
     array,
+    rows,
 )
 from raftkafka.wire.kafka.shared_arrays import shared_array
 
@@ -64,20 +65,11 @@ ALTER_CONFIGS: Final = Api(
     flexible=2,
     request=Structure(
         AlterConfigs,
-        Field(
+        rows(
             "resources",
-            array(
-                Structure(
-                    AlterConfigsResource,
-                    *_RESOURCE,
-                    Field(
-                        "configs",
-                        array(
-                            Structure(AlterableConfig, Field("name", STRING), Field("value", STRING, nullable=0)).kind
-                        ),
-                    ),
-                ).kind
-            ),
+            AlterConfigsResource,
+            *_RESOURCE,
+            rows("configs", AlterableConfig, Field("name", STRING), Field("value", STRING, nullable=0)),
         ),
         Field("validate_only", BOOL),
     ),
@@ -91,24 +83,16 @@ INCREMENTAL_ALTER_CONFIGS: Final = Api(
     flexible=1,
     request=Structure(
         IncrementalAlterConfigs,
-        Field(
+        rows(
             "resources",
-            array(
-                Structure(
-                    AlterConfigsResource,
-                    *_RESOURCE,
-                    Field(
-                        "configs",
-                        array(
-                            Structure(
-                                AlterableConfig,
-                                Field("name", STRING),
-                                Field("operation", INT8),
-                                Field("value", STRING, nullable=0),
-                            ).kind
-                        ),
-                    ),
-                ).kind
+            AlterConfigsResource,
+            *_RESOURCE,
+            rows(
+                "configs",
+                AlterableConfig,
+                Field("name", STRING),
+                Field("operation", INT8),
+                Field("value", STRING, nullable=0),
             ),
         ),
         Field("validate_only", BOOL),
@@ -147,13 +131,12 @@ _CONFIG: Final = Structure(
     Field("source", INT8, since=1),
     Field("is_default", BOOL, until=0),
     Field("is_sensitive", BOOL),
-    Field(
+    rows(
         "synonyms",
-        array(
-            Structure(
-                ConfigSynonym, Field("name", STRING), Field("value", STRING, nullable=0), Field("source", INT8)
-            ).kind
-        ),
+        ConfigSynonym,
+        Field("name", STRING),
+        Field("value", STRING, nullable=0),
+        Field("source", INT8),
         since=1,
     ),
     Field("config_type", INT8, since=3),
@@ -165,52 +148,38 @@ DESCRIBE_CONFIGS: Final = Api(
     flexible=4,
     request=Structure(
         dict,
-        Field(
-            "resources",
-            array(Structure(dict, *_RESOURCE, Field("configuration_keys", array(STRING), nullable=0)).kind),
-        ),
+        rows("resources", dict, *_RESOURCE, Field("configuration_keys", array(STRING), nullable=0)),
         Field("include_synonyms", BOOL, since=1, default=False),
         Field("include_documentation", BOOL, since=3, default=False),
     ),
     response=Structure(
         DescribeConfigsResponse,
         Field("throttle_time_ms", INT32),
-        Field(
+        rows(
             "resources",
-            array(
-                Structure(
-                    DescribedResource,
-                    Field("error_code", ERROR),
-                    Field("error_message", STRING, nullable=0),
-                    *_RESOURCE,
-                    Field("configs", shared_array(_CONFIG.kind)),
-                ).kind
-            ),
+            DescribedResource,
+            Field("error_code", ERROR),
+            Field("error_message", STRING, nullable=0),
+            *_RESOURCE,
+            Field("configs", shared_array(_CONFIG.kind)),
         ),
     ),
     asks=_describe,
 )
 
-_ENTITY: Final = Field(
-    "entity",
-    array(Structure(QuotaEntityPart, Field("entity_type", STRING), Field("entity_name", STRING, nullable=0)).kind),
-)
+_ENTITY: Final = rows("entity", QuotaEntityPart, Field("entity_type", STRING), Field("entity_name", STRING, nullable=0))
 DESCRIBE_CLIENT_QUOTAS: Final = Api(
     low=0,
     high=1,
     flexible=1,
     request=Structure(
         DescribeClientQuotas,
-        Field(
+        rows(
             "components",
-            array(
-                Structure(
-                    QuotaFilter,
-                    Field("entity_type", STRING),
-                    Field("match_type", INT8),
-                    Field("match", STRING, nullable=0),
-                ).kind
-            ),
+            QuotaFilter,
+            Field("entity_type", STRING),
+            Field("match_type", INT8),
+            Field("match", STRING, nullable=0),
         ),
         Field("strict", BOOL),
         Field("follower", STRING, since=1, tag=OWN_TAG, default=""),
@@ -220,15 +189,11 @@ DESCRIBE_CLIENT_QUOTAS: Final = Api(
         Field("throttle_time_ms", INT32),
         Field("error_code", ERROR),
         Field("error_message", STRING, nullable=0),
-        Field(
+        rows(
             "entries",
-            array(
-                Structure(
-                    DescribedQuota,
-                    _ENTITY,
-                    Field("values", array(Structure(QuotaValue, Field("key", STRING), Field("value", FLOAT64)).kind)),
-                ).kind
-            ),
+            DescribedQuota,
+            _ENTITY,
+            rows("values", QuotaValue, Field("key", STRING), Field("value", FLOAT64)),
             nullable=0,
         ),
         Field("copies", array(_ENTITY.kind), since=1, tag=OWN_TAG, default=()),
@@ -242,36 +207,18 @@ ALTER_CLIENT_QUOTAS: Final = Api(
     flexible=1,
     request=Structure(
         AlterClientQuotas,
-        Field(
+        rows(
             "entries",
-            array(
-                Structure(
-                    QuotaAlteration,
-                    _ENTITY,
-                    Field(
-                        "operations",
-                        array(
-                            Structure(
-                                QuotaOperation, Field("key", STRING), Field("value", FLOAT64), Field("remove", BOOL)
-                            ).kind
-                        ),
-                    ),
-                ).kind
-            ),
+            QuotaAlteration,
+            _ENTITY,
+            rows("operations", QuotaOperation, Field("key", STRING), Field("value", FLOAT64), Field("remove", BOOL)),
         ),
         Field("validate_only", BOOL),
     ),
     response=Structure(
         AlterClientQuotasResponse,
         Field("throttle_time_ms", INT32),
-        Field(
-            "entries",
-            array(
-                Structure(
-                    AlteredQuota, Field("error_code", ERROR), Field("error_message", STRING, nullable=0), _ENTITY
-                ).kind
-            ),
-        ),
+        rows("entries", AlteredQuota, Field("error_code", ERROR), Field("error_message", STRING, nullable=0), _ENTITY),
     ),
     refuse=lambda asked, error: AlterClientQuotasResponse(
         entries=tuple(
@@ -322,49 +269,33 @@ DESCRIBE_LOG_DIRS: Final = Api(
     flexible=2,
     request=Structure(
         dict,
-        Field(
-            "topics",
-            array(Structure(dict, Field("name", STRING), Field("partitions", array(INT32))).kind),
-            nullable=0,
-        ),
+        rows("topics", dict, Field("name", STRING), Field("partitions", array(INT32)), nullable=0),
     ),
     response=Structure(
         dict,
         Field("throttle_time_ms", INT32),
         Field("error_code", ERROR, since=3),
-        Field(
+        rows(
             "log_dirs",
-            array(
-                Structure(
-                    dict,
-                    Field("error_code", ERROR),
-                    Field("log_dir", STRING),
-                    Field(
-                        "topics",
-                        array(
-                            Structure(
-                                dict,
-                                Field("name", STRING),
-                                Field(
-                                    "partitions",
-                                    array(
-                                        Structure(
-                                            LogDirPartition,
-                                            Field("partition", INT32),
-                                            Field("size_bytes", INT64),
-                                            Field("offset_lag", INT64),
-                                            Field("is_future_key", BOOL, default=False),
-                                        ).kind
-                                    ),
-                                ),
-                            ).kind
-                        ),
-                    ),
-                    Field("total_bytes", INT64, since=4),
-                    Field("usable_bytes", INT64, since=4),
-                    Field("is_cordoned", BOOL, since=5, default=False),
-                ).kind
+            dict,
+            Field("error_code", ERROR),
+            Field("log_dir", STRING),
+            rows(
+                "topics",
+                dict,
+                Field("name", STRING),
+                rows(
+                    "partitions",
+                    LogDirPartition,
+                    Field("partition", INT32),
+                    Field("size_bytes", INT64),
+                    Field("offset_lag", INT64),
+                    Field("is_future_key", BOOL, default=False),
+                ),
             ),
+            Field("total_bytes", INT64, since=4),
+            Field("usable_bytes", INT64, since=4),
+            Field("is_cordoned", BOOL, since=5, default=False),
             default=(),
         ),
     ),
@@ -384,13 +315,11 @@ LIST_CONFIG_RESOURCES: Final = Api(
         ListConfigResourcesResponse,
         Field("throttle_time_ms", INT32, default=0),
         Field("error_code", ERROR),
-        Field(
+        rows(
             "resources",
-            array(
-                Structure(
-                    ListedConfigResource, Field("resource_name", STRING), Field("resource_type", INT8, since=1)
-                ).kind
-            ),
+            ListedConfigResource,
+            Field("resource_name", STRING),
+            Field("resource_type", INT8, since=1),
             default=(),
         ),
     ),

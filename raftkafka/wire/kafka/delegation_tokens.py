@@ -10,7 +10,7 @@ from typing import Any, Final
 
 from raftkafka.model.api.delegation_tokens import DescribeDelegationToken, DescribeDelegationTokenResponse
 from raftkafka.wire.kafka.api import Api, TopicNames
-from raftkafka.wire.kafka.layout import BYTES, ERROR, INT32, INT64, STRING, Field, Structure, array
+from raftkafka.wire.kafka.layout import BYTES, ERROR, INT32, INT64, STRING, Field, Structure, array, rows
 
 _USER: Final = "User"
 _PRINCIPALS: Final = array(Structure(dict, Field("principal_type", STRING), Field("principal_name", STRING)).kind)
@@ -79,7 +79,7 @@ DESCRIBE_DELEGATION_TOKEN: Final = Api(
     response=Structure(
         dict,
         Field("error_code", ERROR),
-        Field("tokens", array(Structure(dict, *_TOKEN, Field("renewers", _PRINCIPALS)).kind)),
+        rows("tokens", dict, *_TOKEN, Field("renewers", _PRINCIPALS)),
         _THROTTLE,
     ),
     asks=_ask,

@@ -214,6 +214,11 @@ class Structure:
         return lambda value: value.get(name, default) if type(value) is dict else getattr(value, name, default)
 
 
+def rows(name: str, of: Callable[..., Any], *fields: Field, **options: Any) -> Field:
+    """A field that is an array of structures. `options` are those of `Field`."""
+    return Field(name, array(Structure(of, *fields).kind), **options)
+
+
 def nullable_structure(of: Structure) -> Kind:
     """A structure preceded by a byte that is negative for null."""
 

@@ -25,7 +25,7 @@ from raftkafka.model.errors import ErrorCode
 from raftkafka.model.ids import NO_TOPIC_ID, PartitionIndex, TimestampMs
 from raftkafka.model.slices import sliced_rows
 from raftkafka.wire.kafka.api import UNKNOWN_TOPIC_ID_AS_NAME, Api, TopicNames, regroup, resolve
-from raftkafka.wire.kafka.layout import ERROR, INT8, INT32, INT64, NEVER, STRING, Field, Structure, array
+from raftkafka.wire.kafka.layout import ERROR, INT8, INT32, INT64, NEVER, STRING, Field, Structure, rows
 
 EARLIEST_LOCAL: Final = -4
 """The same as the log start, because there is no remote storage."""
@@ -46,8 +46,8 @@ _E: Final = ErrorCode
 
 
 def _topics(*fields: Field, of: Any = dict) -> Field:
-    partitions = Field("partitions", array(Structure(of, *fields).kind))
-    return Field("topics", array(Structure(dict, Field("name", STRING), partitions).kind))
+    partitions = rows("partitions", of, *fields)
+    return rows("topics", dict, Field("name", STRING), partitions)
 
 
 def _list(asked: dict[str, Any], names: TopicNames, version: int) -> ListOffsets:

@@ -30,7 +30,19 @@ from raftkafka.model.errors import ErrorCode
 from raftkafka.model.rights import AclBinding, AclFilter, PatternType
 from raftkafka.model.slices import sliced
 from raftkafka.wire.kafka.api import Api, TopicNames, With
-from raftkafka.wire.kafka.layout import BOOL, BYTES, ERROR, INT8, INT32, INT64, OWN_TAG, STRING, Field, Structure, array
+from raftkafka.wire.kafka.layout import (
+    BOOL,
+    BYTES,
+    ERROR,
+    INT8,
+    INT32,
+    INT64,
+    OWN_TAG,
+    STRING,
+    Field,
+    Structure,
+    rows,
+)
 
 _PATTERN: Final = Field("pattern_type", INT8, since=1, default=PatternType.LITERAL)
 _FILTER: Final = (
@@ -73,21 +85,17 @@ DESCRIBE_ACLS: Final = Api(
         Field("throttle_time_ms", INT32),
         Field("error_code", ERROR),
         Field("error_message", STRING, nullable=0),
-        Field(
+        rows(
             "resources",
-            array(
-                Structure(
-                    dict,
-                    Field("resource_type", INT8),
-                    Field("resource_name", STRING),
-                    _PATTERN,
-                    Field("acls", array(Structure(AclBinding, *_ENTRY).kind)),
-                ).kind
-            ),
+            dict,
+            Field("resource_type", INT8),
+            Field("resource_name", STRING),
+            _PATTERN,
+            rows("acls", AclBinding, *_ENTRY),
             default=(),
         ),
-        Field("copies", array(Structure(AclBinding, *_ACL).kind), since=2, tag=OWN_TAG, default=()),
-        Field("inherited", array(Structure(AclBinding, *_ACL).kind), since=2, tag=OWN_TAG + 1, default=()),
+        rows("copies", AclBinding, *_ACL, since=2, tag=OWN_TAG, default=()),
+        rows("inherited", AclBinding, *_ACL, since=2, tag=OWN_TAG + 1, default=()),
         Field("founded_ms", INT64, since=2, tag=OWN_TAG + 2, default=0),
         Field("has_taken_over", BOOL, since=2, tag=OWN_TAG + 3, default=False),
     ),
@@ -99,14 +107,11 @@ CREATE_ACLS: Final = Api(
     low=0,
     high=3,
     flexible=2,
-    request=Structure(CreateAcls, Field("creations", array(Structure(AclBinding, *_ACL).kind))),
+    request=Structure(CreateAcls, rows("creations", AclBinding, *_ACL)),
     response=Structure(
         CreateAclsResponse,
         Field("throttle_time_ms", INT32),
-        Field(
-            "results",
-            array(Structure(AclCreation, Field("error_code", ERROR), Field("error_message", STRING, nullable=0)).kind),
-        ),
+        rows("results", AclCreation, Field("error_code", ERROR), Field("error_message", STRING, nullable=0)),
     ),
     refuse=lambda asked, error: CreateAclsResponse(
         results=tuple([AclCreation(error_code=error.code, error_message=error.message)] * len(asked.creations))
@@ -117,29 +122,21 @@ DELETE_ACLS: Final = Api(
     low=0,
     high=3,
     flexible=2,
-    request=Structure(DeleteAcls, Field("filters", array(Structure(AclFilter, *_FILTER).kind))),
+    request=Structure(DeleteAcls, rows("filters", AclFilter, *_FILTER)),
     response=Structure(
         DeleteAclsResponse,
         Field("throttle_time_ms", INT32),
-        Field(
+        rows(
             "filter_results",
-            array(
-                Structure(
-                    AclDeletion,
-                    Field("error_code", ERROR),
-                    Field("error_message", STRING, nullable=0),
-                    Field(
-                        "matching_acls",
-                        array(
-                            Structure(
-                                AclBinding,
-                                Field("error_code", ERROR, default=ErrorCode.NONE),
-                                Field("error_message", STRING, nullable=0),
-                                *_ACL,
-                            ).kind
-                        ),
-                    ),
-                ).kind
+            AclDeletion,
+            Field("error_code", ERROR),
+            Field("error_message", STRING, nullable=0),
+            rows(
+                "matching_acls",
+                AclBinding,
+                Field("error_code", ERROR, default=ErrorCode.NONE),
+                Field("error_message", STRING, nullable=0),
+                *_ACL,
             ),
         ),
     ),
@@ -157,28 +154,19 @@ DESCRIBE_USER_SCRAM_CREDENTIALS: Final = Api(
     low=0,
     high=0,
     flexible=0,
-    request=Structure(dict, Field("users", array(Structure(dict, Field("name", STRING)).kind), nullable=0)),
+    request=Structure(dict, rows("users", dict, Field("name", STRING), nullable=0)),
     response=Structure(
         DescribeUserScramCredentialsResponse,
         Field("throttle_time_ms", INT32),
         Field("error_code", ERROR),
         Field("error_message", STRING, nullable=0),
-        Field(
+        rows(
             "results",
-            array(
-                Structure(
-                    DescribedUser,
-                    Field("user", STRING),
-                    Field("error_code", ERROR),
-                    Field("error_message", STRING, nullable=0),
-                    Field(
-                        "credential_infos",
-                        array(
-                            Structure(ScramCredentialInfo, Field("mechanism", INT8), Field("iterations", INT32)).kind
-                        ),
-                    ),
-                ).kind
-            ),
+            DescribedUser,
+            Field("user", STRING),
+            Field("error_code", ERROR),
+            Field("error_message", STRING, nullable=0),
+            rows("credential_infos", ScramCredentialInfo, Field("mechanism", INT8), Field("iterations", INT32)),
             default=(),
         ),
     ),
@@ -196,34 +184,26 @@ ALTER_USER_SCRAM_CREDENTIALS: Final = Api(
     flexible=0,
     request=Structure(
         AlterUserScramCredentials,
-        Field("deletions", array(Structure(ScramDeletion, Field("name", STRING), Field("mechanism", INT8)).kind)),
-        Field(
+        rows("deletions", ScramDeletion, Field("name", STRING), Field("mechanism", INT8)),
+        rows(
             "upsertions",
-            array(
-                Structure(
-                    ScramUpsertion,
-                    Field("name", STRING),
-                    Field("mechanism", INT8),
-                    Field("iterations", INT32),
-                    Field("salt", BYTES),
-                    Field("salted_password", BYTES),
-                ).kind
-            ),
+            ScramUpsertion,
+            Field("name", STRING),
+            Field("mechanism", INT8),
+            Field("iterations", INT32),
+            Field("salt", BYTES),
+            Field("salted_password", BYTES),
         ),
     ),
     response=Structure(
         AlterUserScramCredentialsResponse,
         Field("throttle_time_ms", INT32),
-        Field(
+        rows(
             "results",
-            array(
-                Structure(
-                    AlteredUser,
-                    Field("user", STRING),
-                    Field("error_code", ERROR),
-                    Field("error_message", STRING, nullable=0),
-                ).kind
-            ),
+            AlteredUser,
+            Field("user", STRING),
+            Field("error_code", ERROR),
+            Field("error_message", STRING, nullable=0),
         ),
     ),
     refuse=lambda asked, error: AlterUserScramCredentialsResponse(

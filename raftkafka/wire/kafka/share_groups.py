@@ -34,15 +34,11 @@ from raftkafka.model.errors import ApiError
 from raftkafka.model.slices import sliced_rows
 from raftkafka.wire.kafka import consumer_groups
 from raftkafka.wire.kafka.api import Api, TopicNames
-from raftkafka.wire.kafka.layout import ERROR, INT32, INT64, STRING, UUID, Field, Structure, array
+from raftkafka.wire.kafka.layout import ERROR, INT32, INT64, STRING, UUID, Field, Structure, array, rows
 
 _THROTTLE: Final = Field("throttle_time_ms", INT32)
 _ERROR: Final = (Field("error_code", ERROR), Field("error_message", STRING, nullable=0))
 _TOPIC: Final = (Field("topic_name", STRING), Field("topic_id", UUID))
-
-
-def _rows(name: str, of: type, *fields: Field, **options: int) -> Field:
-    return Field(name, array(Structure(of, *fields).kind), **options)
 
 
 SHARE_GROUP_HEARTBEAT: Final = Api(
@@ -88,11 +84,11 @@ DESCRIBE_SHARE_GROUP_OFFSETS: Final = Api(
     flexible=0,
     request=Structure(
         DescribeShareGroupOffsets,
-        _rows(
+        rows(
             "groups",
             ShareOffsetsGroup,
             Field("group_id", STRING),
-            _rows(
+            rows(
                 "topics", ShareOffsetsTopic, Field("topic_name", STRING), Field("partitions", array(INT32)), nullable=0
             ),
         ),
@@ -100,15 +96,15 @@ DESCRIBE_SHARE_GROUP_OFFSETS: Final = Api(
     response=Structure(
         DescribeShareGroupOffsetsResponse,
         _THROTTLE,
-        _rows(
+        rows(
             "groups",
             DescribedShareOffsetsGroup,
             Field("group_id", STRING),
-            _rows(
+            rows(
                 "topics",
                 DescribedShareOffsetsTopic,
                 *_TOPIC,
-                _rows(
+                rows(
                     "partitions",
                     DescribedShareOffset,
                     Field("partition", INT32),
@@ -139,22 +135,22 @@ ALTER_SHARE_GROUP_OFFSETS: Final = Api(
     request=Structure(
         AlterShareGroupOffsets,
         Field("group_id", STRING),
-        _rows(
+        rows(
             "topics",
             NewStartOffsetsTopic,
             Field("topic_name", STRING),
-            _rows("partitions", NewStartOffset, Field("partition", INT32), Field("start_offset", INT64)),
+            rows("partitions", NewStartOffset, Field("partition", INT32), Field("start_offset", INT64)),
         ),
     ),
     response=Structure(
         AlterShareGroupOffsetsResponse,
         _THROTTLE,
         *_ERROR,
-        _rows(
+        rows(
             "topics",
             AlteredShareOffsetsTopic,
             *_TOPIC,
-            _rows("partitions", AlteredShareOffset, Field("partition", INT32), *_ERROR),
+            rows("partitions", AlteredShareOffset, Field("partition", INT32), *_ERROR),
         ),
     ),
     asks=_looked_up,
@@ -164,9 +160,9 @@ DELETE_SHARE_GROUP_OFFSETS: Final = Api(
     low=0,
     high=0,
     flexible=0,
-    request=Structure(dict, Field("group_id", STRING), _rows("topics", dict, Field("topic_name", STRING))),
+    request=Structure(dict, Field("group_id", STRING), rows("topics", dict, Field("topic_name", STRING))),
     response=Structure(
-        DeleteShareGroupOffsetsResponse, _THROTTLE, *_ERROR, _rows("topics", DeletedShareOffsetsTopic, *_TOPIC, *_ERROR)
+        DeleteShareGroupOffsetsResponse, _THROTTLE, *_ERROR, rows("topics", DeletedShareOffsetsTopic, *_TOPIC, *_ERROR)
     ),
     asks=lambda asked, names, version: DeleteShareGroupOffsets(
         group_id=asked["group_id"], topic_names=tuple([each["topic_name"] for each in asked["topics"]])

@@ -58,6 +58,7 @@ from raftkafka.wire.kafka.layout import (
     Structure,
     array,
     nullable_structure,
+    rows,
 )
 from raftkafka.wire.kafka.shared_arrays import shared_array
 
@@ -84,24 +85,14 @@ CREATE_TOPICS: Final = Api(
     flexible=5,
     request=Structure(
         CreateTopics,
-        Field(
+        rows(
             "topics",
-            array(
-                Structure(
-                    NewTopic,
-                    Field("name", STRING),
-                    Field("num_partitions", INT32),
-                    Field("replication_factor", INT16),
-                    Field(
-                        "assignments",
-                        array(Structure(tuple, Field("partition", INT32), Field("broker_ids", array(INT32))).kind),
-                    ),
-                    Field(
-                        "configs",
-                        array(Structure(tuple, Field("name", STRING), Field("value", STRING, nullable=0)).kind),
-                    ),
-                ).kind
-            ),
+            NewTopic,
+            Field("name", STRING),
+            Field("num_partitions", INT32),
+            Field("replication_factor", INT16),
+            rows("assignments", tuple, Field("partition", INT32), Field("broker_ids", array(INT32))),
+            rows("configs", tuple, Field("name", STRING), Field("value", STRING, nullable=0)),
         ),
         Field("timeout_ms", INT32),
         Field("validate_only", BOOL),
@@ -109,21 +100,17 @@ CREATE_TOPICS: Final = Api(
     response=Structure(
         CreateTopicsResponse,
         Field("throttle_time_ms", INT32),
-        Field(
+        rows(
             "topics",
-            array(
-                Structure(
-                    CreatedTopic,
-                    Field("name", STRING),
-                    Field("topic_id", UUID, since=7),
-                    Field("error_code", ERROR),
-                    Field("error_message", STRING, nullable=0),
-                    Field("num_partitions", INT32, since=5),
-                    Field("replication_factor", INT16, since=5),
-                    Field("configs", shared_array(_CONFIG.kind, nullable=True), since=5),
-                    Field("topic_config_error_code", ERROR, since=5, tag=0, default=ErrorCode.NONE),
-                ).kind
-            ),
+            CreatedTopic,
+            Field("name", STRING),
+            Field("topic_id", UUID, since=7),
+            Field("error_code", ERROR),
+            Field("error_message", STRING, nullable=0),
+            Field("num_partitions", INT32, since=5),
+            Field("replication_factor", INT16, since=5),
+            Field("configs", shared_array(_CONFIG.kind, nullable=True), since=5),
+            Field("topic_config_error_code", ERROR, since=5, tag=0, default=ErrorCode.NONE),
         ),
     ),
     answers=_created,
@@ -152,29 +139,20 @@ DELETE_TOPICS: Final = Api(
     flexible=4,
     request=Structure(
         dict,
-        Field(
-            "topics",
-            array(Structure(dict, Field("name", STRING, nullable=6), Field("topic_id", UUID)).kind),
-            since=6,
-            default=(),
-        ),
+        rows("topics", dict, Field("name", STRING, nullable=6), Field("topic_id", UUID), since=6, default=()),
         Field("topic_names", array(STRING), until=5, default=()),
         Field("timeout_ms", INT32),
     ),
     response=Structure(
         DeleteTopicsResponse,
         Field("throttle_time_ms", INT32),
-        Field(
+        rows(
             "topics",
-            array(
-                Structure(
-                    DeletedTopic,
-                    Field("name", STRING, nullable=6),
-                    Field("topic_id", UUID, since=6, default=NO_TOPIC_ID),
-                    Field("error_code", ERROR),
-                    Field("error_message", STRING, since=5, nullable=5),
-                ).kind
-            ),
+            DeletedTopic,
+            Field("name", STRING, nullable=6),
+            Field("topic_id", UUID, since=6, default=NO_TOPIC_ID),
+            Field("error_code", ERROR),
+            Field("error_message", STRING, since=5, nullable=5),
         ),
     ),
     asks=_delete,
@@ -187,16 +165,12 @@ CREATE_PARTITIONS: Final = Api(
     flexible=2,
     request=Structure(
         dict,
-        Field(
+        rows(
             "topics",
-            array(
-                Structure(
-                    dict,
-                    Field("name", STRING),
-                    Field("count", INT32),
-                    Field("assignments", array(Structure(dict, Field("broker_ids", array(INT32))).kind), nullable=0),
-                ).kind
-            ),
+            dict,
+            Field("name", STRING),
+            Field("count", INT32),
+            rows("assignments", dict, Field("broker_ids", array(INT32)), nullable=0),
         ),
         Field("timeout_ms", INT32),
         Field("validate_only", BOOL),
@@ -204,16 +178,12 @@ CREATE_PARTITIONS: Final = Api(
     response=Structure(
         CreatePartitionsResponse,
         Field("throttle_time_ms", INT32),
-        Field(
+        rows(
             "topics",
-            array(
-                Structure(
-                    GrownTopic,
-                    Field("name", STRING),
-                    Field("error_code", ERROR),
-                    Field("error_message", STRING, nullable=0),
-                ).kind
-            ),
+            GrownTopic,
+            Field("name", STRING),
+            Field("error_code", ERROR),
+            Field("error_message", STRING, nullable=0),
         ),
     ),
     asks=lambda asked, names, version: CreatePartitions(
@@ -241,35 +211,23 @@ ELECT_LEADERS: Final = Api(
     request=Structure(
         ElectLeaders,
         Field("election_type", INT8, since=1, default=0),
-        Field(
-            "topics",
-            array(Structure(TopicToElect, Field("name", STRING), Field("partitions", array(INT32))).kind),
-            nullable=0,
-        ),
+        rows("topics", TopicToElect, Field("name", STRING), Field("partitions", array(INT32)), nullable=0),
         Field("timeout_ms", INT32),
     ),
     response=Structure(
         ElectLeadersResponse,
         Field("throttle_time_ms", INT32),
         Field("error_code", ERROR, since=1),
-        Field(
+        rows(
             "topics",
-            array(
-                Structure(
-                    ElectedTopic,
-                    Field("name", STRING),
-                    Field(
-                        "partitions",
-                        array(
-                            Structure(
-                                ElectedPartition,
-                                Field("partition", INT32),
-                                Field("error_code", ERROR),
-                                Field("error_message", STRING, nullable=0),
-                            ).kind
-                        ),
-                    ),
-                ).kind
+            ElectedTopic,
+            Field("name", STRING),
+            rows(
+                "partitions",
+                ElectedPartition,
+                Field("partition", INT32),
+                Field("error_code", ERROR),
+                Field("error_message", STRING, nullable=0),
             ),
             default=(),
         ),
@@ -284,23 +242,15 @@ ALTER_PARTITION_REASSIGNMENTS: Final = Api(
         AlterPartitionReassignments,
         Field("timeout_ms", INT32),
         Field("allow_replication_factor_change", BOOL, since=1, default=True),
-        Field(
+        rows(
             "topics",
-            array(
-                Structure(
-                    ReassignableTopic,
-                    Field("name", STRING),
-                    Field(
-                        "partitions",
-                        array(
-                            Structure(
-                                ReassignablePartition,
-                                Field("partition", INT32),
-                                Field("replicas", array(INT32), nullable=0),
-                            ).kind
-                        ),
-                    ),
-                ).kind
+            ReassignableTopic,
+            Field("name", STRING),
+            rows(
+                "partitions",
+                ReassignablePartition,
+                Field("partition", INT32),
+                Field("replicas", array(INT32), nullable=0),
             ),
         ),
     ),
@@ -310,24 +260,16 @@ ALTER_PARTITION_REASSIGNMENTS: Final = Api(
         Field("allow_replication_factor_change", BOOL, since=1, default=True),
         Field("error_code", ERROR),
         Field("error_message", STRING, nullable=0),
-        Field(
+        rows(
             "topics",
-            array(
-                Structure(
-                    ReassignedTopic,
-                    Field("name", STRING),
-                    Field(
-                        "partitions",
-                        array(
-                            Structure(
-                                ReassignedPartition,
-                                Field("partition", INT32),
-                                Field("error_code", ERROR),
-                                Field("error_message", STRING, nullable=0),
-                            ).kind
-                        ),
-                    ),
-                ).kind
+            ReassignedTopic,
+            Field("name", STRING),
+            rows(
+                "partitions",
+                ReassignedPartition,
+                Field("partition", INT32),
+                Field("error_code", ERROR),
+                Field("error_message", STRING, nullable=0),
             ),
             default=(),
         ),
@@ -341,36 +283,24 @@ LIST_PARTITION_REASSIGNMENTS: Final = Api(
     request=Structure(
         ListPartitionReassignments,
         Field("timeout_ms", INT32),
-        Field(
-            "topics",
-            array(Structure(ListedTopic, Field("name", STRING), Field("partitions", array(INT32))).kind),
-            nullable=0,
-        ),
+        rows("topics", ListedTopic, Field("name", STRING), Field("partitions", array(INT32)), nullable=0),
     ),
     response=Structure(
         ListPartitionReassignmentsResponse,
         Field("throttle_time_ms", INT32),
         Field("error_code", ERROR),
         Field("error_message", STRING, nullable=0),
-        Field(
+        rows(
             "topics",
-            array(
-                Structure(
-                    OngoingTopic,
-                    Field("name", STRING),
-                    Field(
-                        "partitions",
-                        array(
-                            Structure(
-                                OngoingReassignment,
-                                Field("partition", INT32),
-                                Field("replicas", array(INT32)),
-                                Field("adding_replicas", array(INT32)),
-                                Field("removing_replicas", array(INT32)),
-                            ).kind
-                        ),
-                    ),
-                ).kind
+            OngoingTopic,
+            Field("name", STRING),
+            rows(
+                "partitions",
+                OngoingReassignment,
+                Field("partition", INT32),
+                Field("replicas", array(INT32)),
+                Field("adding_replicas", array(INT32)),
+                Field("removing_replicas", array(INT32)),
             ),
             default=(),
         ),
@@ -410,42 +340,34 @@ DESCRIBE_TOPIC_PARTITIONS: Final = Api(
     flexible=0,
     request=Structure(
         dict,
-        Field("topics", array(Structure(dict, Field("name", STRING)).kind)),
+        rows("topics", dict, Field("name", STRING)),
         Field("partitions_max", INT32),
         Field("cursor", _CURSOR),
     ),
     response=Structure(
         dict,
         Field("throttle_time_ms", INT32),
-        Field(
+        rows(
             "topics",
-            array(
-                Structure(
-                    TopicMetadata,
-                    Field("error_code", ERROR),
-                    Field("name", STRING, nullable=0),
-                    Field("topic_id", UUID),
-                    Field("is_internal", BOOL),
-                    Field(
-                        "partitions",
-                        array(
-                            Structure(
-                                PartitionMetadata,
-                                Field("error_code", ERROR),
-                                Field("partition", INT32),
-                                Field("leader_id", INT32),
-                                Field("leader_epoch", INT32),
-                                Field("replica_nodes", array(INT32)),
-                                Field("isr_nodes", array(INT32)),
-                                Field("eligible_leader_replicas", array(INT32), nullable=0),
-                                Field("last_known_elr", array(INT32), nullable=0, default=()),
-                                Field("offline_replicas", array(INT32)),
-                            ).kind
-                        ),
-                    ),
-                    Field("authorized_operations", INT32),
-                ).kind
+            TopicMetadata,
+            Field("error_code", ERROR),
+            Field("name", STRING, nullable=0),
+            Field("topic_id", UUID),
+            Field("is_internal", BOOL),
+            rows(
+                "partitions",
+                PartitionMetadata,
+                Field("error_code", ERROR),
+                Field("partition", INT32),
+                Field("leader_id", INT32),
+                Field("leader_epoch", INT32),
+                Field("replica_nodes", array(INT32)),
+                Field("isr_nodes", array(INT32)),
+                Field("eligible_leader_replicas", array(INT32), nullable=0),
+                Field("last_known_elr", array(INT32), nullable=0, default=()),
+                Field("offline_replicas", array(INT32)),
             ),
+            Field("authorized_operations", INT32),
         ),
         Field("next_cursor", _CURSOR),
     ),

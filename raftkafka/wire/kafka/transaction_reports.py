@@ -32,7 +32,7 @@ from raftkafka.model.errors import ErrorCode
 from raftkafka.model.slices import sliced_rows
 from raftkafka.model.topics import absent_name
 from raftkafka.wire.kafka.api import Api, TopicNames, regroup, resolve
-from raftkafka.wire.kafka.layout import BOOL, ERROR, INT8, INT16, INT32, INT64, STRING, Field, Structure, array
+from raftkafka.wire.kafka.layout import BOOL, ERROR, INT8, INT16, INT32, INT64, STRING, Field, Structure, array, rows
 
 _THROTTLE: Final = Field("throttle_time_ms", INT32)
 _NAMED: Final = Structure(dict, Field("name", STRING), Field("indexes", array(INT32)))
@@ -52,16 +52,12 @@ LIST_TRANSACTIONS: Final = Api(
         _THROTTLE,
         Field("error_code", ERROR),
         Field("unknown_state_filters", array(STRING)),
-        Field(
+        rows(
             "transactions",
-            array(
-                Structure(
-                    ListedTransaction,
-                    Field("transactional_id", STRING),
-                    Field("producer_id", INT64),
-                    Field("transaction_state", STRING),
-                ).kind
-            ),
+            ListedTransaction,
+            Field("transactional_id", STRING),
+            Field("producer_id", INT64),
+            Field("transaction_state", STRING),
         ),
     ),
 )
@@ -74,21 +70,17 @@ DESCRIBE_TRANSACTIONS: Final = Api(
     response=Structure(
         DescribeTransactionsResponse,
         _THROTTLE,
-        Field(
+        rows(
             "transactions",
-            array(
-                Structure(
-                    DescribedTransaction,
-                    Field("error_code", ERROR),
-                    Field("transactional_id", STRING),
-                    Field("transaction_state", STRING),
-                    Field("transaction_timeout_ms", INT32),
-                    Field("transaction_start_time_ms", INT64),
-                    Field("producer_id", INT64),
-                    Field("producer_epoch", INT16),
-                    Field("topics", array(_PARTITIONS.kind)),
-                ).kind
-            ),
+            DescribedTransaction,
+            Field("error_code", ERROR),
+            Field("transactional_id", STRING),
+            Field("transaction_state", STRING),
+            Field("transaction_timeout_ms", INT32),
+            Field("transaction_start_time_ms", INT64),
+            Field("producer_id", INT64),
+            Field("producer_epoch", INT16),
+            Field("topics", array(_PARTITIONS.kind)),
         ),
     ),
     refuse=lambda asked, error: DescribeTransactionsResponse(
@@ -157,43 +149,28 @@ WRITE_TXN_MARKERS: Final = Api(
     flexible=1,
     request=Structure(
         dict,
-        Field(
+        rows(
             "markers",
-            array(
-                Structure(
-                    dict,
-                    Field("producer_id", INT64),
-                    Field("producer_epoch", INT16),
-                    Field("committed", BOOL),
-                    Field("topics", array(_NAMED.kind)),
-                    Field("coordinator_epoch", INT32),
-                    Field("transaction_version", INT8, since=2, default=0),
-                ).kind
-            ),
+            dict,
+            Field("producer_id", INT64),
+            Field("producer_epoch", INT16),
+            Field("committed", BOOL),
+            Field("topics", array(_NAMED.kind)),
+            Field("coordinator_epoch", INT32),
+            Field("transaction_version", INT8, since=2, default=0),
         ),
     ),
     response=Structure(
         dict,
-        Field(
+        rows(
             "markers",
-            array(
-                Structure(
-                    dict,
-                    Field("producer_id", INT64),
-                    Field(
-                        "topics",
-                        array(
-                            Structure(
-                                dict,
-                                Field("name", STRING),
-                                Field(
-                                    "partitions",
-                                    array(Structure(dict, Field("partition", INT32), Field("error_code", ERROR)).kind),
-                                ),
-                            ).kind
-                        ),
-                    ),
-                ).kind
+            dict,
+            Field("producer_id", INT64),
+            rows(
+                "topics",
+                dict,
+                Field("name", STRING),
+                rows("partitions", dict, Field("partition", INT32), Field("error_code", ERROR)),
             ),
         ),
     ),
@@ -245,38 +222,26 @@ DESCRIBE_PRODUCERS: Final = Api(
     response=Structure(
         dict,
         _THROTTLE,
-        Field(
+        rows(
             "topics",
-            array(
-                Structure(
-                    dict,
-                    Field("name", STRING),
-                    Field(
-                        "partitions",
-                        array(
-                            Structure(
-                                PartitionProducers,
-                                Field("partition", INT32),
-                                Field("error_code", ERROR),
-                                Field("error_message", STRING, nullable=0, default=None),
-                                Field(
-                                    "active_producers",
-                                    array(
-                                        Structure(
-                                            ActiveProducer,
-                                            Field("producer_id", INT64),
-                                            Field("producer_epoch", INT32),
-                                            Field("last_sequence", INT32),
-                                            Field("last_timestamp", INT64),
-                                            Field("coordinator_epoch", INT32),
-                                            Field("current_txn_start_offset", INT64),
-                                        ).kind
-                                    ),
-                                ),
-                            ).kind
-                        ),
-                    ),
-                ).kind
+            dict,
+            Field("name", STRING),
+            rows(
+                "partitions",
+                PartitionProducers,
+                Field("partition", INT32),
+                Field("error_code", ERROR),
+                Field("error_message", STRING, nullable=0, default=None),
+                rows(
+                    "active_producers",
+                    ActiveProducer,
+                    Field("producer_id", INT64),
+                    Field("producer_epoch", INT32),
+                    Field("last_sequence", INT32),
+                    Field("last_timestamp", INT64),
+                    Field("coordinator_epoch", INT32),
+                    Field("current_txn_start_offset", INT64),
+                ),
             ),
         ),
     ),

@@ -32,7 +32,7 @@ from raftkafka.model.errors import ErrorCode
 from raftkafka.model.features import EPOCH_PER_TRANSACTION
 from raftkafka.wire.kafka.api import Api, TopicNames
 from raftkafka.wire.kafka.committed_offsets import refused_offsets
-from raftkafka.wire.kafka.layout import BOOL, ERROR, INT16, INT32, INT64, STRING, Field, Structure, array
+from raftkafka.wire.kafka.layout import BOOL, ERROR, INT16, INT32, INT64, STRING, Field, Structure, array, rows
 
 _FENCED: Final = ((ErrorCode.PRODUCER_FENCED, ErrorCode.INVALID_PRODUCER_EPOCH, 1),)
 """Older clients do not know the code."""
@@ -56,25 +56,16 @@ ADD_PARTITIONS_TO_TXN: Final = Api(
     request=Structure(
         AddPartitionsToTxn,
         *_PRODUCER,
-        Field("topics", array(Structure(TxnTopic, Field("name", STRING), Field("partitions", array(INT32))).kind)),
+        rows("topics", TxnTopic, Field("name", STRING), Field("partitions", array(INT32))),
     ),
     response=Structure(
         AddPartitionsToTxnResponse,
         _THROTTLE,
-        Field(
+        rows(
             "topics",
-            array(
-                Structure(
-                    TxnTopicResult,
-                    Field("name", STRING),
-                    Field(
-                        "partitions",
-                        array(
-                            Structure(TxnPartitionResult, Field("partition", INT32), Field("error_code", ERROR)).kind
-                        ),
-                    ),
-                ).kind
-            ),
+            TxnTopicResult,
+            Field("name", STRING),
+            rows("partitions", TxnPartitionResult, Field("partition", INT32), Field("error_code", ERROR)),
         ),
     ),
     refuse=lambda asked, error: AddPartitionsToTxnResponse(
@@ -121,22 +112,12 @@ TXN_OFFSET_COMMIT: Final = Api(
         Field("generation_id", INT32, since=3, default=-1),
         Field("member_id", STRING, since=3, default=""),
         Field("group_instance_id", STRING, since=3, nullable=3),
-        Field(
-            "topics",
-            array(Structure(OffsetCommitTopic, Field("name", STRING), Field("partitions", array(_OFFSET.kind))).kind),
-        ),
+        rows("topics", OffsetCommitTopic, Field("name", STRING), Field("partitions", array(_OFFSET.kind))),
     ),
     response=Structure(
         TxnOffsetCommitResponse,
         _THROTTLE,
-        Field(
-            "topics",
-            array(
-                Structure(
-                    OffsetCommitTopicResponse, Field("name", STRING), Field("partitions", array(_STORED.kind))
-                ).kind
-            ),
-        ),
+        rows("topics", OffsetCommitTopicResponse, Field("name", STRING), Field("partitions", array(_STORED.kind))),
     ),
     asks=_with_version,
     refuse=lambda asked, error: TxnOffsetCommitResponse(topics=refused_offsets(asked.topics, error.code)),
