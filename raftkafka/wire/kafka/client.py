@@ -22,6 +22,7 @@ from raftkafka.wire.kafka.layout import (
     INT64,
     NEVER,
     STRING,
+    THROTTLE,
     UUID,
     Field,
     Form,
@@ -119,7 +120,7 @@ FETCH: Final = ClientApi(
     ),
     response=Structure(
         dict,
-        Field("throttle_time_ms", INT32),
+        THROTTLE,
         Field("error_code", ERROR, since=7),
         Field("session_id", INT32, since=7),
         rows(

@@ -30,7 +30,20 @@ from raftkafka.model.errors import ErrorCode
 from raftkafka.model.ids import NO_TOPIC_ID
 from raftkafka.model.slices import sliced, sliced_rows
 from raftkafka.wire.kafka.api import Api, TopicNames, With
-from raftkafka.wire.kafka.layout import BOOL, ERROR, INT32, INT64, NEVER, STRING, UUID, Field, Structure, array, rows
+from raftkafka.wire.kafka.layout import (
+    BOOL,
+    ERROR,
+    INT32,
+    INT64,
+    NEVER,
+    STRING,
+    THROTTLE,
+    UUID,
+    Field,
+    Structure,
+    array,
+    rows,
+)
 
 BY_ID: Final = 10
 """The first version that identifies topics by id instead of by name."""
@@ -262,7 +275,7 @@ OFFSET_DELETE: Final = Api(
     response=Structure(
         OffsetDeleteResponse,
         Field("error_code", ERROR),
-        Field("throttle_time_ms", INT32),
+        THROTTLE,
         rows(
             "topics",
             OffsetDeleteTopicResponse,

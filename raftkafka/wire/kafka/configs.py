@@ -46,8 +46,10 @@ from raftkafka.wire.kafka.layout import (
     INT8,
     INT32,
     INT64,
+    OUTCOME,
     OWN_TAG,
     STRING,
+    THROTTLE,
     Field,
     Structure,
     array,
@@ -56,9 +58,7 @@ from raftkafka.wire.kafka.layout import (
 from raftkafka.wire.kafka.shared_arrays import shared_array
 
 _RESOURCE: Final = (Field("resource_type", INT8), Field("resource_name", STRING))
-_ALTERED: Final = Structure(
-    AlteredResource, Field("error_code", ERROR), Field("error_message", STRING, nullable=0), *_RESOURCE
-)
+_ALTERED: Final = Structure(AlteredResource, *OUTCOME, *_RESOURCE)
 ALTER_CONFIGS: Final = Api(
     low=0,
     high=2,
@@ -73,9 +73,7 @@ ALTER_CONFIGS: Final = Api(
         ),
         Field("validate_only", BOOL),
     ),
-    response=Structure(
-        AlterConfigsResponse, Field("throttle_time_ms", INT32), Field("resources", array(_ALTERED.kind))
-    ),
+    response=Structure(AlterConfigsResponse, THROTTLE, Field("resources", array(_ALTERED.kind))),
 )
 INCREMENTAL_ALTER_CONFIGS: Final = Api(
     low=0,
@@ -99,7 +97,7 @@ INCREMENTAL_ALTER_CONFIGS: Final = Api(
     ),
     response=Structure(
         IncrementalAlterConfigsResponse,
-        Field("throttle_time_ms", INT32),
+        THROTTLE,
         Field("resources", array(_ALTERED.kind)),
     ),
 )
@@ -154,12 +152,11 @@ DESCRIBE_CONFIGS: Final = Api(
     ),
     response=Structure(
         DescribeConfigsResponse,
-        Field("throttle_time_ms", INT32),
+        THROTTLE,
         rows(
             "resources",
             DescribedResource,
-            Field("error_code", ERROR),
-            Field("error_message", STRING, nullable=0),
+            *OUTCOME,
             *_RESOURCE,
             Field("configs", shared_array(_CONFIG.kind)),
         ),
@@ -186,9 +183,8 @@ DESCRIBE_CLIENT_QUOTAS: Final = Api(
     ),
     response=Structure(
         DescribeClientQuotasResponse,
-        Field("throttle_time_ms", INT32),
-        Field("error_code", ERROR),
-        Field("error_message", STRING, nullable=0),
+        THROTTLE,
+        *OUTCOME,
         rows(
             "entries",
             DescribedQuota,
@@ -217,8 +213,8 @@ ALTER_CLIENT_QUOTAS: Final = Api(
     ),
     response=Structure(
         AlterClientQuotasResponse,
-        Field("throttle_time_ms", INT32),
-        rows("entries", AlteredQuota, Field("error_code", ERROR), Field("error_message", STRING, nullable=0), _ENTITY),
+        THROTTLE,
+        rows("entries", AlteredQuota, *OUTCOME, _ENTITY),
     ),
     refuse=lambda asked, error: AlterClientQuotasResponse(
         entries=tuple(
@@ -273,7 +269,7 @@ DESCRIBE_LOG_DIRS: Final = Api(
     ),
     response=Structure(
         dict,
-        Field("throttle_time_ms", INT32),
+        THROTTLE,
         Field("error_code", ERROR, since=3),
         rows(
             "log_dirs",

@@ -26,10 +26,11 @@ from raftkafka.wire.kafka.api import Api, TopicNames, With
 from raftkafka.wire.kafka.groups import NOT_ASKED
 from raftkafka.wire.kafka.layout import (
     BOOL,
-    ERROR,
     INT8,
     INT32,
+    OUTCOME,
     STRING,
+    THROTTLE,
     UUID,
     Field,
     Structure,
@@ -64,9 +65,8 @@ CONSUMER_GROUP_HEARTBEAT: Final = Api(
     ),
     response=Structure(
         ConsumerGroupHeartbeatResponse,
-        Field("throttle_time_ms", INT32),
-        Field("error_code", ERROR),
-        Field("error_message", STRING, nullable=0),
+        THROTTLE,
+        *OUTCOME,
         Field("member_id", STRING, nullable=0),
         Field("member_epoch", INT32),
         Field("heartbeat_interval_ms", INT32),
@@ -119,8 +119,7 @@ def describe_api(request: Callable[..., Request], response: type, group: type, m
 
     layout = Structure(
         group,
-        Field("error_code", ERROR),
-        Field("error_message", STRING, nullable=0),
+        *OUTCOME,
         Field("group_id", STRING),
         Field("group_state", STRING),
         Field("group_epoch", INT32),
@@ -134,7 +133,7 @@ def describe_api(request: Callable[..., Request], response: type, group: type, m
         high=1,
         flexible=0,
         request=Structure(dict, Field("group_ids", array(STRING)), Field("include_authorized_operations", BOOL)),
-        response=Structure(response, Field("throttle_time_ms", INT32), Field("groups", array(layout.kind))),
+        response=Structure(response, THROTTLE, Field("groups", array(layout.kind))),
         asks=lambda asked, names, version: request(group_ids=asked["group_ids"]),
         answers=answers,
         refuse=_refuse_groups,

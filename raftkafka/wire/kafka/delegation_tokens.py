@@ -10,11 +10,10 @@ from typing import Any, Final
 
 from raftkafka.model.api.delegation_tokens import DescribeDelegationToken, DescribeDelegationTokenResponse
 from raftkafka.wire.kafka.api import Api, TopicNames
-from raftkafka.wire.kafka.layout import BYTES, ERROR, INT32, INT64, STRING, Field, Structure, array, rows
+from raftkafka.wire.kafka.layout import BYTES, ERROR, INT64, STRING, THROTTLE, Field, Structure, array, rows
 
 _USER: Final = "User"
 _PRINCIPALS: Final = array(Structure(dict, Field("principal_type", STRING), Field("principal_name", STRING)).kind)
-_THROTTLE: Final = Field("throttle_time_ms", INT32)
 _EXPIRY: Final = Field("expiry_timestamp_ms", INT64, default=-1)
 _TOKEN: Final = (
     Field("principal_type", STRING, default=_USER),
@@ -58,7 +57,7 @@ CREATE_DELEGATION_TOKEN: Final = Api(
         Field("renewers", _PRINCIPALS),
         Field("max_lifetime_ms", INT64),
     ),
-    response=Structure(dict, Field("error_code", ERROR), *_TOKEN, _THROTTLE),
+    response=Structure(dict, Field("error_code", ERROR), *_TOKEN, THROTTLE),
     asks=_ask,
     answers=_not_created,
 )
@@ -67,7 +66,7 @@ CHANGE_EXPIRY: Final = Api(
     high=2,
     flexible=2,
     request=Structure(dict, Field("hmac", BYTES), Field("period_ms", INT64)),
-    response=Structure(dict, Field("error_code", ERROR), _EXPIRY, _THROTTLE),
+    response=Structure(dict, Field("error_code", ERROR), _EXPIRY, THROTTLE),
     asks=_ask,
 )
 """RenewDelegationToken and ExpireDelegationToken have the same layouts."""
@@ -80,7 +79,7 @@ DESCRIBE_DELEGATION_TOKEN: Final = Api(
         dict,
         Field("error_code", ERROR),
         rows("tokens", dict, *_TOKEN, Field("renewers", _PRINCIPALS)),
-        _THROTTLE,
+        THROTTLE,
     ),
     asks=_ask,
 )

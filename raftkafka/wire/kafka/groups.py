@@ -39,7 +39,7 @@ from raftkafka.model.api.groups import (
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.rights import AclResourceType
 from raftkafka.wire.kafka.api import Api, TopicNames, With
-from raftkafka.wire.kafka.layout import BOOL, BYTES, ERROR, INT8, INT32, STRING, Field, Structure, array
+from raftkafka.wire.kafka.layout import BOOL, BYTES, ERROR, INT8, INT32, OUTCOME, STRING, Field, Structure, array
 
 NOT_ASKED: Final = -(1 << 31)
 """The value of authorized operations if the client did not request them."""
@@ -71,13 +71,7 @@ def _found(asked: dict[str, Any], response: FindCoordinatorResponse, names: Topi
 
 
 _COORDINATOR: Final = Structure(
-    Coordinator,
-    Field("key", STRING),
-    Field("node_id", INT32),
-    Field("host", STRING),
-    Field("port", INT32),
-    Field("error_code", ERROR),
-    Field("error_message", STRING, nullable=0),
+    Coordinator, Field("key", STRING), Field("node_id", INT32), Field("host", STRING), Field("port", INT32), *OUTCOME
 )
 FIND_COORDINATOR: Final = Api(
     low=0,

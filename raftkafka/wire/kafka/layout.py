@@ -119,6 +119,8 @@ class Field(NamedTuple):
         return self.since <= version <= self.until
 
 
+THROTTLE: Final = Field("throttle_time_ms", INT32)
+OUTCOME: Final = (Field("error_code", ERROR), Field("error_message", STRING, nullable=0))
 OWN_TAG: Final = 10_000
 """Our own tagged fields begin here, far from Kafka's. A broker skips a tag that it does not know."""
 

@@ -25,7 +25,7 @@ from raftkafka.model.errors import ErrorCode
 from raftkafka.model.ids import NO_TOPIC_ID, PartitionIndex, TimestampMs
 from raftkafka.model.slices import sliced_rows
 from raftkafka.wire.kafka.api import UNKNOWN_TOPIC_ID_AS_NAME, Api, TopicNames, regroup, resolve
-from raftkafka.wire.kafka.layout import ERROR, INT8, INT32, INT64, NEVER, STRING, Field, Structure, rows
+from raftkafka.wire.kafka.layout import ERROR, INT8, INT32, INT64, NEVER, STRING, THROTTLE, Field, Structure, rows
 
 EARLIEST_LOCAL: Final = -4
 """The same as the log start, because there is no remote storage."""
@@ -156,7 +156,7 @@ OFFSET_FOR_LEADER_EPOCH: Final = Api(
     ),
     response=Structure(
         dict,
-        Field("throttle_time_ms", INT32),
+        THROTTLE,
         _topics(
             Field("error_code", ERROR),
             Field("partition", INT32),
@@ -195,7 +195,7 @@ DELETE_RECORDS: Final = Api(
     request=Structure(dict, _topics(Field("partition", INT32), Field("offset", INT64)), Field("timeout_ms", INT32)),
     response=Structure(
         dict,
-        Field("throttle_time_ms", INT32),
+        THROTTLE,
         _topics(
             Field("partition", INT32),
             Field("low_watermark", INT64),

@@ -37,8 +37,10 @@ from raftkafka.wire.kafka.layout import (
     INT8,
     INT32,
     INT64,
+    OUTCOME,
     OWN_TAG,
     STRING,
+    THROTTLE,
     Field,
     Structure,
     rows,
@@ -82,9 +84,8 @@ DESCRIBE_ACLS: Final = Api(
     request=Structure(dict, *_FILTER, Field("follower", STRING, since=2, tag=OWN_TAG, default="")),
     response=Structure(
         DescribeAclsResponse,
-        Field("throttle_time_ms", INT32),
-        Field("error_code", ERROR),
-        Field("error_message", STRING, nullable=0),
+        THROTTLE,
+        *OUTCOME,
         rows(
             "resources",
             dict,
@@ -110,8 +111,8 @@ CREATE_ACLS: Final = Api(
     request=Structure(CreateAcls, rows("creations", AclBinding, *_ACL)),
     response=Structure(
         CreateAclsResponse,
-        Field("throttle_time_ms", INT32),
-        rows("results", AclCreation, Field("error_code", ERROR), Field("error_message", STRING, nullable=0)),
+        THROTTLE,
+        rows("results", AclCreation, *OUTCOME),
     ),
     refuse=lambda asked, error: CreateAclsResponse(
         results=tuple([AclCreation(error_code=error.code, error_message=error.message)] * len(asked.creations))
@@ -125,12 +126,11 @@ DELETE_ACLS: Final = Api(
     request=Structure(DeleteAcls, rows("filters", AclFilter, *_FILTER)),
     response=Structure(
         DeleteAclsResponse,
-        Field("throttle_time_ms", INT32),
+        THROTTLE,
         rows(
             "filter_results",
             AclDeletion,
-            Field("error_code", ERROR),
-            Field("error_message", STRING, nullable=0),
+            *OUTCOME,
             rows(
                 "matching_acls",
                 AclBinding,
@@ -157,15 +157,13 @@ DESCRIBE_USER_SCRAM_CREDENTIALS: Final = Api(
     request=Structure(dict, rows("users", dict, Field("name", STRING), nullable=0)),
     response=Structure(
         DescribeUserScramCredentialsResponse,
-        Field("throttle_time_ms", INT32),
-        Field("error_code", ERROR),
-        Field("error_message", STRING, nullable=0),
+        THROTTLE,
+        *OUTCOME,
         rows(
             "results",
             DescribedUser,
             Field("user", STRING),
-            Field("error_code", ERROR),
-            Field("error_message", STRING, nullable=0),
+            *OUTCOME,
             rows("credential_infos", ScramCredentialInfo, Field("mechanism", INT8), Field("iterations", INT32)),
             default=(),
         ),
@@ -197,14 +195,8 @@ ALTER_USER_SCRAM_CREDENTIALS: Final = Api(
     ),
     response=Structure(
         AlterUserScramCredentialsResponse,
-        Field("throttle_time_ms", INT32),
-        rows(
-            "results",
-            AlteredUser,
-            Field("user", STRING),
-            Field("error_code", ERROR),
-            Field("error_message", STRING, nullable=0),
-        ),
+        THROTTLE,
+        rows("results", AlteredUser, Field("user", STRING), *OUTCOME),
     ),
     refuse=lambda asked, error: AlterUserScramCredentialsResponse(
         results=tuple(

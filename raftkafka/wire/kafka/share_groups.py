@@ -34,10 +34,19 @@ from raftkafka.model.errors import ApiError
 from raftkafka.model.slices import sliced_rows
 from raftkafka.wire.kafka import consumer_groups
 from raftkafka.wire.kafka.api import Api, TopicNames
-from raftkafka.wire.kafka.layout import ERROR, INT32, INT64, STRING, UUID, Field, Structure, array, rows
+from raftkafka.wire.kafka.layout import (
+    INT32,
+    INT64,
+    OUTCOME,
+    STRING,
+    THROTTLE,
+    UUID,
+    Field,
+    Structure,
+    array,
+    rows,
+)
 
-_THROTTLE: Final = Field("throttle_time_ms", INT32)
-_ERROR: Final = (Field("error_code", ERROR), Field("error_message", STRING, nullable=0))
 _TOPIC: Final = (Field("topic_name", STRING), Field("topic_id", UUID))
 
 
@@ -95,7 +104,7 @@ DESCRIBE_SHARE_GROUP_OFFSETS: Final = Api(
     ),
     response=Structure(
         DescribeShareGroupOffsetsResponse,
-        _THROTTLE,
+        THROTTLE,
         rows(
             "groups",
             DescribedShareOffsetsGroup,
@@ -111,10 +120,10 @@ DESCRIBE_SHARE_GROUP_OFFSETS: Final = Api(
                     Field("start_offset", INT64),
                     Field("leader_epoch", INT32),
                     Field("lag", INT64, since=1, default=-1),
-                    *_ERROR,
+                    *OUTCOME,
                 ),
             ),
-            *_ERROR,
+            *OUTCOME,
         ),
     ),
     refuse=_refuse_groups,
@@ -144,13 +153,13 @@ ALTER_SHARE_GROUP_OFFSETS: Final = Api(
     ),
     response=Structure(
         AlterShareGroupOffsetsResponse,
-        _THROTTLE,
-        *_ERROR,
+        THROTTLE,
+        *OUTCOME,
         rows(
             "topics",
             AlteredShareOffsetsTopic,
             *_TOPIC,
-            rows("partitions", AlteredShareOffset, Field("partition", INT32), *_ERROR),
+            rows("partitions", AlteredShareOffset, Field("partition", INT32), *OUTCOME),
         ),
     ),
     asks=_looked_up,
@@ -162,7 +171,7 @@ DELETE_SHARE_GROUP_OFFSETS: Final = Api(
     flexible=0,
     request=Structure(dict, Field("group_id", STRING), rows("topics", dict, Field("topic_name", STRING))),
     response=Structure(
-        DeleteShareGroupOffsetsResponse, _THROTTLE, *_ERROR, rows("topics", DeletedShareOffsetsTopic, *_TOPIC, *_ERROR)
+        DeleteShareGroupOffsetsResponse, THROTTLE, *OUTCOME, rows("topics", DeletedShareOffsetsTopic, *_TOPIC, *OUTCOME)
     ),
     asks=lambda asked, names, version: DeleteShareGroupOffsets(
         group_id=asked["group_id"], topic_names=tuple([each["topic_name"] for each in asked["topics"]])

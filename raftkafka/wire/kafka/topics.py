@@ -52,7 +52,9 @@ from raftkafka.wire.kafka.layout import (
     INT8,
     INT16,
     INT32,
+    OUTCOME,
     STRING,
+    THROTTLE,
     UUID,
     Field,
     Structure,
@@ -99,14 +101,13 @@ CREATE_TOPICS: Final = Api(
     ),
     response=Structure(
         CreateTopicsResponse,
-        Field("throttle_time_ms", INT32),
+        THROTTLE,
         rows(
             "topics",
             CreatedTopic,
             Field("name", STRING),
             Field("topic_id", UUID, since=7),
-            Field("error_code", ERROR),
-            Field("error_message", STRING, nullable=0),
+            *OUTCOME,
             Field("num_partitions", INT32, since=5),
             Field("replication_factor", INT16, since=5),
             Field("configs", shared_array(_CONFIG.kind, nullable=True), since=5),
@@ -145,7 +146,7 @@ DELETE_TOPICS: Final = Api(
     ),
     response=Structure(
         DeleteTopicsResponse,
-        Field("throttle_time_ms", INT32),
+        THROTTLE,
         rows(
             "topics",
             DeletedTopic,
@@ -177,14 +178,8 @@ CREATE_PARTITIONS: Final = Api(
     ),
     response=Structure(
         CreatePartitionsResponse,
-        Field("throttle_time_ms", INT32),
-        rows(
-            "topics",
-            GrownTopic,
-            Field("name", STRING),
-            Field("error_code", ERROR),
-            Field("error_message", STRING, nullable=0),
-        ),
+        THROTTLE,
+        rows("topics", GrownTopic, Field("name", STRING), *OUTCOME),
     ),
     asks=lambda asked, names, version: CreatePartitions(
         topics=tuple(
@@ -216,19 +211,13 @@ ELECT_LEADERS: Final = Api(
     ),
     response=Structure(
         ElectLeadersResponse,
-        Field("throttle_time_ms", INT32),
+        THROTTLE,
         Field("error_code", ERROR, since=1),
         rows(
             "topics",
             ElectedTopic,
             Field("name", STRING),
-            rows(
-                "partitions",
-                ElectedPartition,
-                Field("partition", INT32),
-                Field("error_code", ERROR),
-                Field("error_message", STRING, nullable=0),
-            ),
+            rows("partitions", ElectedPartition, Field("partition", INT32), *OUTCOME),
             default=(),
         ),
     ),
@@ -256,21 +245,14 @@ ALTER_PARTITION_REASSIGNMENTS: Final = Api(
     ),
     response=Structure(
         AlterPartitionReassignmentsResponse,
-        Field("throttle_time_ms", INT32),
+        THROTTLE,
         Field("allow_replication_factor_change", BOOL, since=1, default=True),
-        Field("error_code", ERROR),
-        Field("error_message", STRING, nullable=0),
+        *OUTCOME,
         rows(
             "topics",
             ReassignedTopic,
             Field("name", STRING),
-            rows(
-                "partitions",
-                ReassignedPartition,
-                Field("partition", INT32),
-                Field("error_code", ERROR),
-                Field("error_message", STRING, nullable=0),
-            ),
+            rows("partitions", ReassignedPartition, Field("partition", INT32), *OUTCOME),
             default=(),
         ),
     ),
@@ -287,9 +269,8 @@ LIST_PARTITION_REASSIGNMENTS: Final = Api(
     ),
     response=Structure(
         ListPartitionReassignmentsResponse,
-        Field("throttle_time_ms", INT32),
-        Field("error_code", ERROR),
-        Field("error_message", STRING, nullable=0),
+        THROTTLE,
+        *OUTCOME,
         rows(
             "topics",
             OngoingTopic,
@@ -346,7 +327,7 @@ DESCRIBE_TOPIC_PARTITIONS: Final = Api(
     ),
     response=Structure(
         dict,
-        Field("throttle_time_ms", INT32),
+        THROTTLE,
         rows(
             "topics",
             TopicMetadata,

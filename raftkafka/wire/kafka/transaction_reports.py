@@ -32,9 +32,21 @@ from raftkafka.model.errors import ErrorCode
 from raftkafka.model.slices import sliced_rows
 from raftkafka.model.topics import absent_name
 from raftkafka.wire.kafka.api import Api, TopicNames, regroup, resolve
-from raftkafka.wire.kafka.layout import BOOL, ERROR, INT8, INT16, INT32, INT64, STRING, Field, Structure, array, rows
+from raftkafka.wire.kafka.layout import (
+    BOOL,
+    ERROR,
+    INT8,
+    INT16,
+    INT32,
+    INT64,
+    STRING,
+    THROTTLE,
+    Field,
+    Structure,
+    array,
+    rows,
+)
 
-_THROTTLE: Final = Field("throttle_time_ms", INT32)
 _NAMED: Final = Structure(dict, Field("name", STRING), Field("indexes", array(INT32)))
 
 LIST_TRANSACTIONS: Final = Api(
@@ -49,7 +61,7 @@ LIST_TRANSACTIONS: Final = Api(
     ),
     response=Structure(
         ListTransactionsResponse,
-        _THROTTLE,
+        THROTTLE,
         Field("error_code", ERROR),
         Field("unknown_state_filters", array(STRING)),
         rows(
@@ -69,7 +81,7 @@ DESCRIBE_TRANSACTIONS: Final = Api(
     request=Structure(DescribeTransactions, Field("transactional_ids", array(STRING))),
     response=Structure(
         DescribeTransactionsResponse,
-        _THROTTLE,
+        THROTTLE,
         rows(
             "transactions",
             DescribedTransaction,
@@ -221,7 +233,7 @@ DESCRIBE_PRODUCERS: Final = Api(
     request=Structure(dict, Field("topics", array(_NAMED.kind))),
     response=Structure(
         dict,
-        _THROTTLE,
+        THROTTLE,
         rows(
             "topics",
             dict,

@@ -32,12 +32,23 @@ from raftkafka.model.errors import ErrorCode
 from raftkafka.model.features import EPOCH_PER_TRANSACTION
 from raftkafka.wire.kafka.api import Api, TopicNames
 from raftkafka.wire.kafka.committed_offsets import refused_offsets
-from raftkafka.wire.kafka.layout import BOOL, ERROR, INT16, INT32, INT64, STRING, Field, Structure, array, rows
+from raftkafka.wire.kafka.layout import (
+    BOOL,
+    ERROR,
+    INT16,
+    INT32,
+    INT64,
+    STRING,
+    THROTTLE,
+    Field,
+    Structure,
+    array,
+    rows,
+)
 
 _FENCED: Final = ((ErrorCode.PRODUCER_FENCED, ErrorCode.INVALID_PRODUCER_EPOCH, 1),)
 """Older clients do not know the code."""
 VERSION_2_FROM: Final = 5
-_THROTTLE: Final = Field("throttle_time_ms", INT32)
 _PRODUCER: Final = (
     Field("transactional_id", STRING),
     Field("producer_id", INT64),
@@ -60,7 +71,7 @@ ADD_PARTITIONS_TO_TXN: Final = Api(
     ),
     response=Structure(
         AddPartitionsToTxnResponse,
-        _THROTTLE,
+        THROTTLE,
         rows(
             "topics",
             TxnTopicResult,
@@ -88,7 +99,7 @@ ADD_OFFSETS_TO_TXN: Final = Api(
     high=4,
     flexible=3,
     request=Structure(AddOffsetsToTxn, *_PRODUCER, Field("group_id", STRING)),
-    response=Structure(AddOffsetsToTxnResponse, _THROTTLE, Field("error_code", ERROR)),
+    response=Structure(AddOffsetsToTxnResponse, THROTTLE, Field("error_code", ERROR)),
     errors=_FENCED,
 )
 _OFFSET: Final = Structure(
@@ -116,7 +127,7 @@ TXN_OFFSET_COMMIT: Final = Api(
     ),
     response=Structure(
         TxnOffsetCommitResponse,
-        _THROTTLE,
+        THROTTLE,
         rows("topics", OffsetCommitTopicResponse, Field("name", STRING), Field("partitions", array(_STORED.kind))),
     ),
     asks=_with_version,
@@ -130,7 +141,7 @@ END_TXN: Final = Api(
     request=Structure(EndTxn, *_PRODUCER, Field("committed", BOOL)),
     response=Structure(
         EndTxnResponse,
-        _THROTTLE,
+        THROTTLE,
         Field("error_code", ERROR),
         Field("producer_id", INT64, since=5),
         Field("producer_epoch", INT16, since=5),
