@@ -16,8 +16,6 @@ from raftkafka.broker.requests.services import Routes, Services
 from raftkafka.broker.turns import in_slices
 from raftkafka.metadata.decide.acls import describe_acls
 from raftkafka.model.api.acls import (
-    AclCreation,
-    AclDeletion,
     CreateAcls,
     CreateAclsResponse,
     DeleteAcls,
@@ -47,18 +45,7 @@ class AclsHandler:
 
     async def create(self, context: RequestContext, request: CreateAcls) -> CreateAclsResponse:
         self._check_enabled()
-        answer = await forward(
-            self._channel,
-            context,
-            request,
-            CreateAclsResponse,
-            timeout_ms=request.timeout_ms,
-            refused=lambda error: CreateAclsResponse(
-                results=tuple(
-                    [AclCreation(error_code=error.code, error_message=error.message)] * len(request.creations)
-                )
-            ),
-        )
+        answer = await forward(self._channel, context, request, CreateAclsResponse, timeout_ms=request.timeout_ms)
         made = [
             acl
             for acl, each in zip(request.creations, answer.results, strict=True)
@@ -70,18 +57,7 @@ class AclsHandler:
 
     async def delete(self, context: RequestContext, request: DeleteAcls) -> DeleteAclsResponse:
         self._check_enabled()
-        answer = await forward(
-            self._channel,
-            context,
-            request,
-            DeleteAclsResponse,
-            timeout_ms=request.timeout_ms,
-            refused=lambda error: DeleteAclsResponse(
-                filter_results=tuple(
-                    [AclDeletion(error_code=error.code, error_message=error.message)] * len(request.filters)
-                )
-            ),
-        )
+        answer = await forward(self._channel, context, request, DeleteAclsResponse, timeout_ms=request.timeout_ms)
         gone = [acl for each in answer.filter_results for acl in each.matching_acls]
         await _audit("ACLs deleted", context, gone)
         await self._store.wait_for_each(gone, lambda image, acl: acl not in image.acls, timeout_s=APPLY_WAIT_S)

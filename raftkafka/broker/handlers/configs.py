@@ -155,22 +155,7 @@ class ConfigsHandler:
         self, context: RequestContext, request: IncrementalAlterConfigs
     ) -> IncrementalAlterConfigsResponse:
         answer = await forward(
-            self._channel,
-            context,
-            request,
-            IncrementalAlterConfigsResponse,
-            timeout_ms=request.timeout_ms,
-            refused=lambda error: IncrementalAlterConfigsResponse(
-                resources=tuple(
-                    AlteredResource(
-                        resource_type=each.resource_type,
-                        resource_name=each.resource_name,
-                        error_code=error.code,
-                        error_message=error.message,
-                    )
-                    for each in request.resources
-                )
-            ),
+            self._channel, context, request, IncrementalAlterConfigsResponse, timeout_ms=request.timeout_ms
         )
         if not request.validate_only:
             refused = {

@@ -8,7 +8,6 @@ with its own id.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable
 from typing import Final, TypeVar
 
 from raftkafka.broker.access.audit import Refusals
@@ -36,6 +35,7 @@ from raftkafka.model.api.znodes import (
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import NodeId
+from raftkafka.model.refusals import refusal_of
 
 _NODES_ONLY: Final = "only a cluster node may send this request, and only with its own id"
 
@@ -77,62 +77,38 @@ class ControllerHandler:
         self._nodes = NodesOnly()
 
     async def register(self, context: RequestContext, request: BrokerRegistration) -> BrokerRegistrationResponse:
-        return await self._answer(
-            context,
-            request,
-            BrokerRegistrationResponse,
-            lambda error: BrokerRegistrationResponse(error_code=error.code, error_message=error.message),
-        )
+        return await self._answer(context, request, BrokerRegistrationResponse)
 
     async def heartbeat(self, context: RequestContext, request: BrokerHeartbeat) -> BrokerHeartbeatResponse:
-        return await self._answer(
-            context, request, BrokerHeartbeatResponse, lambda error: BrokerHeartbeatResponse(error_code=error.code)
-        )
+        return await self._answer(context, request, BrokerHeartbeatResponse)
 
     async def alter_partition(self, context: RequestContext, request: AlterPartition) -> AlterPartitionResponse:
-        return await self._answer(
-            context, request, AlterPartitionResponse, lambda error: AlterPartitionResponse(error_code=error.code)
-        )
+        return await self._answer(context, request, AlterPartitionResponse)
 
     async def allocate_producer_ids(
         self, context: RequestContext, request: AllocateProducerIds
     ) -> AllocateProducerIdsResponse:
-        return await self._answer(
-            context,
-            request,
-            AllocateProducerIdsResponse,
-            lambda error: AllocateProducerIdsResponse(error_code=error.code),
-        )
+        return await self._answer(context, request, AllocateProducerIdsResponse)
 
     async def set_machine(self, context: RequestContext, request: SetMachine) -> SetMachineResponse:
-        return await self._answer(
-            context, request, SetMachineResponse, lambda error: SetMachineResponse(error_code=error.code)
-        )
+        return await self._answer(context, request, SetMachineResponse)
 
     async def alter_zk_session(self, context: RequestContext, request: AlterZkSession) -> AlterZkSessionResponse:
-        return await self._answer(
-            context, request, AlterZkSessionResponse, lambda error: AlterZkSessionResponse(error_code=error.code)
-        )
+        return await self._answer(context, request, AlterZkSessionResponse)
 
     async def change_znodes(self, context: RequestContext, request: ChangeZnodes) -> ChangeZnodesResponse:
-        return await self._answer(
-            context, request, ChangeZnodesResponse, lambda error: ChangeZnodesResponse(error_code=error.code)
-        )
+        return await self._answer(context, request, ChangeZnodesResponse)
 
     async def touch_zk_sessions(self, context: RequestContext, request: TouchZkSessions) -> TouchZkSessionsResponse:
-        return await self._answer(
-            context, request, TouchZkSessionsResponse, lambda error: TouchZkSessionsResponse(error_code=error.code)
-        )
+        return await self._answer(context, request, TouchZkSessionsResponse)
 
-    async def _answer(
-        self, context: RequestContext, request: _OfABroker, kind: type[_Answer], refused: Callable[[ApiError], _Answer]
-    ) -> _Answer:
-        """The controller's response of type `kind`, or on failure the one that `refused` builds from the error."""
+    async def _answer(self, context: RequestContext, request: _OfABroker, kind: type[_Answer]) -> _Answer:
+        """The controller's response of type `kind`, or a refusal."""
         try:
             self._nodes.demand(context, request, request.broker_id)
             answer = await self._controller.handle(request)
         except ApiError as error:
-            return refused(error)
+            answer = refusal_of(request, error)
         assert isinstance(answer, kind)
         return answer
 

@@ -9,12 +9,14 @@ from __future__ import annotations
 import asyncio
 from asyncio.tasks import sleep
 from collections.abc import Callable
+from functools import partial
 from typing import Final, TypeVar
 
 from raftkafka.broker.membership.controller_channel import ControllerChannel
 from raftkafka.model.api import Request
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.refusals import refusal_of
 
 FORWARD_PURPOSE: Final = "forward"
 FORWARD_TIMEOUT_MAX_S: Final = 30.0
@@ -32,10 +34,10 @@ async def forward(
     kind: type[_Answer],
     *,
     timeout_ms: int,
-    refused: Callable[[ApiError], _Answer],
+    refused: Callable[[ApiError], _Answer] | None = None,
     purpose: str = FORWARD_PURPOSE,
 ) -> _Answer:
-    """The controller's response of type `kind`, or on failure the one that `refused` builds from the error.
+    """The controller's response of type `kind`, or on failure a refusal, which `refused` may build from the error.
 
     An Apache Kafka broker hides the election of a controller from its clients, and librdkafka does not retry after
     NOT_CONTROLLER. So the request of a Kafka client is sent again. The native client retries by itself.
@@ -43,6 +45,7 @@ async def forward(
     Raises:
         ApiError: CLUSTER_AUTHORIZATION_FAILED, which refuses the request as a whole.
     """
+    refused = refused or partial(refusal_of, request)
     now, timeout_s = asyncio.get_running_loop().time, patience_s(timeout_ms)
     retry_until = now() + (ELECTION_WAIT_S if context.kafka_version >= 0 else 0.0)
     while True:

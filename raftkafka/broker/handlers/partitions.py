@@ -16,7 +16,7 @@ from raftkafka.broker.requests.services import Routes, Services
 from raftkafka.metadata import reassignment
 from raftkafka.metadata.image import Image, PartitionState
 from raftkafka.model.api.elections import ElectionType, ElectLeaders, ElectLeadersResponse
-from raftkafka.model.api.partitions import CreatePartitions, CreatePartitionsResponse, GrownTopic
+from raftkafka.model.api.partitions import CreatePartitions, CreatePartitionsResponse
 from raftkafka.model.api.reassignments import (
     AlterPartitionReassignments,
     AlterPartitionReassignmentsResponse,
@@ -34,19 +34,7 @@ class PartitionsHandler:
         self._store = store
 
     async def create(self, context: RequestContext, request: CreatePartitions) -> CreatePartitionsResponse:
-        answer = await forward(
-            self._channel,
-            context,
-            request,
-            CreatePartitionsResponse,
-            timeout_ms=request.timeout_ms,
-            refused=lambda error: CreatePartitionsResponse(
-                topics=tuple(
-                    GrownTopic(name=topic.name, error_code=error.code, error_message=error.message)
-                    for topic in request.topics
-                )
-            ),
-        )
+        answer = await forward(self._channel, context, request, CreatePartitionsResponse, timeout_ms=request.timeout_ms)
         if not request.validate_only:
             done = {topic.name for topic in answer.topics if topic.error_code is ErrorCode.NONE}
             counts = {topic.name: topic.count for topic in request.topics if topic.name in done}
@@ -57,14 +45,7 @@ class PartitionsHandler:
         self, context: RequestContext, request: AlterPartitionReassignments
     ) -> AlterPartitionReassignmentsResponse:
         answer = await forward(
-            self._channel,
-            context,
-            request,
-            AlterPartitionReassignmentsResponse,
-            timeout_ms=request.timeout_ms,
-            refused=lambda error: AlterPartitionReassignmentsResponse(
-                error_code=error.code, error_message=error.message
-            ),
+            self._channel, context, request, AlterPartitionReassignmentsResponse, timeout_ms=request.timeout_ms
         )
         if answer.error_code is not ErrorCode.NONE:
             return answer
@@ -87,25 +68,11 @@ class PartitionsHandler:
         self, context: RequestContext, request: ListPartitionReassignments
     ) -> ListPartitionReassignmentsResponse:
         return await forward(
-            self._channel,
-            context,
-            request,
-            ListPartitionReassignmentsResponse,
-            timeout_ms=request.timeout_ms,
-            refused=lambda error: ListPartitionReassignmentsResponse(
-                error_code=error.code, error_message=error.message
-            ),
+            self._channel, context, request, ListPartitionReassignmentsResponse, timeout_ms=request.timeout_ms
         )
 
     async def elect_leaders(self, context: RequestContext, request: ElectLeaders) -> ElectLeadersResponse:
-        answer = await forward(
-            self._channel,
-            context,
-            request,
-            ElectLeadersResponse,
-            timeout_ms=request.timeout_ms,
-            refused=lambda error: ElectLeadersResponse(error_code=error.code, error_message=error.message),
-        )
+        answer = await forward(self._channel, context, request, ElectLeadersResponse, timeout_ms=request.timeout_ms)
         done = [
             (topic.name, each.partition)
             for topic in answer.topics

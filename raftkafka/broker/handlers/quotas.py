@@ -18,7 +18,6 @@ from raftkafka.model.api.quotas import (
     IP,
     AlterClientQuotas,
     AlterClientQuotasResponse,
-    AlteredQuota,
     DescribeClientQuotas,
     DescribeClientQuotasResponse,
     QuotaAlteration,
@@ -34,17 +33,7 @@ class QuotasHandler:
 
     async def alter(self, context: RequestContext, request: AlterClientQuotas) -> AlterClientQuotasResponse:
         answer = await forward(
-            self._channel,
-            context,
-            request,
-            AlterClientQuotasResponse,
-            timeout_ms=request.timeout_ms,
-            refused=lambda error: AlterClientQuotasResponse(
-                entries=tuple(
-                    AlteredQuota(entity=each.entity, error_code=error.code, error_message=error.message)
-                    for each in request.entries
-                )
-            ),
+            self._channel, context, request, AlterClientQuotasResponse, timeout_ms=request.timeout_ms
         )
         if not request.validate_only:
             made = [

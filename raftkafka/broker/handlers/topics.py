@@ -19,13 +19,11 @@ from raftkafka.model.api.topics import (
     CreatedTopic,
     CreateTopics,
     CreateTopicsResponse,
-    DeletedTopic,
     DeleteTopics,
     DeleteTopicsResponse,
 )
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ErrorCode
-from raftkafka.model.ids import NO_TOPIC_ID
 from raftkafka.model.settings.values import Settings
 from raftkafka.model.slices import sliced
 from raftkafka.model.topics import INTERNAL_TOPICS
@@ -46,19 +44,7 @@ class TopicsHandler:
     async def create(self, context: RequestContext, request: CreateTopics) -> CreateTopicsResponse:
         if not context.is_node and any(topic.name in INTERNAL_TOPICS for topic in request.topics):
             return await self._create_without_internal(context, request)
-        answer = await forward(
-            self._channel,
-            context,
-            request,
-            CreateTopicsResponse,
-            timeout_ms=request.timeout_ms,
-            refused=lambda error: CreateTopicsResponse(
-                topics=tuple(
-                    CreatedTopic(name=topic.name, error_code=error.code, error_message=error.message)
-                    for topic in request.topics
-                )
-            ),
-        )
+        answer = await forward(self._channel, context, request, CreateTopicsResponse, timeout_ms=request.timeout_ms)
         if not request.validate_only:
             made = [topic.topic_id for topic in answer.topics if topic.error_code is ErrorCode.NONE]
             await self._store.wait_for_each(made, lambda image, each: each in image.topics, timeout_s=APPLY_WAIT_S)
@@ -101,24 +87,7 @@ class TopicsHandler:
         )
 
     async def delete(self, context: RequestContext, request: DeleteTopics) -> DeleteTopicsResponse:
-        answer = await forward(
-            self._channel,
-            context,
-            request,
-            DeleteTopicsResponse,
-            timeout_ms=request.timeout_ms,
-            refused=lambda error: DeleteTopicsResponse(
-                topics=tuple(
-                    DeletedTopic(
-                        name=topic.name,
-                        topic_id=topic.topic_id or NO_TOPIC_ID,
-                        error_code=error.code,
-                        error_message=error.message,
-                    )
-                    for topic in request.topics
-                )
-            ),
-        )
+        answer = await forward(self._channel, context, request, DeleteTopicsResponse, timeout_ms=request.timeout_ms)
         gone = [topic.topic_id for topic in answer.topics if topic.error_code is ErrorCode.NONE]
         await self._store.wait_for_each(gone, lambda image, each: each not in image.topics, timeout_s=APPLY_WAIT_S)
         return answer

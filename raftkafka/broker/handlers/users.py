@@ -14,7 +14,6 @@ from raftkafka.broker.requests.services import Routes, Services
 from raftkafka.metadata.decide.users import describe_users
 from raftkafka.metadata.image import Image
 from raftkafka.model.api.scram import (
-    AlteredUser,
     AlterUserScramCredentials,
     AlterUserScramCredentialsResponse,
     DescribeUserScramCredentials,
@@ -40,18 +39,8 @@ class UsersHandler:
     async def alter(
         self, context: RequestContext, request: AlterUserScramCredentials
     ) -> AlterUserScramCredentialsResponse:
-        names = dict.fromkeys([*[each.name for each in request.deletions], *[each.name for each in request.upsertions]])
         answer = await forward(
-            self._channel,
-            context,
-            request,
-            AlterUserScramCredentialsResponse,
-            timeout_ms=request.timeout_ms,
-            refused=lambda error: AlterUserScramCredentialsResponse(
-                results=tuple(
-                    [AlteredUser(user=name, error_code=error.code, error_message=error.message) for name in names]
-                )
-            ),
+            self._channel, context, request, AlterUserScramCredentialsResponse, timeout_ms=request.timeout_ms
         )
         made = {each.user for each in answer.results if each.error_code is ErrorCode.NONE}
         if made:

@@ -37,6 +37,7 @@ from raftkafka.model.api.quotas import (
     QuotaOperation,
     QuotaValue,
 )
+from raftkafka.model.refusals import refusal_of
 from raftkafka.model.slices import sliced
 from raftkafka.wire.kafka.api import Api, TopicNames
 from raftkafka.wire.kafka.layout import (
@@ -216,14 +217,7 @@ ALTER_CLIENT_QUOTAS: Final = Api(
         THROTTLE,
         rows("entries", AlteredQuota, *OUTCOME, _ENTITY),
     ),
-    refuse=lambda asked, error: AlterClientQuotasResponse(
-        entries=tuple(
-            [
-                AlteredQuota(entity=each.entity, error_code=error.code, error_message=error.message)
-                for each in sliced(asked.entries)
-            ]
-        )
-    ),
+    refuse=refusal_of,
 )
 
 

@@ -27,6 +27,7 @@ from raftkafka.model.api.scram import (
     ScramUpsertion,
 )
 from raftkafka.model.errors import ErrorCode
+from raftkafka.model.refusals import refusal_of
 from raftkafka.model.rights import AclBinding, AclFilter, PatternType
 from raftkafka.model.slices import sliced
 from raftkafka.wire.kafka.api import Api, TopicNames, With
@@ -114,9 +115,7 @@ CREATE_ACLS: Final = Api(
         THROTTLE,
         rows("results", AclCreation, *OUTCOME),
     ),
-    refuse=lambda asked, error: CreateAclsResponse(
-        results=tuple([AclCreation(error_code=error.code, error_message=error.message)] * len(asked.creations))
-    ),
+    refuse=refusal_of,
 )
 
 DELETE_ACLS: Final = Api(
@@ -140,9 +139,7 @@ DELETE_ACLS: Final = Api(
             ),
         ),
     ),
-    refuse=lambda asked, error: DeleteAclsResponse(
-        filter_results=tuple([AclDeletion(error_code=error.code, error_message=error.message)] * len(asked.filters))
-    ),
+    refuse=refusal_of,
 )
 
 
@@ -172,10 +169,6 @@ DESCRIBE_USER_SCRAM_CREDENTIALS: Final = Api(
 )
 
 
-def _names(asked: AlterUserScramCredentials) -> dict[str, None]:
-    return dict.fromkeys([*[each.name for each in asked.deletions], *[each.name for each in asked.upsertions]])
-
-
 ALTER_USER_SCRAM_CREDENTIALS: Final = Api(
     low=0,
     high=0,
@@ -198,12 +191,5 @@ ALTER_USER_SCRAM_CREDENTIALS: Final = Api(
         THROTTLE,
         rows("results", AlteredUser, Field("user", STRING), *OUTCOME),
     ),
-    refuse=lambda asked, error: AlterUserScramCredentialsResponse(
-        results=tuple(
-            [
-                AlteredUser(user=name, error_code=error.code, error_message=error.message)
-                for name in sliced(_names(asked))
-            ]
-        )
-    ),
+    refuse=refusal_of,
 )

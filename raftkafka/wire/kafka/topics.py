@@ -43,6 +43,7 @@ from raftkafka.model.api.topics import (
 )
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.ids import NO_TOPIC_ID
+from raftkafka.model.refusals import refusal_of
 from raftkafka.model.slices import sliced
 from raftkafka.wire.kafka.api import Api, TopicNames, With
 from raftkafka.wire.kafka.cluster import on_topic
@@ -115,14 +116,7 @@ CREATE_TOPICS: Final = Api(
         ),
     ),
     answers=_created,
-    refuse=lambda asked, error: CreateTopicsResponse(
-        topics=tuple(
-            [
-                CreatedTopic(name=each.name, error_code=error.code, error_message=error.message)
-                for each in sliced(asked.topics)
-            ]
-        )
-    ),
+    refuse=refusal_of,
 )
 
 
