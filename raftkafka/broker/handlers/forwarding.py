@@ -10,10 +10,10 @@ import asyncio
 from asyncio.tasks import sleep
 from collections.abc import Callable
 from functools import partial
-from typing import Final, TypeVar
+from typing import Any, Final, TypeVar
 
 from raftkafka.broker.membership.controller_channel import ControllerChannel
-from raftkafka.model.api import Request
+from raftkafka.model.api import Request, response_of
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.refusals import refusal_of
@@ -62,6 +62,22 @@ async def forward(
         else:
             assert isinstance(answer, kind)
             return answer
+
+
+async def forward_extension(
+    channel: ControllerChannel, context: RequestContext, request: Request, *, purpose: str, too_old: str
+) -> Any:
+    """Forward a request that has no timeout of its own, and that a controller of an earlier release may lack.
+
+    Such a controller names only the number of the API, so `too_old` replaces its message.
+    """
+
+    def refused(error: ApiError) -> Any:
+        is_unknown = error.code is ErrorCode.UNSUPPORTED_VERSION and error.message.startswith("version ")
+        return refusal_of(request, ApiError(error.code, too_old) if is_unknown else error)
+
+    kind, timeout_ms = response_of(type(request)), int(FORWARD_TIMEOUT_MAX_S * 1000)
+    return await forward(channel, context, request, kind, timeout_ms=timeout_ms, refused=refused, purpose=purpose)
 
 
 def patience_s(timeout_ms: int) -> float:

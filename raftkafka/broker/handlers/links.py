@@ -9,14 +9,12 @@ from typing import Any, Final, get_args
 
 from raftkafka.broker.access.audit import audit
 from raftkafka.broker.handlers.controller import NodesOnly
-from raftkafka.broker.handlers.forwarding import FORWARD_TIMEOUT_MAX_S, forward
+from raftkafka.broker.handlers.forwarding import forward_extension
 from raftkafka.broker.links.coordinating import OffsetCopier
 from raftkafka.broker.requests.services import Routes, Services
-from raftkafka.model.api import response_of
 from raftkafka.model.api.links import AlterLink, CreateLink, DeleteLink, DescribeLinks, LinkRequest, PromoteLink
 from raftkafka.model.api.mirrors import CopyOffsets, CopyOffsetsResponse, DescribeMirrors, DescribeMirrorsResponse
 from raftkafka.model.context import RequestContext
-from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.ports.peer import LINK_CHANGES, LINK_STATES
 
 _TOO_OLD: Final = "The controller runs a release that has no links. Upgrade it first."
@@ -30,17 +28,9 @@ class LinksHandler:
         self._nodes = NodesOnly()
 
     async def forward(self, context: RequestContext, request: LinkRequest) -> Any:
-        kind: Any = response_of(type(request))
-        response = await forward(
-            self._channel,
-            context,
-            request,
-            kind,
-            timeout_ms=int(FORWARD_TIMEOUT_MAX_S * 1000),
-            refused=lambda error: kind(error_code=error.code, error_message=_explained(error)),
-            # Responses keep their order, and a promotion may wait for seconds.
-            purpose=LINK_STATES if isinstance(request, DescribeLinks) else LINK_CHANGES,
-        )
+        # Responses keep their order, and a promotion may wait for seconds.
+        purpose = LINK_STATES if isinstance(request, DescribeLinks) else LINK_CHANGES
+        response = await forward_extension(self._channel, context, request, purpose=purpose, too_old=_TOO_OLD)
         if not response.error_code and not context.is_node:
             _audit(context, request, response)
         return response
@@ -66,11 +56,6 @@ def _audit(context: RequestContext, request: LinkRequest, response: Any) -> None
             audit("link promoted", context, link=request.name, topics=request.topics, force=request.force)
         case DeleteLink():
             audit("link deleted", context, link=request.name, with_topics=request.deletes_topics)
-
-
-def _explained(error: ApiError) -> str:
-    is_unknown = error.code is ErrorCode.UNSUPPORTED_VERSION and error.message.startswith("version ")
-    return _TOO_OLD if is_unknown else error.message
 
 
 def routes(services: Services) -> Routes:
