@@ -10,7 +10,7 @@ from raftkafka.model.zookeeper.ops import Check, Create, CreateResult, Delete, S
 from raftkafka.wire.zookeeper.jute import INT32, INT64, Reader, UnknownModeError, buffer, string
 from raftkafka.wire.zookeeper.op_codes import OpCode
 from raftkafka.wire.zookeeper.records import read_acl, read_stat, write_acl, write_stat
-from raftkafka.wire.zookeeper.rows import Row, empty
+from raftkafka.wire.zookeeper.rows import Row
 
 _MODES: Final = {mode.value: mode for mode in CreateMode}
 
@@ -99,10 +99,6 @@ def _write_set_acl(request: SetAcl) -> bytes:
     return string(request.path) + write_acl(request.acl) + INT32.pack(request.version)
 
 
-def _write_set_acl_result(result: ops.SetAclResult) -> bytes:
-    return write_stat(result.stat)
-
-
 ROWS: Final = (
     Row(
         code=OpCode.CREATE,
@@ -132,7 +128,6 @@ ROWS: Final = (
         write_request=write_path_and_version,
         answer=ops.DeleteResult,
         read_answer=lambda _: ops.DeleteResult(),
-        write_answer=empty,
     ),
     Row(
         code=OpCode.SET_DATA,
@@ -150,7 +145,7 @@ ROWS: Final = (
         write_request=_write_set_acl,
         answer=ops.SetAclResult,
         read_answer=lambda reader: ops.SetAclResult(stat=read_stat(reader)),
-        write_answer=_write_set_acl_result,
+        write_answer=lambda result: write_stat(result.stat),
     ),
     Row(
         code=OpCode.CHECK,
@@ -159,6 +154,5 @@ ROWS: Final = (
         write_request=write_path_and_version,
         answer=ops.CheckResult,
         read_answer=lambda _: ops.CheckResult(),
-        write_answer=empty,
     ),
 )

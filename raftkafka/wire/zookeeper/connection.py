@@ -7,7 +7,6 @@ from typing import Final
 from raftkafka.model.zookeeper.requests import (
     Auth,
     CloseSession,
-    Done,
     Ping,
     Reconfig,
     ReconfigResult,
@@ -19,7 +18,7 @@ from raftkafka.model.zookeeper.requests import (
 from raftkafka.wire.zookeeper.jute import INT32, INT64, Reader, buffer, string
 from raftkafka.wire.zookeeper.op_codes import OpCode
 from raftkafka.wire.zookeeper.records import read_identities, read_stat, write_identities, write_stat
-from raftkafka.wire.zookeeper.rows import Row, done, empty
+from raftkafka.wire.zookeeper.rows import Row, empty
 
 
 def _read_auth(reader: Reader) -> Auth:
@@ -44,27 +43,18 @@ ROWS: Final = (
         request=Ping,
         read_request=lambda _: Ping(),
         write_request=empty,
-        answer=Done,
-        read_answer=done,
-        write_answer=empty,
     ),
     Row(
         code=OpCode.CLOSE_SESSION,
         request=CloseSession,
         read_request=lambda _: CloseSession(),
         write_request=empty,
-        answer=Done,
-        read_answer=done,
-        write_answer=empty,
     ),
     Row(
         code=OpCode.AUTH,
         request=Auth,
         read_request=_read_auth,
         write_request=lambda request: INT32.pack(0) + string(request.scheme) + buffer(request.auth),
-        answer=Done,
-        read_answer=done,
-        write_answer=empty,
     ),
     Row(
         code=OpCode.WHO_AM_I,

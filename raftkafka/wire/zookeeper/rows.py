@@ -11,23 +11,22 @@ from raftkafka.wire.zookeeper.jute import Reader
 from raftkafka.wire.zookeeper.op_codes import OpCode
 
 
-@frozen
-class Row:
-    """How one operation is read and written. Each writer accepts only the type listed with it."""
-
-    code: OpCode
-    request: type[Any]
-    read_request: Callable[[Reader], Request]
-    write_request: Callable[[Any], bytes]
-    answer: type[Any]
-    read_answer: Callable[[Reader], Answer]
-    write_answer: Callable[[Any], bytes]
-
-
 def empty(_: object) -> bytes:
     """The encoding of a message without a body."""
     return b""
 
 
-def done(_: Reader) -> Answer:
-    return Done()
+@frozen
+class Row:
+    """How one operation is read and written. Each writer accepts only the type listed with it.
+
+    By default, the answer has no body.
+    """
+
+    code: OpCode
+    request: type[Any]
+    read_request: Callable[[Reader], Request]
+    write_request: Callable[[Any], bytes]
+    answer: type[Any] = Done
+    read_answer: Callable[[Reader], Answer] = lambda _: Done()
+    write_answer: Callable[[Any], bytes] = empty

@@ -9,7 +9,7 @@ from raftkafka.model.zookeeper.events import AddWatchMode, WatcherType
 from raftkafka.model.zookeeper.requests import AddWatch, CheckWatches, Done, RemoveWatches, SetWatches
 from raftkafka.wire.zookeeper.jute import INT32, INT64, MarshallingError, Reader, string, strings
 from raftkafka.wire.zookeeper.op_codes import OpCode
-from raftkafka.wire.zookeeper.rows import Row, done, empty
+from raftkafka.wire.zookeeper.rows import Row
 
 _Kind = TypeVar("_Kind", bound=IntEnum)
 
@@ -67,25 +67,18 @@ ROWS: Final = (
         request=SetWatches,
         read_request=_read_set_watches,
         write_request=_write_set_watches,
-        answer=Done,
-        read_answer=done,
-        write_answer=empty,
     ),
     Row(
         code=OpCode.SET_WATCHES2,
         request=SetWatches,
         read_request=_read_set_watches2,
         write_request=_write_set_watches2,
-        answer=Done,
-        read_answer=done,
-        write_answer=empty,
     ),
     Row(
         code=OpCode.ADD_WATCH,
         request=AddWatch,
         read_request=lambda reader: AddWatch(path=reader.string(), mode=_kind(reader, AddWatchMode)),
         write_request=lambda request: string(request.path) + INT32.pack(request.mode),
-        answer=Done,
         read_answer=_read_added,
         write_answer=lambda _: INT32.pack(0),  # ZooKeeper answers with an error record that says OK
     ),
@@ -94,17 +87,11 @@ ROWS: Final = (
         request=CheckWatches,
         read_request=lambda reader: CheckWatches(path=reader.string(), kind=_kind(reader, WatcherType)),
         write_request=_write_path_and_kind,
-        answer=Done,
-        read_answer=done,
-        write_answer=empty,
     ),
     Row(
         code=OpCode.REMOVE_WATCHES,
         request=RemoveWatches,
         read_request=lambda reader: RemoveWatches(path=reader.string(), kind=_kind(reader, WatcherType)),
         write_request=_write_path_and_kind,
-        answer=Done,
-        read_answer=done,
-        write_answer=empty,
     ),
 )
