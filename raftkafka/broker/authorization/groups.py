@@ -13,17 +13,14 @@ from raftkafka.broker.requests.pending import Outcome
 from raftkafka.model.api import Response
 from raftkafka.model.api.committed_offsets import (
     OffsetCommit,
-    OffsetCommitPartitionResponse,
     OffsetCommitResponse,
     OffsetCommitTopic,
-    OffsetCommitTopicResponse,
     OffsetDelete,
     OffsetDeletePartitionResponse,
     OffsetDeleteResponse,
     OffsetDeleteTopicResponse,
     OffsetFetch,
     OffsetFetchGroupResponse,
-    OffsetFetchPartitionResponse,
     OffsetFetchResponse,
     OffsetFetchTopicResponse,
 )
@@ -42,6 +39,7 @@ from raftkafka.model.api.groups import (
 from raftkafka.model.api.transactions import TxnOffsetCommit, TxnOffsetCommitResponse
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.ids import NO_TOPIC_ID
+from raftkafka.model.refusals import refused_commit_topic, refused_fetch_topic
 from raftkafka.model.rights import CLUSTER_NAME, AclOperation, AclResourceType
 from raftkafka.model.slices import sliced_rows
 
@@ -117,19 +115,11 @@ def check_commit(
     access: Access, request: OffsetCommit | TxnOffsetCommit, proceed: Proceed, code: ErrorCode = _NONE
 ) -> Outcome:
     """An error in `code` refuses the whole request."""
-
-    def refusal(topic: OffsetCommitTopic, code: ErrorCode) -> OffsetCommitTopicResponse:
-        partitions = [
-            OffsetCommitPartitionResponse(partition=each.partition, error_code=code)
-            for each in sliced_rows(topic.partitions)
-        ]
-        return OffsetCommitTopicResponse(name=topic.name, partitions=tuple(partitions))
-
     code = code or access.why_not(AclOperation.READ, _GROUP, request.group_id)
     if code is not _NONE:
-        told = tuple([refusal(topic, code) for topic in sliced_rows(request.topics)])
+        told = tuple([refused_commit_topic(topic, code) for topic in sliced_rows(request.topics)])
         return (OffsetCommitResponse if isinstance(request, OffsetCommit) else TxnOffsetCommitResponse)(topics=told)
-    return on_each("topics", "topics", _why_not_commit, refusal)(access, request, proceed)
+    return on_each("topics", "topics", _why_not_commit, refused_commit_topic)(access, request, proceed)
 
 
 def _why_not_commit(access: Access, topic: OffsetCommitTopic) -> ErrorCode:
@@ -175,11 +165,8 @@ def check_offset_fetch(access: Access, request: OffsetFetch, proceed: Proceed) -
             code = access.why_not(AclOperation.DESCRIBE, _TOPIC, topic.name)
             if code is _NONE:
                 passed.append(topic)
-                continue
-            partitions = [
-                OffsetFetchPartitionResponse(partition=each, error_code=code) for each in sliced_rows(topic.partitions)
-            ]
-            refused[at].append(OffsetFetchTopicResponse(name=topic.name, partitions=tuple(partitions)))
+            else:
+                refused[at].append(refused_fetch_topic(topic, code))
         groups.append(replace(group, topics=tuple(passed)))
 
     def visible(at: int, group: OffsetFetchGroupResponse) -> OffsetFetchGroupResponse:

@@ -12,19 +12,17 @@ from raftkafka.model.api.transactions import (
     AddOffsetsToTxn,
     AddOffsetsToTxnResponse,
     AddPartitionsToTxn,
-    AddPartitionsToTxnResponse,
     DescribedTransaction,
     DescribeTransactions,
     EndTxn,
     EndTxnResponse,
     ListTransactions,
     ListTransactionsResponse,
-    TxnPartitionResult,
-    TxnTopicResult,
     WriteTxnMarkers,
 )
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.ids import PartitionIndex
+from raftkafka.model.refusals import added_partitions
 from raftkafka.model.rights import CLUSTER_NAME, AclOperation, AclResourceType
 from raftkafka.model.slices import sliced_rows
 from raftkafka.model.topics import INTERNAL_TOPICS
@@ -49,22 +47,7 @@ def check_add_partitions(access: Access, request: AddPartitionsToTxn, proceed: P
         skipped = ErrorCode.OPERATION_NOT_ATTEMPTED if exists else ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
         return code or refused[name] or skipped
 
-    return AddPartitionsToTxnResponse(
-        topics=tuple(
-            [
-                TxnTopicResult(
-                    name=topic.name,
-                    partitions=tuple(
-                        [
-                            TxnPartitionResult(partition=each, error_code=why(topic.name, each))
-                            for each in sliced_rows(topic.partitions)
-                        ]
-                    ),
-                )
-                for topic in sliced_rows(request.topics)
-            ]
-        )
-    )
+    return added_partitions(request, why)
 
 
 def _why_not_add(access: Access, topic: str) -> ErrorCode:

@@ -16,8 +16,6 @@ from raftkafka.model.api.transactions import (
     EndTxnResponse,
     MarkedPartition,
     TxnMarkerResult,
-    TxnPartitionResult,
-    TxnTopicResult,
     WriteTxnMarkers,
     WriteTxnMarkersResponse,
 )
@@ -25,6 +23,7 @@ from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.features import EPOCH_PER_TRANSACTION
 from raftkafka.model.ids import TopicIdPartition
+from raftkafka.model.refusals import added_partitions
 from raftkafka.model.slices import sliced
 from raftkafka.model.topics import OFFSETS_TOPIC
 from raftkafka.transaction.decide import next_producer
@@ -49,7 +48,8 @@ class TransactionsHandler:
                 code = await (shard.verify if request.verify_only else shard.add)(request, wanted)
             except ApiError as error:
                 code = error.code
-        return await in_slices(_added, request, unknown, code)
+        missing = ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+        return await in_slices(added_partitions, request, lambda *place: missing if place in unknown else code)
 
     def _places(self, request: AddPartitionsToTxn) -> tuple[frozenset[Place], set[Place]]:
         """The partitions of the request, and those among them that do not exist."""
@@ -115,20 +115,6 @@ class TransactionsHandler:
             ]
 
         return WriteTxnMarkersResponse(markers=tuple(await in_slices(results)))
-
-
-def _added(request: AddPartitionsToTxn, unknown: set[Place], code: ErrorCode) -> AddPartitionsToTxnResponse:
-    topics: list[TxnTopicResult] = []
-    for topic in sliced(request.topics):
-        rows = [
-            TxnPartitionResult(
-                partition=each,
-                error_code=ErrorCode.UNKNOWN_TOPIC_OR_PARTITION if (topic.name, each) in unknown else code,
-            )
-            for each in sliced(topic.partitions)
-        ]
-        topics.append(TxnTopicResult(name=topic.name, partitions=tuple(rows)))
-    return AddPartitionsToTxnResponse(topics=tuple(topics))
 
 
 def routes(services: Services) -> Routes:

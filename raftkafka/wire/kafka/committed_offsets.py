@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
 from dataclasses import replace
 from typing import Any, Final
 
@@ -28,6 +27,7 @@ from raftkafka.model.api.committed_offsets import (
 )
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.ids import NO_TOPIC_ID
+from raftkafka.model.refusals import refusal_of, refused_fetch_topic
 from raftkafka.model.slices import sliced, sliced_rows
 from raftkafka.wire.kafka.api import Api, TopicNames, With
 from raftkafka.wire.kafka.layout import (
@@ -75,24 +75,6 @@ def _committed(asked: OffsetCommit, response: OffsetCommitResponse, names: Topic
     return With(response, topics=tuple([With(told, topic_id=topic.topic_id) for topic, told in sliced(pairs)]))
 
 
-def refused_offsets(topics: Iterable[OffsetCommitTopic], code: ErrorCode) -> tuple[OffsetCommitTopicResponse, ...]:
-    """The same error for every partition."""
-    return tuple(
-        [
-            OffsetCommitTopicResponse(
-                name=topic.name,
-                partitions=tuple(
-                    [
-                        OffsetCommitPartitionResponse(partition=each.partition, error_code=code)
-                        for each in sliced_rows(topic.partitions)
-                    ]
-                ),
-            )
-            for topic in sliced(topics)
-        ]
-    )
-
-
 OFFSET_COMMIT: Final = Api(
     # Kafka 4 has removed version 1. sarama 1.3x sends it by default, and reports no error if the commit fails.
     low=1,
@@ -126,7 +108,7 @@ OFFSET_COMMIT: Final = Api(
     ),
     asks=_commit,
     answers=_committed,
-    refuse=lambda asked, error: OffsetCommitResponse(topics=refused_offsets(asked.topics, error.code)),
+    refuse=refusal_of,
     errors=((ErrorCode.UNKNOWN_TOPIC_ID, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, 9),),
 )
 
@@ -167,7 +149,9 @@ def _by_id(asked: dict[str, Any], response: OffsetFetchGroupResponse, names: Top
     if response.error_code is ErrorCode.NONE:
         gone = [each for each in asked["topics"] or () if each["name"] is None]
         for each in sliced_rows(gone):
-            [failed] = _failed((OffsetFetchTopic(name="", partitions=each["partitions"]),), ErrorCode.UNKNOWN_TOPIC_ID)
+            failed = refused_fetch_topic(
+                OffsetFetchTopic(name="", partitions=each["partitions"]), ErrorCode.UNKNOWN_TOPIC_ID
+            )
             told.append(With(failed, topic_id=each["topic_id"]))
     return With(response, topics=tuple(told))
 
@@ -181,26 +165,9 @@ def _fetched(asked: dict[str, Any], response: OffsetFetchResponse, names: TopicN
         [group] = response.groups
         told |= {"topics": group.topics, "error_code": group.error_code}
         if version < 2 and group.error_code is not ErrorCode.NONE:
-            told["topics"] = _failed(asked["topics"] or (), group.error_code)
+            # Version 1 has only per-partition errors.
+            told["topics"] = [refused_fetch_topic(each, group.error_code) for each in sliced(asked["topics"] or ())]
     return told
-
-
-def _failed(topics: tuple[OffsetFetchTopic, ...], code: ErrorCode) -> tuple[OffsetFetchTopicResponse, ...]:
-    """Version 1 has only per-partition errors."""
-    return tuple(
-        [
-            OffsetFetchTopicResponse(
-                name=topic.name,
-                partitions=tuple(
-                    [
-                        OffsetFetchPartitionResponse(partition=each, error_code=code)
-                        for each in sliced_rows(topic.partitions)
-                    ]
-                ),
-            )
-            for topic in sliced(topics)
-        ]
-    )
 
 
 _TOPIC: Final = Structure(OffsetFetchTopic, Field("name", STRING), Field("partitions", array(INT32)))

@@ -30,8 +30,8 @@ from raftkafka.model.api.transactions import (
 )
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.features import EPOCH_PER_TRANSACTION
+from raftkafka.model.refusals import refusal_of
 from raftkafka.wire.kafka.api import Api, TopicNames
-from raftkafka.wire.kafka.committed_offsets import refused_offsets
 from raftkafka.wire.kafka.layout import (
     BOOL,
     ERROR,
@@ -79,19 +79,7 @@ ADD_PARTITIONS_TO_TXN: Final = Api(
             rows("partitions", TxnPartitionResult, Field("partition", INT32), Field("error_code", ERROR)),
         ),
     ),
-    refuse=lambda asked, error: AddPartitionsToTxnResponse(
-        topics=tuple(
-            [
-                TxnTopicResult(
-                    name=topic.name,
-                    partitions=tuple(
-                        [TxnPartitionResult(partition=each, error_code=error.code) for each in topic.partitions]
-                    ),
-                )
-                for topic in asked.topics
-            ]
-        )
-    ),
+    refuse=refusal_of,
     errors=_FENCED,
 )
 ADD_OFFSETS_TO_TXN: Final = Api(
@@ -131,7 +119,7 @@ TXN_OFFSET_COMMIT: Final = Api(
         rows("topics", OffsetCommitTopicResponse, Field("name", STRING), Field("partitions", array(_STORED.kind))),
     ),
     asks=_with_version,
-    refuse=lambda asked, error: TxnOffsetCommitResponse(topics=refused_offsets(asked.topics, error.code)),
+    refuse=refusal_of,
     errors=((ErrorCode.TRANSACTION_ABORTABLE, ErrorCode.INVALID_TXN_STATE, 3),),
 )
 END_TXN: Final = Api(
