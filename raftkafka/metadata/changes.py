@@ -8,7 +8,9 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from collections.abc import Set as AbstractSet
-from typing import Any
+from dataclasses import fields
+from operator import attrgetter
+from typing import Any, Final
 
 from raftkafka.metadata.image import Image, Topic
 from raftkafka.metadata.znodes.difference import events_between, sessions_between
@@ -51,48 +53,11 @@ class Changes:
     zk_sessions: AbstractSet[int] = frozenset()
 
     def __bool__(self) -> bool:
-        return bool(
-            self.cluster
-            or self.controller
-            or self.topics_created
-            or self.topics_deleted
-            or self.partitions
-            or self.brokers
-            or self.configs
-            or self.broker_configs
-            or self.group_configs
-            or self.client_quotas
-            or self.acls
-            or self.credentials
-            or self.ip_rates
-            or self.upkeep
-            or self.links
-            or self.producer_ids
-            or self.znodes
-        )
+        return any(_STATE_OF(self))
 
     def merged(self, later: Changes) -> Changes:
         """Combine this step and `later`. A topic that was both created and deleted is in both sets."""
-        return Changes(
-            topics_created=self.topics_created | later.topics_created,
-            topics_deleted=self.topics_deleted | later.topics_deleted,
-            partitions=self.partitions | later.partitions,
-            brokers=self.brokers | later.brokers,
-            configs=self.configs | later.configs,
-            broker_configs=self.broker_configs or later.broker_configs,
-            group_configs=self.group_configs or later.group_configs,
-            client_quotas=self.client_quotas or later.client_quotas,
-            acls=self.acls or later.acls,
-            credentials=self.credentials | later.credentials,
-            ip_rates=self.ip_rates or later.ip_rates,
-            upkeep=self.upkeep or later.upkeep,
-            links=self.links or later.links,
-            producer_ids=self.producer_ids or later.producer_ids,
-            cluster=self.cluster or later.cluster,
-            controller=self.controller or later.controller,
-            znodes=self.znodes or later.znodes,
-            zk_sessions=self.zk_sessions | later.zk_sessions,
-        )
+        return Changes(**{name: getattr(self, name) | getattr(later, name) for name in (*_STATE, "zk_sessions")})
 
     @staticmethod
     def between(old: Image, new: Image) -> Changes:
@@ -131,6 +96,11 @@ class Changes:
             znode_events=tuple(events_between(old.znodes, new.znodes)),
             zk_sessions=sessions_between(old.znodes, new.znodes),
         )
+
+
+_STATE: Final = tuple([each.name for each in fields(Changes) if each.name not in ("znode_events", "zk_sessions")])
+"""The flags and sets that show a difference. The two others only add details to `znodes`."""
+_STATE_OF: Final = attrgetter(*_STATE)
 
 
 def _differ(old: Mapping[Any, object], new: Mapping[Any, object]) -> bool:
