@@ -6,6 +6,8 @@ Apache Kafka used version 0 of WriteTxnMarkers only between brokers.
 
 from __future__ import annotations
 
+from collections.abc import Callable
+from itertools import chain
 from typing import Any, Final
 
 from raftkafka.model.api.producers import (
@@ -130,29 +132,24 @@ def _markers(asked: dict[str, Any], names: TopicNames, version: int) -> WriteTxn
     )
 
 
+def _results(marker: dict[str, Any], code_of: Callable[[dict[str, Any]], ErrorCode]) -> dict[str, Any]:
+    """`code_of` takes the topic, and is called for each of its partitions in order."""
+    topics = [
+        {**topic, "partitions": [{"partition": each, "error_code": code_of(topic)} for each in topic["indexes"]]}
+        for topic in marker["topics"]
+    ]
+    return {"producer_id": marker["producer_id"], "topics": topics}
+
+
 def _marked(
     asked: dict[str, Any], response: WriteTxnMarkersResponse, names: TopicNames, version: int
 ) -> dict[str, Any]:
-    markers = []
-    for marker, result in zip(asked["markers"], response.markers, strict=True):
-        codes = iter(result.error_codes)
-        topics = [
-            {
-                "name": topic["name"],
-                "partitions": [
-                    {
-                        "partition": each,
-                        "error_code": ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
-                        if absent_name(topic["topic_id"]) is not None
-                        else next(codes),
-                    }
-                    for each in topic["indexes"]
-                ],
-            }
-            for topic in marker["topics"]
-        ]
-        markers.append({"producer_id": marker["producer_id"], "topics": topics})
-    return {"markers": markers}
+    codes = chain.from_iterable([each.error_codes for each in response.markers])
+
+    def code_of(topic: dict[str, Any]) -> ErrorCode:
+        return next(codes) if absent_name(topic["topic_id"]) is None else ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+
+    return {"markers": [_results(each, code_of) for each in asked["markers"]]}
 
 
 WRITE_TXN_MARKERS: Final = Api(
@@ -188,21 +185,7 @@ WRITE_TXN_MARKERS: Final = Api(
     ),
     asks=_markers,
     answers=_marked,
-    refuse=lambda asked, error: {
-        "markers": [
-            {
-                "producer_id": marker["producer_id"],
-                "topics": [
-                    {
-                        "name": topic["name"],
-                        "partitions": [{"partition": each, "error_code": error.code} for each in topic["indexes"]],
-                    }
-                    for topic in marker["topics"]
-                ],
-            }
-            for marker in asked["markers"]
-        ]
-    },
+    refuse=lambda asked, error: {"markers": [_results(each, lambda _: error.code) for each in asked["markers"]]},
 )
 
 
