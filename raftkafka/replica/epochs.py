@@ -56,10 +56,6 @@ class EpochHistory:
         other._epochs, other._starts, other.latest = self._epochs[:], self._starts[:], self.latest
         return other
 
-    @property
-    def latest_start_offset(self) -> Offset:
-        return self._starts[-1] if self._starts else NO_OFFSET
-
     def assign(self, epoch: LeaderEpoch, start_offset: Offset) -> bool:
         """Record that `epoch` begins at `start_offset`. Return True if the history changed.
 
