@@ -6,6 +6,8 @@ Apache Kafka used version 0 of WriteTxnMarkers only between brokers.
 
 from __future__ import annotations
 
+from collections.abc import Callable
+from itertools import chain
 from typing import Any, Final
 
 from raftkafka.model.api.producers import (
@@ -32,9 +34,21 @@ from raftkafka.model.errors import ErrorCode
 from raftkafka.model.slices import sliced_rows
 from raftkafka.model.topics import absent_name
 from raftkafka.wire.kafka.api import Api, TopicNames, regroup, resolve
-from raftkafka.wire.kafka.layout import BOOL, ERROR, INT8, INT16, INT32, INT64, STRING, Field, Structure, array
+from raftkafka.wire.kafka.layout import (
+    BOOL,
+    ERROR,
+    INT8,
+    INT16,
+    INT32,
+    INT64,
+    STRING,
+    THROTTLE,
+    Field,
+    Structure,
+    array,
+    rows,
+)
 
-_THROTTLE: Final = Field("throttle_time_ms", INT32)
 _NAMED: Final = Structure(dict, Field("name", STRING), Field("indexes", array(INT32)))
 
 LIST_TRANSACTIONS: Final = Api(
@@ -49,19 +63,15 @@ LIST_TRANSACTIONS: Final = Api(
     ),
     response=Structure(
         ListTransactionsResponse,
-        _THROTTLE,
+        THROTTLE,
         Field("error_code", ERROR),
         Field("unknown_state_filters", array(STRING)),
-        Field(
+        rows(
             "transactions",
-            array(
-                Structure(
-                    ListedTransaction,
-                    Field("transactional_id", STRING),
-                    Field("producer_id", INT64),
-                    Field("transaction_state", STRING),
-                ).kind
-            ),
+            ListedTransaction,
+            Field("transactional_id", STRING),
+            Field("producer_id", INT64),
+            Field("transaction_state", STRING),
         ),
     ),
 )
@@ -73,22 +83,18 @@ DESCRIBE_TRANSACTIONS: Final = Api(
     request=Structure(DescribeTransactions, Field("transactional_ids", array(STRING))),
     response=Structure(
         DescribeTransactionsResponse,
-        _THROTTLE,
-        Field(
+        THROTTLE,
+        rows(
             "transactions",
-            array(
-                Structure(
-                    DescribedTransaction,
-                    Field("error_code", ERROR),
-                    Field("transactional_id", STRING),
-                    Field("transaction_state", STRING),
-                    Field("transaction_timeout_ms", INT32),
-                    Field("transaction_start_time_ms", INT64),
-                    Field("producer_id", INT64),
-                    Field("producer_epoch", INT16),
-                    Field("topics", array(_PARTITIONS.kind)),
-                ).kind
-            ),
+            DescribedTransaction,
+            Field("error_code", ERROR),
+            Field("transactional_id", STRING),
+            Field("transaction_state", STRING),
+            Field("transaction_timeout_ms", INT32),
+            Field("transaction_start_time_ms", INT64),
+            Field("producer_id", INT64),
+            Field("producer_epoch", INT16),
+            Field("topics", array(_PARTITIONS.kind)),
         ),
     ),
     refuse=lambda asked, error: DescribeTransactionsResponse(
@@ -126,29 +132,24 @@ def _markers(asked: dict[str, Any], names: TopicNames, version: int) -> WriteTxn
     )
 
 
+def _results(marker: dict[str, Any], code_of: Callable[[dict[str, Any]], ErrorCode]) -> dict[str, Any]:
+    """`code_of` takes the topic, and is called for each of its partitions in order."""
+    topics = [
+        {**topic, "partitions": [{"partition": each, "error_code": code_of(topic)} for each in topic["indexes"]]}
+        for topic in marker["topics"]
+    ]
+    return {"producer_id": marker["producer_id"], "topics": topics}
+
+
 def _marked(
     asked: dict[str, Any], response: WriteTxnMarkersResponse, names: TopicNames, version: int
 ) -> dict[str, Any]:
-    markers = []
-    for marker, result in zip(asked["markers"], response.markers, strict=True):
-        codes = iter(result.error_codes)
-        topics = [
-            {
-                "name": topic["name"],
-                "partitions": [
-                    {
-                        "partition": each,
-                        "error_code": ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
-                        if absent_name(topic["topic_id"]) is not None
-                        else next(codes),
-                    }
-                    for each in topic["indexes"]
-                ],
-            }
-            for topic in marker["topics"]
-        ]
-        markers.append({"producer_id": marker["producer_id"], "topics": topics})
-    return {"markers": markers}
+    codes = chain.from_iterable([each.error_codes for each in response.markers])
+
+    def code_of(topic: dict[str, Any]) -> ErrorCode:
+        return next(codes) if absent_name(topic["topic_id"]) is None else ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+
+    return {"markers": [_results(each, code_of) for each in asked["markers"]]}
 
 
 WRITE_TXN_MARKERS: Final = Api(
@@ -157,63 +158,34 @@ WRITE_TXN_MARKERS: Final = Api(
     flexible=1,
     request=Structure(
         dict,
-        Field(
+        rows(
             "markers",
-            array(
-                Structure(
-                    dict,
-                    Field("producer_id", INT64),
-                    Field("producer_epoch", INT16),
-                    Field("committed", BOOL),
-                    Field("topics", array(_NAMED.kind)),
-                    Field("coordinator_epoch", INT32),
-                    Field("transaction_version", INT8, since=2, default=0),
-                ).kind
-            ),
+            dict,
+            Field("producer_id", INT64),
+            Field("producer_epoch", INT16),
+            Field("committed", BOOL),
+            Field("topics", array(_NAMED.kind)),
+            Field("coordinator_epoch", INT32),
+            Field("transaction_version", INT8, since=2, default=0),
         ),
     ),
     response=Structure(
         dict,
-        Field(
+        rows(
             "markers",
-            array(
-                Structure(
-                    dict,
-                    Field("producer_id", INT64),
-                    Field(
-                        "topics",
-                        array(
-                            Structure(
-                                dict,
-                                Field("name", STRING),
-                                Field(
-                                    "partitions",
-                                    array(Structure(dict, Field("partition", INT32), Field("error_code", ERROR)).kind),
-                                ),
-                            ).kind
-                        ),
-                    ),
-                ).kind
+            dict,
+            Field("producer_id", INT64),
+            rows(
+                "topics",
+                dict,
+                Field("name", STRING),
+                rows("partitions", dict, Field("partition", INT32), Field("error_code", ERROR)),
             ),
         ),
     ),
     asks=_markers,
     answers=_marked,
-    refuse=lambda asked, error: {
-        "markers": [
-            {
-                "producer_id": marker["producer_id"],
-                "topics": [
-                    {
-                        "name": topic["name"],
-                        "partitions": [{"partition": each, "error_code": error.code} for each in topic["indexes"]],
-                    }
-                    for topic in marker["topics"]
-                ],
-            }
-            for marker in asked["markers"]
-        ]
-    },
+    refuse=lambda asked, error: {"markers": [_results(each, lambda _: error.code) for each in asked["markers"]]},
 )
 
 
@@ -244,39 +216,27 @@ DESCRIBE_PRODUCERS: Final = Api(
     request=Structure(dict, Field("topics", array(_NAMED.kind))),
     response=Structure(
         dict,
-        _THROTTLE,
-        Field(
+        THROTTLE,
+        rows(
             "topics",
-            array(
-                Structure(
-                    dict,
-                    Field("name", STRING),
-                    Field(
-                        "partitions",
-                        array(
-                            Structure(
-                                PartitionProducers,
-                                Field("partition", INT32),
-                                Field("error_code", ERROR),
-                                Field("error_message", STRING, nullable=0, default=None),
-                                Field(
-                                    "active_producers",
-                                    array(
-                                        Structure(
-                                            ActiveProducer,
-                                            Field("producer_id", INT64),
-                                            Field("producer_epoch", INT32),
-                                            Field("last_sequence", INT32),
-                                            Field("last_timestamp", INT64),
-                                            Field("coordinator_epoch", INT32),
-                                            Field("current_txn_start_offset", INT64),
-                                        ).kind
-                                    ),
-                                ),
-                            ).kind
-                        ),
-                    ),
-                ).kind
+            dict,
+            Field("name", STRING),
+            rows(
+                "partitions",
+                PartitionProducers,
+                Field("partition", INT32),
+                Field("error_code", ERROR),
+                Field("error_message", STRING, nullable=0, default=None),
+                rows(
+                    "active_producers",
+                    ActiveProducer,
+                    Field("producer_id", INT64),
+                    Field("producer_epoch", INT32),
+                    Field("last_sequence", INT32),
+                    Field("last_timestamp", INT64),
+                    Field("coordinator_epoch", INT32),
+                    Field("current_txn_start_offset", INT64),
+                ),
             ),
         ),
     ),
