@@ -25,9 +25,8 @@ ALL = "--from-beginning --until-end"
 
 
 class Shell:
-    def __init__(self, cluster: BlockingCluster, url: str) -> None:
+    def __init__(self, cluster: BlockingCluster) -> None:
         self.cluster = cluster
-        self.url = url
 
     def run(self, words: str, given: str = "", *, code: int = 0) -> subprocess.CompletedProcess[str]:
         servers = ["--bootstrap-server", self.cluster.bootstrap]
@@ -47,7 +46,7 @@ def rk() -> Iterator[Shell]:
     address = f"127.0.0.1:{_free_port()}"
     settings = {"schema.registry.listener": f"HTTP://{address}"}
     with BlockingCluster(processes=True, properties=settings, topics=topics) as cluster:
-        yield Shell(cluster, f"http://{address}")
+        yield Shell(cluster)
 
 
 def lines(*documents: object) -> str:
@@ -59,7 +58,7 @@ def test_a_subject_is_registered_checked_and_deleted(rk: Shell, tmp_path: Path) 
     (first,) = rk.documents(f"schema register a/b {tmp_path / 'a.avsc'}")
     assert first == {"subject": "a/b", "version": 1, "id": first["id"], "type": "AVRO"}
     assert first in rk.documents("schema list")[0]["schemas"]
-    shown = rk.run(f"schema show --id {first['id']} --schema-registry-url {rk.url}")
+    shown = rk.run(f"schema show --id {first['id']}")
     assert json.loads(shown.stdout) == json.loads(AVRO)
 
     assert "missing default value (" in rk.run("schema check a/b --type avro", STRICTER, code=1).stdout
@@ -136,7 +135,7 @@ def test_aborted_records_are_marked_and_not_copied(rk: Shell) -> None:
     asyncio.run(write())
     assert rk.run("consume marked --last 2 --until-end --decode").stdout == "kept\n[aborted] lost\n"
     assert rk.run("consume marked --last 2 --until-end --isolation-level read_committed").stdout == "first\nkept\n"
-    assert "has aborted records" in rk.run(f"consume marked {ALL} --json").stderr
-    saved = rk.run(f"consume marked {ALL} --json --decode").stdout
+    saved = rk.run(f"consume marked {ALL} --json").stdout
+    assert [json.loads(each).get("transaction") for each in saved.splitlines()] == [None, None, "aborted"]
     assert "1 records of aborted transactions are left out" in rk.run("produce clean --format json", saved).stderr
     assert [each.value for each in rk.cluster.records("clean")] == [b"first", b"kept"]

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import sys
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -10,7 +11,7 @@ import click
 
 from raftkafka.cli.consume.times import Time
 from raftkafka.cli.options import CONNECT_TIMEOUT_MS_MAX, bootstrap_option, json_option, timeout_option
-from raftkafka.cli.schema_access import registry_of, registry_option
+from raftkafka.cli.schema_access import registry_of
 
 
 @click.command()
@@ -46,7 +47,6 @@ from raftkafka.cli.schema_access import registry_of, registry_option
 )
 @click.option("--decode", is_flag=True, help="Print Avro and Protobuf as JSON, and mark aborted and open records.")
 @click.option("--output", type=click.Path(path_type=Path), help="Write to this file instead of stdout.")
-@registry_option
 @bootstrap_option
 @timeout_option
 @json_option
@@ -59,7 +59,6 @@ def consume(
     template: str | None,
     decode: bool,
     output: Path | None,
-    schema_registry_url: str | None,
     bootstrap_server: str,
     timeout_ms: int,
     json: bool,
@@ -78,8 +77,6 @@ def consume(
     from_beginning = given["from_beginning"] = given["from_beginning"] or (until is not None and not starts)
     if until is not None and until < (timestamp or 0):
         raise click.BadParameter("is before the start", param_hint="--until")
-    if schema_registry_url is not None and not decode:
-        raise click.UsageError("--schema-registry-url needs --decode")
     if offset is not None and partition is None:
         raise click.BadParameter("an offset needs --partition", param_hint="--partition")
     if group is not None and (
@@ -91,20 +88,17 @@ def consume(
     from raftkafka.cli.consume import formats
     from raftkafka.cli.consume.group import GroupReading
     from raftkafka.cli.consume.partitions import Reading
+    from raftkafka.cli.consume.transactions import Marking
     from raftkafka.cli.security import client_options
     from raftkafka.cli.session import run
     from raftkafka.client.consumer.consumer import Consumer
 
     try:
-        filled = None if template is None else formats.template(template)
+        form = formats.FORMS["json" if json else format] if template is None else formats.template(template)
     except ValueError as error:
         raise click.BadParameter(str(error), param_hint="--template") from None
-    form, kind = "json" if json else format, Consumer
-    if isolation_level == "read_uncommitted" and (decode or form == "json"):
-        from raftkafka.cli.consume.transactions import Marking, Noticing
-
-        kind = Marking if decode else Noticing
-    consumer = kind(
+    shows_marks = isolation_level == "read_uncommitted" and (decode or form is formats.json_line)
+    consumer = (Marking if shows_marks else Consumer)(
         bootstrap_server,
         client_id="rk-consume",
         # An explicit offset that is out of range must fail instead of being reset.
@@ -123,7 +117,6 @@ def consume(
         until_end=until_end or until is not None,
         read_committed=isolation_level == "read_committed",
         form=form,
-        template=filled,
         waiting_for=(bootstrap_server, timeout_ms),
         **given,
     )
@@ -132,8 +125,8 @@ def consume(
         from raftkafka.cli.consume.decoded import decoded_lines
         from raftkafka.schemas.decoder import Decoder
 
-        async with registry_of(bootstrap_server, timeout_ms, schema_registry_url) as tools:
-            reading.decoded = decoded_lines(Decoder(*tools), consumer, form, filled)
+        async with registry_of(bootstrap_server, timeout_ms) as tools:
+            reading.decoded = partial(decoded_lines, Decoder(*tools), form)
             await reading.to(output)
 
     try:

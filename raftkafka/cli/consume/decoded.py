@@ -7,37 +7,30 @@ from base64 import b64encode
 from collections.abc import Sequence
 from typing import Any
 
-from raftkafka.cli.consume.formats import Form, Lines, document, line_of
-from raftkafka.cli.consume.transactions import Marking
+from raftkafka.cli.consume.formats import FORMS, Form, MarkedRecord, document, json_line
 from raftkafka.cli.json_text import json_text
-from raftkafka.client.consumer.consumer import Consumer
 from raftkafka.client.types import TopicPartition
 from raftkafka.model.escaping import printable, without_controls
 from raftkafka.record.iterate import Record
 from raftkafka.schemas.decoder import Decoded, DecodedRecord, Decoder
 
 
-def decoded_lines(decoder: Decoder, consumer: Consumer, form: str, template: Form | None) -> Lines:
-    marked = consumer.marked if isinstance(consumer, Marking) else {}
+async def decoded_lines(
+    decoder: Decoder, form: Form, partition: TopicPartition, records: Sequence[Record]
+) -> list[bytes]:
+    pairs = zip(records, await decoder.decode(partition.topic, records), strict=True)
+    return [_document(partition, *each) if form is json_line else _line(form, partition, *each) for each in pairs]
 
-    def line(partition: TopicPartition, record: Record, found: DecodedRecord) -> bytes:
-        mark = marked.pop((partition, record.offset), None)
-        if form == "json":
-            return _document(partition, record, found, mark).encode() + b"\n"
-        prefix = b"" if mark is None else f"[{mark}] ".encode()
-        pairs = zip(record.headers, found.headers, strict=True)
-        shown = record._replace(
-            key=_shown(record.key, found.key),
-            value=(b"" if template else prefix) + _shown(record.value, found.value),
-            headers=tuple([(printable(name), _shown(raw, each)) for (name, raw), (_, each) in pairs]),
-        )
-        return (prefix if template else b"") + line_of(form, template, partition, shown)
 
-    async def lines(partition: TopicPartition, records: Sequence[Record]) -> list[bytes]:
-        found = await decoder.decode(partition.topic, records)
-        return [line(partition, *pair) for pair in zip(records, found, strict=True)]
-
-    return lines
+def _line(form: Form, partition: TopicPartition, record: Record, found: DecodedRecord) -> bytes:
+    """The mark of a transaction precedes the value, or the whole of a template."""
+    mark = f"[{record.transaction}] ".encode() if isinstance(record, MarkedRecord) else b""
+    pairs = zip(record.headers, found.headers, strict=True)
+    headers = tuple([(printable(name), _shown(raw, each)) for (name, raw), (_, each) in pairs])
+    shown, value = record._replace(key=_shown(record.key, found.key), headers=headers), _shown(record.value, found.value)
+    if form in FORMS.values():
+        return form(partition, shown._replace(value=mark + value))
+    return mark + form(partition, shown._replace(value=value))
 
 
 def _shown(raw: bytes | None, found: Decoded | None) -> bytes:
@@ -50,11 +43,11 @@ def _shown(raw: bytes | None, found: Decoded | None) -> bytes:
     return (without_controls(found.text) if found.format == "text" else _one_line(found.text)).encode()
 
 
-def _document(partition: TopicPartition, record: Record, found: DecodedRecord, mark: str | None) -> str:
-    fields: dict[str, Any] = document(partition, record) | ({} if mark is None else {"transaction": mark})
+def _document(partition: TopicPartition, record: Record, found: DecodedRecord) -> bytes:
+    fields = document(partition, record)
     pairs = zip(fields.pop("headers"), found.headers, strict=True)
     headers = ",".join([_object(raw, value=each) + "}" for raw, (_, each) in pairs])
-    return f'{_object(fields, key=found.key, value=found.value)},"headers":[{headers}]}}'
+    return f'{_object(fields, key=found.key, value=found.value)},"headers":[{headers}]}}\n'.encode()
 
 
 def _object(fields: dict[str, Any], **parts: Decoded | None) -> str:

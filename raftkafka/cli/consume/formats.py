@@ -2,37 +2,48 @@
 
 from __future__ import annotations
 
+from base64 import b64encode
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from typing import Any, Final
 
 from raftkafka.cli.escapes import unescaped
+from raftkafka.cli.json_text import json_text
 from raftkafka.client.types import TopicPartition
 from raftkafka.record.iterate import Record
 
-Form = Callable[[TopicPartition, int, Sequence[Any]], bytes]
-"""Partition, offset of the first item, items: values, or records for JSON."""
+Form = Callable[[TopicPartition, Record], bytes]
+"""Gives the output of a record."""
 Lines = Callable[[TopicPartition, Sequence[Record]], Awaitable[list[bytes]]]
 """Gives the output of each record."""
 
 
-def values(partition: TopicPartition, first: int, items: Sequence[bytes | None]) -> bytes:
-    """The value and a line feed; a value that is null is an empty line."""
+class MarkedRecord(Record):
+    """A record of a transaction that is not committed."""
+
+    transaction: str
+    """`aborted` or `open`."""
+
+
+def values(items: Sequence[bytes | None]) -> bytes:
+    """The output of `value_line` for many values at once."""
     if None in items:
         items = [value or b"" for value in items]
     return b"\n".join([*items, b""])  # type: ignore[list-item]  # None was replaced
 
 
-def offsets(partition: TopicPartition, first: int, items: Sequence[bytes | None]) -> bytes:
+def value_line(partition: TopicPartition, record: Record) -> bytes:
+    """The value and a line feed; a value that is null is an empty line."""
+    return (record.value or b"") + b"\n"
+
+
+def offset_line(partition: TopicPartition, record: Record) -> bytes:
     """Partition, offset and value with tabs between."""
-    number = partition.partition
-    return b"".join([b"%d\t%d\t%b\n" % (number, at, value or b"") for at, value in enumerate(items, first)])
+    return b"%d\t%d\t%b\n" % (partition.partition, record.offset, record.value or b"")
 
 
-def json_documents(partition: TopicPartition, first: int, items: Sequence[Record]) -> bytes:
-    """A JSON document per record, with everything it holds."""
-    from raftkafka.cli.json_text import json_text
-
-    return "".join([json_text(document(partition, record)) + "\n" for record in items]).encode()
+def json_line(partition: TopicPartition, record: Record) -> bytes:
+    """A JSON document with everything that the record holds."""
+    return json_text(document(partition, record)).encode() + b"\n"
 
 
 def template(text: str) -> Form:
@@ -49,14 +60,8 @@ def template(text: str) -> Form:
             raise ValueError(f"{{{name}}} is not one of {', '.join(f'{{{each}}}' for each in FIELDS)}")
         parts.append((literal.encode(), None if name is None else FIELDS[name]))
 
-    def filled(partition: TopicPartition, first: int, items: Sequence[Record]) -> bytes:
-        return b"".join(
-            [
-                literal if field is None else literal + field(partition, record)
-                for record in items
-                for literal, field in parts
-            ]
-        )
+    def filled(partition: TopicPartition, record: Record) -> bytes:
+        return b"".join([literal if field is None else literal + field(partition, record) for literal, field in parts])
 
     return filled
 
@@ -89,12 +94,7 @@ def _time(timestamp_ms: int) -> bytes:
     return at.isoformat(timespec="milliseconds").replace("+00:00", "Z").encode()
 
 
-FORMS: Final[Mapping[str, Form]] = {"value": values, "offset": offsets, "json": json_documents}
-
-
-def line_of(form: str, filled: Form | None, partition: TopicPartition, record: Record) -> bytes:
-    """The output of one record, in the template or else in the named form."""
-    return (filled or FORMS[form])(partition, record.offset, [record if filled or form == "json" else record.value])
+FORMS: Final[Mapping[str, Form]] = {"value": value_line, "offset": offset_line, "json": json_line}
 
 
 def document(partition: TopicPartition, record: Record) -> dict[str, Any]:
@@ -106,6 +106,7 @@ def document(partition: TopicPartition, record: Record) -> dict[str, Any]:
         **_text_or_base64("key", record.key),
         **_text_or_base64("value", record.value),
         "headers": [{"name": name, **_text_or_base64("value", value)} for name, value in record.headers],
+        **({"transaction": record.transaction} if isinstance(record, MarkedRecord) else {}),
     }
 
 
@@ -116,6 +117,4 @@ def _text_or_base64(name: str, value: bytes | None) -> dict[str, str | None]:
     try:
         return {name: value.decode()}
     except UnicodeDecodeError:
-        from base64 import b64encode
-
         return {f"{name}_base64": b64encode(value).decode()}

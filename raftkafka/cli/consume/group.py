@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from raftkafka.cli.consume.partitions import POLL_MS, RECORDS_PER_POLL, Part, Reading, known_partitions, writing_to
+from raftkafka.cli.consume.partitions import Reading, known_partitions, writing_to
 
 
 class GroupReading(Reading):
@@ -19,15 +19,9 @@ class GroupReading(Reading):
             await known_partitions(self.consumer, self.topic, self.waiting_for)
             self.consumer.subscribe([self.topic])
             while self.max_messages != 0:
-                for each, first, _, items in await self._next():
-                    await write(await self._text(each, first, items))
+                await self._write_next(write, {})
 
-    async def _next(self) -> list[Part]:
-        if self.max_messages is None:
-            return await super()._next()
-        # Whatever is polled is committed, so the poll must respect the limit.
-        polled = await self.consumer.poll(POLL_MS, min(self.max_messages, RECORDS_PER_POLL))
-        return [
-            (each, got[0].offset, got[-1].offset + 1, got if self._needs_records else [record.value for record in got])
-            for each, got in polled.items()
-        ]
+    @property
+    def _values_suffice(self) -> bool:
+        """Whatever is polled is committed, and only a poll of records respects a limit."""
+        return super()._values_suffice and self.max_messages is None

@@ -1,7 +1,6 @@
 """`rk consume` without a group: one consumer reads all partitions, with one write per response. Layer 5.
 
-Values are read a batch at a time, at a tenth of the cost of single records. Only JSON and templates decode keys,
-timestamps and headers.
+Values are read a batch at a time, at a tenth of the cost of single records. Every other output needs whole records.
 """
 
 from __future__ import annotations
@@ -14,10 +13,10 @@ from dataclasses import dataclass, field
 from itertools import groupby
 from operator import itemgetter
 from pathlib import Path
-from typing import Any, Final
+from typing import Final, TypeVar
 
 from raftkafka.cli.admin import admin_of
-from raftkafka.cli.consume.formats import FORMS, Form, Lines, line_of
+from raftkafka.cli.consume.formats import Form, Lines, value_line, values
 from raftkafka.cli.consume.last import last_records
 from raftkafka.cli.output import no_partition, say
 from raftkafka.cli.session import told_when_slow
@@ -28,13 +27,12 @@ from raftkafka.model.api.offsets import LATEST
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.record.iterate import Record
 
-POLL_MS: Final = 500
+_POLL_MS: Final = 500
 _TOPIC_WAIT_S: Final = 1.0
 """How long to wait for a new topic to reach the broker's metadata."""
-RECORDS_PER_POLL: Final = 5_000
+_RECORDS_PER_POLL: Final = 5_000
 
-Part = tuple[TopicPartition, int, int, Sequence[Any]]
-"""Partition, offset of the first item, next offset to read, and the items (values or records)."""
+_Item = TypeVar("_Item")
 Write = Callable[[bytes], Awaitable[None]]
 
 
@@ -54,8 +52,7 @@ class Reading:
     until: int | None = None
     last: int | None = None
     read_committed: bool = False
-    form: str
-    template: Form | None = None
+    form: Form
     decoded: Lines | None = None
     waiting_for: tuple[str, int]
 
@@ -86,33 +83,30 @@ class Reading:
             for each, start in starts.items():
                 self.consumer.seek(each, start)
             async with writing_to(output) as write:
-                await self._write_in_order(write, last[: self.max_messages])
+                await self._write_in_order(write, self._counted(last))
                 await self._follow(write, starts, ends)
 
     @property
-    def _needs_records(self) -> bool:
-        """Values alone are faster, but lack the offsets that an end among compaction gaps needs."""
-        return bool(self.template or self.decoded) or self.form == "json" or self.until is not None
+    def _values_suffice(self) -> bool:
+        """Values lack the offsets that an end within a compacted batch needs."""
+        return self.form is value_line and self.decoded is None and self.until is None
 
-    async def _text(self, partition: TopicPartition, first: int, items: Sequence[Any]) -> bytes:
-        """The output for values or records, which count as written."""
+    def _counted(self, items: list[_Item]) -> list[_Item]:
+        """The items that may still be written, which count as written."""
         if self.max_messages is not None:
+            items = items[: self.max_messages]
             self.max_messages -= len(items)
-        if self.decoded or self.until is not None:
-            return b"".join(await self._lines(partition, items))
-        return (self.template or FORMS[self.form])(partition, first, items)
+        return items
 
     async def _lines(self, partition: TopicPartition, records: Sequence[Record]) -> list[bytes]:
         if self.decoded:
             return await self.decoded(partition, records)
-        return [line_of(self.form, self.template, partition, each) for each in records]
+        return [self.form(partition, each) for each in records]
 
     async def _write_in_order(self, write: Write, records: Sequence[tuple[TopicPartition, Record]]) -> None:
         grouped = groupby(sorted(records, key=itemgetter(0)), itemgetter(0))
         lines = {each: iter(await self._lines(each, [record for _, record in pairs])) for each, pairs in grouped}
         await write(b"".join([next(lines[each]) for each, _ in records]))
-        if self.max_messages is not None:
-            self.max_messages -= len(records)
 
     async def _partitions(self) -> list[TopicPartition]:
         found = await known_partitions(self.consumer, self.topic, self.waiting_for)
@@ -155,27 +149,23 @@ class Reading:
         """Output records until the limit or the end is reached, or the output is closed."""
         unfinished = {each for each, end in ends.items() if starts[each] < end}
         while self.max_messages != 0 and not (self.until_end and not unfinished):
-            for each, first, following, items in await self._next():
-                wanted = items
-                if self.until_end and following >= ends[each]:
-                    if self._needs_records:
-                        wanted = [record for record in items if record.offset < ends[each]]
-                    else:
-                        # This assumes contiguous offsets. With compaction gaps, a few extra values may be printed.
-                        wanted = items[: max(0, ends[each] - first)]
-                    self.consumer.pause(each)
-                    unfinished.discard(each)
-                if wanted := wanted[: self.max_messages]:
-                    await write(await self._text(each, first, wanted))
+            await self._write_next(write, ends if self.until_end else {})
             if self.until_end:
-                # The remaining offsets may hold only transaction markers or compaction gaps.
-                unfinished -= {each for each in unfinished if await self.consumer.position(each) >= ends[each]}
+                # The position also passes transaction markers and compaction gaps.
+                for each in [each for each in unfinished if await self.consumer.position(each) >= ends[each]]:
+                    self.consumer.pause(each)
+                    unfinished.remove(each)
 
-    async def _next(self) -> list[Part]:
-        if not self._needs_records:
-            return list(await self.consumer.poll_values(POLL_MS))
-        polled = await self.consumer.poll(POLL_MS, RECORDS_PER_POLL)
-        return [(each, records[0].offset, records[-1].offset + 1, records) for each, records in polled.items()]
+    async def _write_next(self, write: Write, ends: Mapping[TopicPartition, int]) -> None:
+        """Poll once, and write the records that precede the end of their partition, if it has one."""
+        if self._values_suffice:
+            for each, first, _, items in await self.consumer.poll_values(_POLL_MS):
+                await write(values(self._counted(items[: max(0, ends[each] - first)] if ends else items)))
+            return
+        most = min(self.max_messages or _RECORDS_PER_POLL, _RECORDS_PER_POLL)
+        for each, records in (await self.consumer.poll(_POLL_MS, most)).items():
+            wanted = [record for record in records if record.offset < ends[each]] if ends else records
+            await write(b"".join(await self._lines(each, self._counted(wanted))))
 
 
 async def known_partitions(consumer: Consumer, topic: str, waiting_for: tuple[str, int]) -> list[TopicPartition]:

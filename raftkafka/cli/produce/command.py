@@ -13,7 +13,7 @@ from raftkafka.cli.conflicts import was_typed
 from raftkafka.cli.escapes import unescaped
 from raftkafka.cli.options import CONNECT_TIMEOUT_MS_MAX, bootstrap_option, json_option, timeout_option
 from raftkafka.cli.output import say
-from raftkafka.cli.schema_access import registry_of, registry_option
+from raftkafka.cli.schema_access import registry_of
 
 if TYPE_CHECKING:
     from raftkafka.client.types import Headers
@@ -61,7 +61,6 @@ if TYPE_CHECKING:
     type=click.Path(path_type=Path),
     help="Write a JSON report of the acknowledged offsets to this file.",
 )
-@registry_option
 @bootstrap_option
 @timeout_option
 @json_option
@@ -78,7 +77,6 @@ def produce(
     compression: str,
     delivery_timeout_ms: int,
     report: Path | None,
-    schema_registry_url: str | None,
     bootstrap_server: str,
     timeout_ms: int,
     json: bool,
@@ -100,7 +98,6 @@ def produce(
         ("schema_version", "--subject", subject is not None),
         ("message", "--subject", subject is not None),
         ("key_subject", "--key-separator or --format json", documents or key_separator),
-        ("schema_registry_url", "--subject or --key-subject", encodes),
         ("repartition", "--format json without --partition", documents and given["partition"] is None),
         ("key_separator", "--format value", not documents),
     ):
@@ -111,7 +108,7 @@ def produce(
     async def encoders() -> AsyncIterator[Mapping[str, Encoder]]:
         from raftkafka.schemas.encoder import Encoder
 
-        async with registry_of(bootstrap_server, timeout_ms, schema_registry_url) as tools:
+        async with registry_of(bootstrap_server, timeout_ms) as tools:
             found = {} if key_subject is None else {"key": await Encoder.of(*tools, key_subject)}
             if subject is not None:
                 found["value"] = await Encoder.of(*tools, subject, str(schema_version or "latest"), message)

@@ -12,7 +12,7 @@ import click
 from raftkafka.cli.options import Command, bootstrap_option, json_option, timeout_option
 from raftkafka.cli.output import as_json, line, say, table
 from raftkafka.cli.schema.documents import explained, path_of, request_of, split_version
-from raftkafka.cli.schema_access import registry_of, registry_option
+from raftkafka.cli.schema_access import registry_of
 
 _PAGE: Final = 500
 _LEVELS: Final = ("none", *(way + span for way in ("backward", "forward", "full") for span in ("", "_transitive")))
@@ -27,7 +27,7 @@ def schema() -> None:
 
 
 def _registry_options(command: Command) -> Command:
-    return registry_option(bootstrap_option(timeout_option(json_option(command))))
+    return bootstrap_option(timeout_option(json_option(command)))
 
 
 def _schema_options(command: Command) -> Command:

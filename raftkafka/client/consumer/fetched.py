@@ -167,7 +167,7 @@ class Buffered:
         return taken
 
     def take_values(self) -> Values | None:
-        """Return the values of all contiguous batches; None if the buffer is empty."""
+        """Return the values of all contiguous batches; None if the buffer is empty. A batch with gaps ends them."""
         self.end_run()
         values: list[bytes | None] = []
         first = end = self._position
@@ -180,6 +180,8 @@ class Buffered:
                     first = rest[0].offset
                 values += [record.value for record in rest]
                 self._end_batch_if_read()
+                if first + len(values) != end:
+                    break
                 continue
             chunk = self._chunks[0]
             at, header = chunk.batches[chunk.next_batch]

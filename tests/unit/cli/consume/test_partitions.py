@@ -7,9 +7,11 @@ from typing import Any
 
 import pytest
 
+from raftkafka.cli.consume.formats import FORMS
 from raftkafka.cli.consume.partitions import Reading
 from raftkafka.client.types import TopicPartition, Values
 from raftkafka.model.errors import ApiError
+from raftkafka.record.iterate import Record
 
 MARKER = b"marker"
 """Offsets that hold no record, as after a transaction."""
@@ -60,11 +62,17 @@ class Log:
         self.read_to |= {each.topic_partition: each.next_offset for each in polled}
         return [each for each in polled if each.values != [MARKER]]
 
+    async def poll(self, timeout_ms: int, max_records: int) -> dict[TopicPartition, list[Record]]:
+        return {
+            place: [Record(at, 0, None, value, ()) for at, value in enumerate(values, first) if value != MARKER]
+            for place, first, _, values in await self.poll_values(timeout_ms)
+        }
+
 
 async def read(log: Log, path: Path, **given: Any) -> bytes:
     settings: dict[str, Any] = {
         "topic": "t", "only_partition": None, "from_beginning": True, "offset": None, "timestamp": None,
-        "max_messages": None, "until_end": False, "form": "value", "waiting_for": ("nowhere:1", 1),
+        "max_messages": None, "until_end": False, "form": FORMS["value"], "waiting_for": ("nowhere:1", 1),
     }  # fmt: skip
     await Reading(log, **{**settings, **given}).to(path)  # type: ignore[arg-type]  # a consumer in what it is asked for
     return path.read_bytes()
@@ -92,7 +100,7 @@ async def test_enough_is_enough(tmp_path: Path) -> None:
 
 async def test_without_a_start_only_new_records(tmp_path: Path) -> None:
     log = Log([5], [[(0, 5, [b"new"])]])
-    assert await read(log, tmp_path / "out", from_beginning=False, max_messages=1, form="offset") == b"0\t5\tnew\n"
+    assert await read(log, tmp_path / "out", from_beginning=False, max_messages=1, form=FORMS["offset"]) == b"0\t5\tnew\n"
     assert log.sought == {TopicPartition("t", 0): 5}
 
 
@@ -101,3 +109,8 @@ async def test_one_partition_alone(tmp_path: Path) -> None:
     assert await read(log, tmp_path / "out", only_partition=1, until_end=True) == b"b\n"
     with pytest.raises(ApiError, match="has 2 partitions"):
         await read(log, tmp_path / "out", only_partition=2)
+
+
+async def test_offsets_are_right_within_a_compacted_batch(tmp_path: Path) -> None:
+    log = Log([4], [[(0, 0, [b"a", MARKER, MARKER, b"d", b"later"])]])
+    assert await read(log, tmp_path / "out", until_end=True, form=FORMS["offset"]) == b"0\t0\ta\n0\t3\td\n"
