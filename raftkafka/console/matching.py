@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+import codecs
 import json
 import re
-from collections.abc import Callable, Iterator
+from collections.abc import Iterable, Iterator
 from functools import lru_cache
-from typing import Final, Literal, cast
+from typing import AnyStr, Final, Literal, cast
 from unicodedata import normalize
 
 from raftkafka.broker.turns import in_slices
@@ -18,6 +19,7 @@ from raftkafka.schemas.errors import RegistryError
 from raftkafka.schemas.json_field import JsonField, is_same_text
 from raftkafka.schemas.sandbox import Sandbox
 
+_BLOCK_BYTES: Final = 64 << 10
 _PIECE: Final = re.compile(r".{1,2000}[\W\u1160-\u11ff]{0,500}", re.DOTALL)
 """Ends before a letter, so that accents, Hangul syllables and the space around punctuation stay in one piece."""
 _SPACE: Final = re.compile(r"\s+")
@@ -77,7 +79,7 @@ async def _has_field(field: JsonField, raw: bytes | None, decoded: Decoded | Non
     if len(value := _json_of(decoded) or raw or b"") <= INLINE_BYTES_MAX:
         return await in_slices(field.is_in, value)
     try:
-        return cast("bool | None", await sandbox.run("fields:is_in", field.steps, field.wanted, value))
+        return cast("bool | None", await sandbox.run("records:has_field", field.steps, field.wanted, value))
     except RegistryError:
         return None
 
@@ -92,21 +94,33 @@ def _is_key(key: str, raw: bytes | None, decoded: Decoded | None) -> bool:
     if decoded.schema_id is not None and is_same_text(decoded.text, json.dumps(key, ensure_ascii=False)):
         return True
     is_compound = decoded.format != "text" and key.startswith(("{", "["))
-    return is_compound and is_same_text(_by_pieces(_without_layout, decoded.text), _without_layout(key))
+    return is_compound and is_same_text("".join(map(_without_layout, _pieces(decoded.text))), _without_layout(key))
 
 
 def _has(search: str, raw: bytes | None, decoded: Decoded | None) -> bool:
+    """Works on pieces, because one pass over megabytes would hold the event loop."""
     if raw is None:
         return False
-    if search.encode().lower() in raw.lower():
+    blocks = [raw[at : at + _BLOCK_BYTES] for at in range(0, len(raw), _BLOCK_BYTES)]
+    if _is_in(search.encode().lower(), map(bytes.lower, blocks)):
         return True
+    texts = [decoded.text] if decoded and decoded.text else codecs.iterdecode(blocks, "utf-8", "replace")
+    folded = [_folded(each) for text in texts for each in _pieces(text)]
     plain, escaped, compact = _spellings(search)
-    text = _by_pieces(_folded, (decoded and decoded.text) or raw.decode(errors="replace"))
-    if plain in text:
+    if _is_in(plain, folded):
         return True
     return _json_of(decoded) is not None and (
-        escaped in text or (compact is not None and compact in _by_pieces(_without_layout, text))
+        _is_in(escaped, folded) or (compact is not None and _is_in(compact, map(_without_layout, folded)))
     )
+
+
+def _is_in(wanted: AnyStr, pieces: Iterable[AnyStr]) -> bool:
+    """Whether the joined pieces contain it."""
+    window = wanted[:0]
+    for each in sliced(pieces):
+        if wanted in (window := window[-len(wanted) :] + each):
+            return True
+    return False
 
 
 @lru_cache(maxsize=64)
@@ -117,8 +131,8 @@ def _spellings(search: str) -> tuple[str, str, str | None]:
     return plain, json.dumps(plain, ensure_ascii=False)[1:-1], compact
 
 
-def _by_pieces(change: Callable[[str], str], text: str) -> str:
-    return "".join([change(each[0]) for each in sliced(_PIECE.finditer(text))])
+def _pieces(text: str) -> Iterator[str]:
+    return (each[0] for each in sliced(_PIECE.finditer(text)))
 
 
 def _folded(text: str) -> str:

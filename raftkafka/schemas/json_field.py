@@ -1,7 +1,7 @@
 """The condition that a field of a JSON value exists or has a value: `customer.id = 7`, `$.items[0].sku`. Layer 4, pure.
 
-Steps are separated by dots, as in JSONPath, with `[0]` for an element and `["a.b"]` for a name with dots. A name below a list is looked for in
-each of its elements.
+Steps are separated by dots, as in JSONPath, with `[0]` for an element and `["a.b"]` for a name with dots. A list stands for each of
+its elements too, with or without `[*]`.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from unicodedata import normalize
 from raftkafka.model.frozen import frozen
 from raftkafka.model.slices import sliced
 
-_STEP: Final = re.compile(r"""\.?([^\s.\[\]="']+)|\[(\d{1,9})\]|\["((?:[^"\\]|\\")*)"\]""")
+_STEP: Final = re.compile(r"""\.?([^\s.\[\]="']+)|\[(\d{1,9}|\*)\]|\["((?:[^"\\]|\\")*)"\]""")
 _ROOT: Final = re.compile(r"\$(?=[.\[])")
 
 
@@ -46,7 +46,8 @@ def json_field(text: str) -> JsonField:
     steps: list[str | int] = []
     while step := _STEP.match(text, position):
         name, index, quoted = step.groups()
-        steps.append(name or (int(index) if index else quoted.replace('\\"', '"')))
+        if index != "*":
+            steps.append(name or (int(index) if index else quoted.replace('\\"', '"')))
         position = step.end()
     rest = text[position:].strip()
     if not steps or (rest and not rest.startswith("=")):
@@ -62,6 +63,7 @@ def is_same_text(found: str, wanted: str) -> bool:
 def _values(found: Any, steps: tuple[str | int, ...]) -> Iterator[Any]:
     if not steps:
         yield found
+        yield from sliced(found) if isinstance(found, list) else ()
         return
     step, *rest = steps
     if isinstance(step, str) and isinstance(found, list):

@@ -15,7 +15,6 @@ from typing import Final
 from urllib.parse import SplitResult, quote, unquote, urlsplit
 
 from raftkafka.model.errors import ConfigurationError
-from raftkafka.model.settings.keys.node import registry_urls
 from raftkafka.schemas.client import Transport
 from raftkafka.schemas.errors import Code, RegistryError
 
@@ -24,32 +23,29 @@ ANSWER_BYTES_MAX: Final = 8 << 20
 
 
 def http_transport(url: str, *, user_info: str = "", ca_file: Path | None = None, timeout_s: float = 10) -> Transport:
-    """`url` is one URL or several with commas. `user_info` is `USER:PASSWORD`, for URLs that have none.
+    """`url` is one URL or several with commas. `user_info` is `USER:PASSWORD`.
 
     Raises ConfigurationError. The transport raises RegistryError if no URL answers within `timeout_s` in all.
     """
     try:
-        bases = [urlsplit(each) for each in registry_urls(url, may_log_in=True).split(",")]
+        bases = [urlsplit(each) for each in url.split(",")]
         tls = ssl.create_default_context(cafile=ca_file) if any(each.scheme == "https" for each in bases) else None
     except OSError as error:
         raise ConfigurationError(f"cannot load the schema registry's CA file {ca_file}: {error.strerror}") from None
-    except ValueError as error:
-        raise ConfigurationError(f"the schema registry's URL {error}") from None
     slots = asyncio.Semaphore(REQUESTS_MAX)
 
     async def transport(method: str, target: str, body: bytes) -> tuple[int, bytes]:
         if not target.startswith("/") or ".." in re.split(r"[/;\\]", unquote(target.partition("?")[0])):
             raise RegistryError(Code.NOT_FOUND, "HTTP 404 Not Found")
         for base in list(bases):
-            login, _, address = base.netloc.rpartition("@")
             lines = [
                 f"{method} {quote(base.path.rstrip('/') + target, '/%?&=:*+,@')} HTTP/1.1",
-                f"Host: {address}\r\nConnection: close\r\nContent-Length: {len(body)}",
+                f"Host: {base.netloc}\r\nConnection: close\r\nContent-Length: {len(body)}",
                 "Accept: application/vnd.schemaregistry.v1+json, application/json",
                 "Content-Type: application/vnd.schemaregistry.v1+json",
             ]
-            if secret := unquote(login) or user_info:
-                lines.append(f"Authorization: Basic {b64encode(secret.encode()).decode()}")
+            if user_info:
+                lines.append(f"Authorization: Basic {b64encode(user_info.encode()).decode()}")
             try:
                 async with asyncio.timeout(timeout_s / len(bases)), slots:
                     status, content = await _exchange(base, tls, "\r\n".join([*lines, "", ""]).encode() + body)
@@ -61,7 +57,7 @@ def http_transport(url: str, *, user_info: str = "", ca_file: Path | None = None
             except (HTTPException, ValueError):
                 reason = f"its answer is not HTTP, is incomplete or exceeds {ANSWER_BYTES_MAX >> 20} MiB"
             bases.sort(key=base.__eq__)  # the next request tries this URL last
-        raise RegistryError(Code.FORWARDING_FAILED, f"The registry at {address} cannot be reached: {reason}")
+        raise RegistryError(Code.FORWARDING_FAILED, f"The registry at {base.netloc} cannot be reached: {reason}")
 
     return transport
 

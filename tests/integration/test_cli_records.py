@@ -87,7 +87,8 @@ def test_json_is_encoded_and_decoded_up_to_a_bad_line(rk: Shell) -> None:
 
     decoded = rk.run(f"consume encoded {ALL} --decode --json").stdout
     assert (json.loads(decoded)["key_decoded"], json.loads(decoded)["value_decoded"]) == ("12", {"price": {"cents": 5}})
-    rk.run(f"produce recoded --format json {options}", decoded)
+    old_id = {"name": "__value_schema_id", "value": "\1" + "g" * 16}
+    rk.run(f"produce recoded --format json {options}", lines(json.loads(decoded) | {"headers": [old_id]}))
     assert rk.documents(f"consume recoded {ALL} --decode") == [json.loads(decoded) | {"topic": "recoded"}]
 
     rk.run("produce encoded --format json", lines({"value_base64": "AH///wAbgA=="}, {"value": "a\x1b"}))

@@ -27,7 +27,10 @@ def _line(form: Form, partition: TopicPartition, record: Record, found: DecodedR
     mark = f"[{record.transaction}] ".encode() if isinstance(record, MarkedRecord) else b""
     pairs = zip(record.headers, found.headers, strict=True)
     headers = tuple([(printable(name), _shown(raw, each)) for (name, raw), (_, each) in pairs])
-    shown, value = record._replace(key=_shown(record.key, found.key), headers=headers), _shown(record.value, found.value)
+    shown, value = (
+        record._replace(key=_shown(record.key, found.key), headers=headers),
+        _shown(record.value, found.value),
+    )
     if form in FORMS.values():
         return form(partition, shown._replace(value=mark + value))
     return mark + form(partition, shown._replace(value=value))

@@ -106,12 +106,12 @@ def produce(
 
     @asynccontextmanager
     async def encoders() -> AsyncIterator[Mapping[str, Encoder]]:
-        from raftkafka.schemas.encoder import Encoder
+        from raftkafka.schemas.encoder import encoder_of
 
         async with registry_of(bootstrap_server, timeout_ms) as tools:
-            found = {} if key_subject is None else {"key": await Encoder.of(*tools, key_subject)}
+            found = {} if key_subject is None else {"key": await encoder_of(*tools, key_subject)}
             if subject is not None:
-                found["value"] = await Encoder.of(*tools, subject, str(schema_version or "latest"), message)
+                found["value"] = await encoder_of(*tools, subject, schema_version, message)
             yield found
 
     # JSON is text, and its line ends are no part of a record.

@@ -75,11 +75,11 @@ class Drafts:
                 f"not JSON: {error.msg} at column {error.pos + 1}" if isinstance(error, json.JSONDecodeError) else error
             )
             problem = f"line {self._lines}: {why}"
-        for name, encoder in self.encoders.items():
+        for name, encode in self.encoders.items():
             present = [each for each in drafts if getattr(each, name) is not None]
-            results = await encoder.encode([getattr(each, name) for each in present])
+            results = await encode([getattr(each, name) for each in present])
             again = [at for at, each in enumerate(present) if isinstance(results[at], str) and name in each.spellings]
-            retried = await encoder.encode([present[at].spellings[name] for at in again]) if again else []
+            retried = await encode([present[at].spellings[name] for at in again])
             for at, result in zip(again, retried, strict=True):
                 results[at] = result if isinstance(result, bytes) else results[at]
             for each, result in zip(present, results, strict=True):
@@ -88,6 +88,8 @@ class Drafts:
                     drafts = [earlier for earlier in drafts if earlier.number < each.number]
                     break
                 setattr(each, name, result)
+                # Deserializers prefer this header to the new prefix.
+                each.headers = tuple([header for header in each.headers if header[0] != f"__{name}_schema_id"])
         return drafts, problem
 
     def _split(self, line: bytes) -> Draft:

@@ -1,14 +1,18 @@
 """Avro records as JSON, and back. Layer 4.
 
 Apache Avro's library reads and writes the values. The walk through the schema is here, because the library's own
-ignores the size of the result, fails for a date out of range, and rounds numbers without notice.
-Unions are unwrapped. Bytes are strings of the code points 0 to 255, as in Avro's JSON encoding.
+ignores the size of the result, fails for a date out of range, and rounds decimals without notice.
+Unions are unwrapped: a record that an earlier branch might accept has its name in the field `@type`.
+Bytes are strings of the code points 0 to 255, as in Avro's JSON encoding.
 """
 
 from __future__ import annotations
 
 import json
+import math
+from array import array
 from contextlib import suppress
+from decimal import Decimal
 from io import BytesIO
 from json.encoder import encode_basestring
 from typing import Any, Final
@@ -17,7 +21,7 @@ from avro.io import BinaryDecoder, BinaryEncoder
 
 from raftkafka.schemas.formats import avro_logical
 from raftkafka.schemas.formats.avro_types import Types
-from raftkafka.schemas.formats.records import Allowance, exact_float, float_text
+from raftkafka.schemas.formats.records import Allowance, shown_float
 
 _BITS: Final = {"int": 31, "long": 63}
 _DEFAULT: Final = "the default of "
@@ -41,8 +45,11 @@ class Codec:
         return text
 
     def _read(self, node: Any, source: BinaryDecoder, allowance: Allowance) -> str:
-        if isinstance(node, list):
-            node = _chosen(node, source.read_long())
+        items = []
+        if isinstance(branches := node, list):
+            node = _chosen(branches, index := source.read_long())
+            if self._is_ambiguous(node, branches[:index]):
+                items.append(f'"@type":"{node}"')
         node = self._named[node] if isinstance(node, str) else node
         value: Any
         match kind := node["type"]:
@@ -53,21 +60,19 @@ class Codec:
             case "null":
                 return "null"
             case "record" | "error":
-                items = []
                 for field in node["fields"]:
                     allowance.spend(16 + len(field["name"]))
                     items.append(f'"{field["name"]}":{self._read(field["type"], source, allowance)}')
                 return f"{{{','.join(items)}}}"
             case "float" | "double":
                 number = source.read_float() if kind == "float" else source.read_double()
-                return float_text(number, is_single=kind == "float")
+                return json.dumps(shown_float(number, is_single=kind == "float"))
             case "boolean":
                 return str(_chosen(["false", "true"], source.read(1)[0]))
             case "enum":
                 allowance.spend(len(symbol := _chosen(node["symbols"], source.read_long())))
                 return f'"{symbol}"'
             case "array" | "map":
-                items = []
                 while count := source.read_long():
                     if count < 0:
                         source.read_long()  # the size of the block
@@ -81,6 +86,18 @@ class Codec:
         name = "logicalType" in node and avro_logical.logical_type(node)
         text = avro_logical.shown(name, node, value) if name else None
         return text or (str(value) if kind in _BITS else json.dumps(value.decode("latin-1")))
+
+    def _is_ambiguous(self, branch: Any, earlier: list[Any]) -> bool:
+        """Whether the branch is a record whose fields would fit an earlier record too."""
+        others = [self._named[each].get("fields") for each in earlier if isinstance(each, str)]
+        if not others or not isinstance(branch, str) or "fields" not in self._named[branch]:
+            return False
+        own = {each["name"] for each in self._named[branch]["fields"]}
+        return any(
+            own == {each["name"] for each in fields if each["name"] in own or "default" not in each}
+            for fields in others
+            if fields is not None
+        )
 
     def write(self, value: Any, node: Any = None, path: str = "$") -> bytes:
         """A default is in Avro's JSON encoding, which has no logical types. Raises ValueError."""
@@ -124,6 +141,8 @@ class Codec:
         if isinstance(value, dict) and len(value) == 1:  # Avro's JSON encoding names the branch
             [(label, inner)] = value.items()
             attempts += [(at, inner) for at in order if label in (names[at], names[at].rpartition(".")[2])]
+        if isinstance(value, dict) and value.get("@type") in names:
+            attempts = [(names.index(value["@type"]), {key: value[key] for key in value if key != "@type"})]
         reasons = []
         for at, each in attempts:
             try:
@@ -146,9 +165,12 @@ def _scalar(node: Any, value: Any) -> bytes:
             if not -(1 << _BITS[kind]) <= value < 1 << _BITS[kind]:
                 raise ValueError(f"{value} is out of range for {kind}")
             return _written("long", value)
-        case "float" | "double", _:
-            is_default = isinstance(value, float)  # the fractions of a document are Decimals
-            return _written(kind, value if is_default else exact_float(value, is_single=kind == "float"))
+        case ("float" | "double", "NaN" | "Infinity" | "-Infinity"):
+            return _written(kind, float(value))
+        case "float" | "double", int() | float() | Decimal() if not isinstance(value, bool):
+            if math.isinf(rounded := array(kind[0], [float(Decimal(value))])[0]):
+                raise ValueError(f"{value} is out of range for {kind}")
+            return _written(kind, rounded)
         case "enum", _:
             if value not in node["symbols"]:
                 raise ValueError(f"expected one of {', '.join(node['symbols'])}")

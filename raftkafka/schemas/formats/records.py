@@ -1,4 +1,4 @@
-"""What the sandbox runs for `schemas.decoder` and `schemas.encoder`, and what the formats share in it. Layer 4."""
+"""What the sandbox runs for the decoder, the encoder and filters, and what the formats share in it. Layer 4."""
 
 from __future__ import annotations
 
@@ -15,6 +15,7 @@ from typing import Any, Final
 from raftkafka.schemas.errors import Code, RegistryError
 from raftkafka.schemas.formats import load
 from raftkafka.schemas.formats.tasks import parsed
+from raftkafka.schemas.json_field import JsonField
 from raftkafka.schemas.plain import plain, readable
 
 BATCH_S: Final = 0.25
@@ -45,13 +46,18 @@ def write(how: Sequence[Any], documents: list[bytes]) -> list[Any]:
         except ValueError as error:
             raise ValueError(f"not valid JSON: {error}") from None
         if source[0] != "JSON":
-            return bytes(codec.write(value))
+            return bytes(codec.write(value if source[0] == "AVRO" else text))
         text = readable(text)
         if fault := import_module("jsonschema.exceptions").best_match(codec.iter_errors(json.loads(text))):
             raise ValueError(f"{fault.json_path}: {fault.message}")
         return text.encode()
 
     return _each(encoded, documents, "")
+
+
+def has_field(steps: list[str | int], wanted: str | None, value: str | bytes) -> bool | None:
+    """The field filter, for values that are too large for an event loop."""
+    return JsonField(steps=tuple(steps), wanted=wanted).is_in(value)
 
 
 class Allowance:
@@ -66,27 +72,12 @@ class Allowance:
             raise ValueError("they expand to too many values")
 
 
-def float_text(number: float, *, is_single: bool) -> str:
-    """JSON with the fewest digits that identify the number. NaN and the infinities are strings."""
+def shown_float(number: float, *, is_single: bool) -> float | str:
+    """The number with the fewest digits that identify it. JSON has NaN and the infinities only as strings."""
     if not math.isfinite(number):
-        return f'"{json.dumps(number)}"'
+        return json.dumps(number)
     shorter = (float(f"{number:.{digits}g}") for digits in (6, 7, 8, 9) if is_single)
-    return repr(next((each for each in shorter if array("f", [each])[0] == number), number))
-
-
-def exact_float(value: Any, *, is_single: bool) -> float:
-    """Raises ValueError if the type would lose digits, other than those of a fraction beyond 64 bits."""
-    if value in ("NaN", "Infinity", "-Infinity"):
-        return float(value)
-    if type(value) not in (int, Decimal):
-        raise ValueError("expected a number")
-    wide = float(Decimal(value))
-    kept = array("f", [wide])[0] if is_single else wide
-    if math.isfinite(kept) and bool(kept) == bool(value):
-        shown = float_text(kept, is_single=is_single)
-        if value in (kept, Decimal(shown)) or (isinstance(value, Decimal) and wide in (kept, float(shown))):
-            return kept
-    raise ValueError(f"a {'float' if is_single else 'double'} cannot hold {value} exactly")
+    return next((each for each in shorter if array("f", [each])[0] == number), number)
 
 
 def _codec(source: Sequence[Any], message: str | None = None) -> Any:

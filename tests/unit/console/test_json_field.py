@@ -71,3 +71,9 @@ def test_any_condition_is_read_or_refused(text: str, value: bytes) -> None:
     except ValueError:
         return
     field.is_in(value)
+
+
+@pytest.mark.parametrize("condition", ["tags = red", "tags[*] = red", 'tags = ["big", "red"]', "$.items[*].n = 2"])
+def test_a_list_matches_by_any_element(condition: str) -> None:
+    assert json_field(condition).is_in('{"tags": ["big", "red"], "items": [{"n": 1}, {"n": 2}]}')
+    assert not json_field(condition).is_in('{"tags": ["big", "reddish"], "items": [{"n": 1}]}')

@@ -154,3 +154,13 @@ def test_a_record_counts_as_undecoded_only_if_that_could_hide_a_match() -> None:
     assert verdict(Filter(search="a", in_value=False), in_value(FAILED)) is False
     assert verdict(Filter(search="a", key="other"), in_value(FAILED)) is False
     assert verdict(Filter(search="a"), in_value(Decoded(format="bytes", text=None))) is False
+
+
+@pytest.mark.parametrize("before", [1_995, 65_530, 65_535])
+def test_a_match_may_span_the_pieces_of_a_large_value(before: int) -> None:
+    text = "x" * before + "ÜberMüller"
+    unreadable = Decoded(format="bytes", text=None)
+    for pair in (in_value(avro(f'"{text}"')), in_value(unreadable, text.encode() + b"\xff")):
+        assert verdict(Filter(search="übermüller"), pair)
+        assert verdict(Filter(search="ÜberMüller"), pair)
+        assert verdict(Filter(search="übermüllerx"), pair) is False

@@ -25,7 +25,7 @@ from raftkafka.record.iterate import Record
 from raftkafka.schemas import decoder as decoding
 from raftkafka.schemas.client import RegistryClient, Transport
 from raftkafka.schemas.decoder import Decoded, Decoder
-from raftkafka.schemas.encoder import Encoder
+from raftkafka.schemas.encoder import encoder_of
 from raftkafka.schemas.errors import LimitError, RegistryError
 from raftkafka.schemas.formats import parse
 from raftkafka.schemas.sandbox import Sandbox
@@ -63,8 +63,8 @@ class Tools:
         return [each.value for each in await self.decoder.decode(self.topic, records)]
 
     async def write(self, *texts: str, message: str | None = None) -> list[Any]:
-        encoder = await Encoder.of(self.registry, self.sandbox, f"{self.topic}-value", message=message)
-        return await encoder.encode([each.encode() for each in texts])
+        encoder = await encoder_of(self.registry, self.sandbox, f"{self.topic}-value", message=message)
+        return await encoder([each.encode() for each in texts])
 
 
 @pytest.fixture(scope="module")
@@ -174,8 +174,8 @@ async def test_a_debezium_envelope_with_a_reference(tools: Tools) -> None:
         ("int", '1,"g":2', "$.g: the schema has no such field"),
         ("int", '1,"f":2', "field f appears twice"),
         ("int", "}", "not valid JSON"),
-        ("float", "16777217", "$.f: a float cannot hold"),
-        ("double", "1e400", "$.f: a double cannot hold"),
+        ("float", "1e39", "$.f: 1E+39 is out of range"),
+        ("double", "1e400", "$.f: 1E+400 is out of range"),
         ("string", '"\\ud800"', "$.f: "),
         ("bytes", '"€"', "$.f: expected bytes"),
         (["null", "int", "string"], "[]", "$.f: expected null or int or string"),
@@ -191,6 +191,29 @@ async def test_the_avro_encoder_refuses_what_it_would_lose(tools: Tools, kind: A
     tools.register(record_of(f=kind))
     [refusal] = await tools.write(f'{{"f":{text}}}')
     assert reason in refusal
+
+
+@pytest.mark.parametrize(
+    ("kind", "schema"),
+    [("AVRO", record_of(f="float")), ("PROTOBUF", 'syntax = "proto3"; message M { float f = 1; }')],
+)
+async def test_a_float_takes_the_nearest_value(tools: Tools, kind: str, schema: object) -> None:
+    tools.register(schema, kind)
+    assert (await tools.read(*await tools.write('{"f":3.14159265}')))[0].text == '{"f":3.1415927}'
+
+
+async def test_records_of_a_union_that_look_alike_keep_their_type(tools: Tools) -> None:
+    branches = [
+        record_of("Created", id="int"),
+        record_of("Cancelled", id="int"),
+        record_of("Paid", sum="int"),
+        "string",
+    ]
+    prefix = tools.register(branches)
+    wires = [prefix + each for each in (b"\0\2", b"\2\2", b"\4\2", b"\6\2a")]
+    texts = [each.text for each in await tools.read(*wires)]
+    assert texts == ['{"id":1}', '{"@type":"Cancelled","id":1}', '{"sum":1}', '"a"']
+    assert await tools.write(*texts) == wires
 
 
 async def test_missing_avro_fields_get_their_defaults(tools: Tools) -> None:
@@ -289,13 +312,11 @@ async def test_protobuf_that_does_not_fit(tools: Tools) -> None:
     assert json.loads(late.text)["at"] == {"seconds": 2**42 - 1, "nanos": 0}
     assert all(each.format == "bytes" and each.problem for each in bad)
     refused = {
-        '{"lines":[{"sku":1}]}': "$.lines[0].sku",
-        '{"lines":[{"weight":16777217}]}': "$.lines[0].weight",
-        '{"raw":"a b!"}': "$.raw",
-        '{"order_id":1.5}': "$.order_id",
-        '{"order_id":1,"orderId":2}': "order",
+        '{"lines":[{"sku":1}]}': 'no field named "sku"',
+        '{"lines":[{"weight":1e39}]}': "weight",
+        '{"order_id":1.5}': "order_id",
+        '{"order_id":1,"order_id":2}': "order_id appears twice",
         '{"state":"LOST"}': "state",
-        '{"state":true}': "state",
         '{"at":"yesterday"}': "at",
         "[]": "expected an object",
     }

@@ -112,10 +112,10 @@ async def test_a_failing_url_gives_way_to_the_next(
     bad, good = servers
     bad.response = response
     with pytest.raises(RegistryError, match=f"^The registry at {bad.address} cannot be reached: ") as caught:
-        await http_transport(f"http://me:hunter2@{bad.address}", timeout_s=0.2)("GET", "/subjects", b"")
+        await http_transport(f"http://{bad.address}", user_info="me:hunter2", timeout_s=0.2)("GET", "/subjects", b"")
     assert "hunter2" not in str(caught.value)
     bad.requests.clear()
-    transport = http_transport(f"http://{bad.address}, http://me:p%77@{good.address}", timeout_s=3)
+    transport = http_transport(f"http://{bad.address},http://{good.address}", user_info="me:pw", timeout_s=3)
     assert [await transport("GET", "/subjects", b"") for _ in range(2)] == [(200, b"[]")] * 2
     assert len(bad.requests) == 1
     assert "Basic bWU6cHc=" in good.requests[0]

@@ -100,7 +100,9 @@ async def test_enough_is_enough(tmp_path: Path) -> None:
 
 async def test_without_a_start_only_new_records(tmp_path: Path) -> None:
     log = Log([5], [[(0, 5, [b"new"])]])
-    assert await read(log, tmp_path / "out", from_beginning=False, max_messages=1, form=FORMS["offset"]) == b"0\t5\tnew\n"
+    assert (
+        await read(log, tmp_path / "out", from_beginning=False, max_messages=1, form=FORMS["offset"]) == b"0\t5\tnew\n"
+    )
     assert log.sought == {TopicPartition("t", 0): 5}
 
 

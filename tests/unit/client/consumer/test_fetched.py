@@ -10,9 +10,9 @@ from raftkafka.client.consumer.fetched import Buffered, receive
 from raftkafka.client.types import ConsumerRecord, TopicPartition
 from raftkafka.model.errors import CorruptionError
 from raftkafka.record.build import encode_records, encode_values
-from raftkafka.record.header import iter_headers, stamp
+from raftkafka.record.header import HEADER_BYTES, iter_headers, stamp
 from raftkafka.record.markers import Marker, encode_marker
-from raftkafka.record.rewrite import emptied
+from raftkafka.record.rewrite import emptied, rebuild
 
 TP = TopicPartition("t", 0)
 
@@ -91,6 +91,14 @@ def test_gaps_left_by_compaction_divide_values():
     first, second = buffered.take_values(), buffered.take_values()
     assert (first.first_offset, first.next_offset, first.values) == (0, 2, [b"0", b"1"])
     assert (second.first_offset, second.next_offset, second.values) == (7, 10, [b"7", b"8", b"9"])
+
+
+def test_a_batch_with_gaps_ends_the_values() -> None:
+    [(_, header)] = iter_headers(log(5))
+    compacted = bytes(rebuild(header, log(2)[HEADER_BYTES:], 2, 1, None))
+    buffered = buffered_from(0, compacted + log(2, start=5))
+    assert buffered.take_values() == (TP, 0, 5, [b"0", b"1"])
+    assert buffered.take_values() == (TP, 5, 7, [b"5", b"6"])
 
 
 def transactions() -> bytes:
