@@ -14,13 +14,13 @@ _URL: Final = re.compile(
 )
 
 
-def registry_urls(text: str) -> str:
+def registry_urls(text: str, *, may_log_in: bool = False) -> str:
     """Raises ValueError, which does not repeat the text, because it may hold a password."""
     urls = [each.strip() for each in text.split(",")]
-    for found in map(_URL.fullmatch, urls if text else ()):
+    for found in map(_URL.fullmatch, urls if text or may_log_in else ()):
         if found is None or not 0 < int(found[3] or 80) < 1 << 16:
             raise ValueError("must be http://HOST[:PORT][/PATH] or https://..., or several of them with commas")
-        if found[1]:
+        if found[1] and not may_log_in:
             raise ValueError("must hold no password; set schema.registry.basic.auth.user.info")
     return ",".join(urls)
 
