@@ -19,7 +19,6 @@ from raftkafka.cli.schema_access import registry_of
 @click.option("--from-beginning", is_flag=True, help="Start at the earliest available record.")
 @click.option("--offset", metavar="N", type=click.IntRange(min=0), help="Start at this offset; needs --partition.")
 @click.option("--timestamp", "--since", type=Time(), help="Start at a time: 2h ago, ISO 8601 (UTC), or epoch ms.")
-@click.option("--until", type=Time(), help="Like --until-end, but end each partition at this time.")
 @click.option("--last", metavar="N", type=click.IntRange(1, 10**9), help="Start with the last N records.")
 @click.option("--partition", metavar="N", type=click.IntRange(min=0), help="Only this partition; default: all.")
 @click.option("--group", metavar="GROUP", help="Join this consumer group and resume from its committed offsets.")
@@ -70,18 +69,14 @@ def consume(
     reading resumes at the committed offsets, and --from-beginning applies only where there are none. Offsets of printed
     records are committed every 5 s and on exit.
     """
-    offset, timestamp, until, last = (given[name] for name in ("offset", "timestamp", "until", "last"))
-    starts = given["from_beginning"] + sum(each is not None for each in (offset, timestamp, last))
-    if starts > 1:
+    offset, timestamp, last, from_beginning = (
+        given[name] for name in ("offset", "timestamp", "last", "from_beginning")
+    )
+    if from_beginning + sum(each is not None for each in (offset, timestamp, last)) > 1:
         raise click.UsageError("choose one of --from-beginning, --offset, --timestamp and --last")
-    from_beginning = given["from_beginning"] = given["from_beginning"] or (until is not None and not starts)
-    if until is not None and until < (timestamp or 0):
-        raise click.BadParameter("is before the start", param_hint="--until")
     if offset is not None and partition is None:
         raise click.BadParameter("an offset needs --partition", param_hint="--partition")
-    if group is not None and (
-        until_end or any(each is not None for each in (offset, timestamp, until, last, partition))
-    ):
+    if group is not None and (until_end or any(each is not None for each in (offset, timestamp, last, partition))):
         raise click.BadParameter(
             "the group chooses partitions and offsets; see `rk group reset-offsets`", param_hint="--group"
         )
@@ -114,7 +109,7 @@ def consume(
     reading = (Reading if group is None else GroupReading)(
         consumer,
         only_partition=partition,
-        until_end=until_end or until is not None,
+        until_end=until_end,
         read_committed=isolation_level == "read_committed",
         form=form,
         waiting_for=(bootstrap_server, timeout_ms),

@@ -49,7 +49,6 @@ class Reading:
     max_messages: int | None
     """How many records may still be written."""
     until_end: bool
-    until: int | None = None
     last: int | None = None
     read_committed: bool = False
     form: Form
@@ -76,8 +75,6 @@ class Reading:
                             "see `rk transaction describe`"
                         )
                 starts = await self._starts(partitions, ends)
-                if self.until is not None:
-                    ends = await self._offsets_at(self.until, ends)
             last = [] if self.last is None else await last_records(self.consumer, self.last, ends)
             self.consumer.assign(partitions)
             for each, start in starts.items():
@@ -88,8 +85,7 @@ class Reading:
 
     @property
     def _values_suffice(self) -> bool:
-        """Values lack the offsets that an end within a compacted batch needs."""
-        return self.form is value_line and self.decoded is None and self.until is None
+        return self.form is value_line and self.decoded is None
 
     def _counted(self, items: list[_Item]) -> list[_Item]:
         """The items that may still be written, which count as written."""
@@ -136,12 +132,9 @@ class Reading:
         if self.from_beginning:
             return await self.consumer.beginning_offsets(partitions)
         if self.timestamp is not None:
-            return await self._offsets_at(self.timestamp, ends)
+            found = await self.consumer.offsets_for_times(dict.fromkeys(partitions, self.timestamp))
+            return {each: ends[each] if place is None else place.offset for each, place in found.items()}
         return ends
-
-    async def _offsets_at(self, timestamp_ms: int, ends: Mapping[TopicPartition, int]) -> dict[TopicPartition, int]:
-        found = await self.consumer.offsets_for_times(dict.fromkeys(ends, timestamp_ms))
-        return {each: ends[each] if place is None else place.offset for each, place in found.items()}
 
     async def _follow(
         self, write: Write, starts: Mapping[TopicPartition, int], ends: Mapping[TopicPartition, int]

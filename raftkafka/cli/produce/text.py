@@ -21,11 +21,11 @@ _BINARY: Final = re.compile(rb"[\x00-\x08\x0e-\x1a\x1c-\x1f]")
 
 
 class Text:
-    """Splits one input into lines. `tell` gets at most one sentence, about what was converted or kept."""
+    """Splits one input into lines. `tell` gets at most one sentence, about what is kept without `convert`."""
 
     def __init__(self, *, convert: bool, tell: Callable[[str], None] | None) -> None:
         self._convert = convert
-        self._tell = tell
+        self._tell = None if convert else tell
         self._is_plain = True
 
     async def groups(self, chunks: AsyncIterator[bytes]) -> AsyncIterator[list[bytes]]:
@@ -36,8 +36,7 @@ class Text:
                 continue
             cleaned = [part for each in group for part in _cleaned(each)]
             if cleaned != group:
-                found = {"a byte-order mark": group[0].startswith(_MARK), "carriage returns": b"\r" in b"".join(group)}
-                self._found(" and ".join(name for name in found if found[name]) or "a byte-order mark")
+                self._notice("a byte-order mark or carriage returns")
             for part in grouped(cleaned) if self._convert else (group,):
                 yield part
 
@@ -47,7 +46,7 @@ class Text:
             chunk += more
         wide = next((name for mark, name in _WIDE.items() if chunk.startswith(mark)), None)
         if wide is not None:
-            self._found(f"the byte-order mark and encoding of {wide}")
+            self._notice(f"the byte-order mark and encoding of {wide}")
         decoder = codecs.getincrementaldecoder(wide)() if wide and self._convert else None
         try:
             while chunk:
@@ -61,12 +60,10 @@ class Text:
         except UnicodeDecodeError as error:
             raise ValueError(f"the {wide} text is damaged: {error.reason}") from None
 
-    def _found(self, what: str) -> None:
-        tell, self._tell = self._tell, None
-        if tell is not None and self._convert:
-            tell(f"the input has {what}: the records are converted to plain lines")
-        elif tell is not None:
-            tell(f"the input has {what}, which the records keep; --text converts such input, --raw hides this notice")
+    def _notice(self, what: str) -> None:
+        if self._tell is not None:
+            self._tell(f"the input has {what}, which the records keep; --text converts them, --raw hides this notice")
+            self._tell = None
 
 
 def _cleaned(line: bytes) -> list[bytes]:

@@ -15,7 +15,6 @@ from raftkafka.cli.schema.documents import explained, path_of, request_of, split
 from raftkafka.cli.schema_access import registry_of
 
 _PAGE: Final = 500
-_LEVELS: Final = ("none", *(way + span for way in ("backward", "forward", "full") for span in ("", "_transitive")))
 
 Call = Callable[..., Awaitable[Any]]
 """`RegistryClient.call`."""
@@ -183,20 +182,3 @@ def delete(name: str, permanent: bool, yes: bool, json: bool, **where: Any) -> N
         as_json({"subject": subject, "deleted": [found] if version else found, "permanent": permanent})
     else:
         line(f"Deleted {f'version {found} of ' if version else ''}subject {subject}{' permanently' * permanent}.")
-
-
-@schema.command()
-@click.argument("subject", required=False)
-@click.option("--set", "level", type=click.Choice(_LEVELS, case_sensitive=False), help="Change the level.")
-@_registry_options
-def compatibility(subject: str | None, level: str | None, json: bool, **where: Any) -> None:
-    """Show or set the compatibility level of SUBJECT, or the registry's default."""
-    target = "/config" + ("" if subject is None else path_of(subject).removeprefix("/subjects"))
-    if level is None:
-        level = _ask(lambda call: call("GET", f"{target}?defaultToGlobal=true"), where)["compatibilityLevel"]
-    else:
-        _ask(lambda call: call("PUT", target, {"compatibility": level.upper()}), where)
-    if json:
-        as_json({"subject": subject, "compatibility": level.upper()})
-    else:
-        line(level.upper())

@@ -1,4 +1,4 @@
-"""The times of `rk consume --since` and `--until`."""
+"""The times of `rk consume --since`."""
 
 from __future__ import annotations
 

@@ -21,11 +21,9 @@ async def read(content: bytes, size: int, *, convert: bool) -> tuple[list[bytes]
 @pytest.mark.parametrize("size", [1, 3, 1000])
 @pytest.mark.parametrize("end", ["\n", "\r\n", "\r"])
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-16-le", "utf-16-be", "utf-32-le"])
-async def test_marked_text_is_kept_or_converted_with_one_notice(encoding: str, end: str, size: int) -> None:
+async def test_marked_text_is_converted_or_kept_with_one_notice(encoding: str, end: str, size: int) -> None:
     content = f"\ufeffa,1{end}{end}\u010a\U0001f600,2{end}".encode(encoding)
-    lines, (notice,) = await read(content, size, convert=True)
-    assert lines == [b"a,1", b"", "\u010a\U0001f600,2".encode()]
-    assert "converted" in notice
+    assert await read(content, size, convert=True) == ([b"a,1", b"", "\u010a\U0001f600,2".encode()], [])
     lines, (notice,) = await read(content, size, convert=False)
     assert b"\n".join(lines) == content.removesuffix(b"\n")
     assert "--text" in notice
