@@ -118,7 +118,8 @@ def _is_in(wanted: AnyStr, pieces: Iterable[AnyStr]) -> bool:
     """Whether the joined pieces contain it."""
     window = wanted[:0]
     for each in sliced(pieces):
-        if wanted in (window := window[-len(wanted) :] + each):
+        window = window[-len(wanted) :] + each
+        if wanted in window:
             return True
     return False
 

@@ -48,6 +48,8 @@ class MarkingConsumer(Consumer):
 
     def writers(self, partition: TopicPartition, offsets: Iterable[int]) -> dict[int, int]:
         """The producer id for each of these offsets of the last read that is in a transaction."""
+        if not any(header.is_transactional for each in self._chunks[partition] for _, header in each.batches):
+            return {}
         found = {}
         for offset in offsets:
             batches = next(each.batches for each in self._chunks[partition] if each.batches[-1][1].next_offset > offset)
