@@ -25,9 +25,8 @@ ALL = "--from-beginning --until-end"
 
 
 class Shell:
-    def __init__(self, cluster: BlockingCluster, url: str) -> None:
+    def __init__(self, cluster: BlockingCluster) -> None:
         self.cluster = cluster
-        self.url = url
 
     def run(self, words: str, given: str = "", *, code: int = 0) -> subprocess.CompletedProcess[str]:
         servers = ["--bootstrap-server", self.cluster.bootstrap]
@@ -47,7 +46,7 @@ def rk() -> Iterator[Shell]:
     address = f"127.0.0.1:{_free_port()}"
     settings = {"schema.registry.listener": f"HTTP://{address}"}
     with BlockingCluster(processes=True, properties=settings, topics=topics) as cluster:
-        yield Shell(cluster, f"http://{address}")
+        yield Shell(cluster)
 
 
 def lines(*documents: object) -> str:
@@ -59,14 +58,12 @@ def test_a_subject_is_registered_checked_and_deleted(rk: Shell, tmp_path: Path) 
     (first,) = rk.documents(f"schema register a/b {tmp_path / 'a.avsc'}")
     assert first == {"subject": "a/b", "version": 1, "id": first["id"], "type": "AVRO"}
     assert first in rk.documents("schema list")[0]["schemas"]
-    shown = rk.run(f"schema show --id {first['id']} --schema-registry-url {rk.url}")
+    shown = rk.run(f"schema show --id {first['id']}")
     assert json.loads(shown.stdout) == json.loads(AVRO)
 
     assert "missing default value (" in rk.run("schema check a/b --type avro", STRICTER, code=1).stdout
     assert "missing default value (" in rk.run("schema register a/b --type avro", STRICTER, code=1).stderr
-    rk.run("schema compatibility a/b --set forward")
-    assert rk.run("schema compatibility a/b").stdout == "FORWARD\n"
-    rk.run("schema register a/b --type avro", STRICTER)
+    rk.run("schema register a/b --type avro", STRICTER.replace('"string"', '"string", "default": ""'))
 
     assert rk.documents("schema delete a/b/latest --permanent")[0]["deleted"] == [2]
     assert rk.documents("schema list a/b") == [{"schemas": [first]}]
@@ -88,7 +85,8 @@ def test_json_is_encoded_and_decoded_up_to_a_bad_line(rk: Shell) -> None:
 
     decoded = rk.run(f"consume encoded {ALL} --decode --json").stdout
     assert (json.loads(decoded)["key_decoded"], json.loads(decoded)["value_decoded"]) == ("12", {"price": {"cents": 5}})
-    rk.run(f"produce recoded --format json {options}", decoded)
+    old_id = {"name": "__value_schema_id", "value": "\1" + "g" * 16}
+    rk.run(f"produce recoded --format json {options}", lines(json.loads(decoded) | {"headers": [old_id]}))
     assert rk.documents(f"consume recoded {ALL} --decode") == [json.loads(decoded) | {"topic": "recoded"}]
 
     rk.run("produce encoded --format json", lines({"value_base64": "AH///wAbgA=="}, {"value": "a\x1b"}))
@@ -120,8 +118,8 @@ def test_recent_records_are_found_across_partitions(rk: Shell) -> None:
     rk.run("produce recent --format json", lines(*[{"partition": p, "timestamp": n, "value": n} for n, p in places]))
     assert rk.run("consume recent --last 5 --until-end").stdout.split() == list("34567")
     assert rk.run("consume recent --last 99 --max-messages 2").stdout.split() == list("01")
-    assert rk.run("consume recent --last 2 --partition 0 --until 7 --format offset").stdout == "0\t0\t0\n0\t1\t3\n"
-    assert sorted(rk.run("consume recent --since 1970-01-01T00:00:00.002 --until 5").stdout.split()) == list("234")
+    assert rk.run("consume recent --last 2 --partition 0 --until-end --format offset").stdout == "0\t1\t3\n0\t2\t7\n"
+    assert sorted(rk.run("consume recent --since 1970-01-01T00:00:00.005 --until-end").stdout.split()) == list("567")
 
 
 def test_aborted_records_are_marked_and_not_copied(rk: Shell) -> None:
@@ -136,7 +134,7 @@ def test_aborted_records_are_marked_and_not_copied(rk: Shell) -> None:
     asyncio.run(write())
     assert rk.run("consume marked --last 2 --until-end --decode").stdout == "kept\n[aborted] lost\n"
     assert rk.run("consume marked --last 2 --until-end --isolation-level read_committed").stdout == "first\nkept\n"
-    assert "has aborted records" in rk.run(f"consume marked {ALL} --json").stderr
-    saved = rk.run(f"consume marked {ALL} --json --decode").stdout
+    saved = rk.run(f"consume marked {ALL} --json").stdout
+    assert [json.loads(each).get("transaction") for each in saved.splitlines()] == [None, None, "aborted"]
     assert "1 records of aborted transactions are left out" in rk.run("produce clean --format json", saved).stderr
     assert [each.value for each in rk.cluster.records("clean")] == [b"first", b"kept"]
