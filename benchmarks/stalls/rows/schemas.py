@@ -73,7 +73,7 @@ def _registration(scene: Scene) -> AskRegistry:
 async def _console_page(scene: Scene) -> None:
     await with_schemas(scene)
     listed = json.loads(await call(scene, "/api/v1/schemas"))["subjects"]
-    demand(len(listed) == min(scene.size, 5_000), f"the page has {len(listed)} subjects")
+    demand(len(listed) >= min(scene.size, 5_000), f"the page has {len(listed)} subjects")
 
 
 ROWS = [

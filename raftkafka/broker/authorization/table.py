@@ -119,6 +119,15 @@ def _check_epochs(access: Access, request: OffsetForLeaderEpoch, proceed: Procee
     return _epoch_rows(access, request, proceed)
 
 
+def _check_registry(access: Access, request: AskRegistry, proceed: Proceed) -> Outcome:
+    """The registry judges each call by its subject. Its handler lets only nodes ask in the name of a user."""
+    if request.user is not None:
+        access.authorizer.refused(
+            access.context, _O.CLUSTER_ACTION, AclResourceType.CLUSTER, CLUSTER_NAME, api=access.api
+        )
+    return proceed(request)
+
+
 def _check_schemas(access: Access, request: SyncSchemas, proceed: Proceed) -> Outcome:
     """A change bypasses the rights on subjects."""
     access.demand(_O.READ, AclResourceType.TOPIC, SCHEMAS_TOPIC)
@@ -197,8 +206,8 @@ RULES: Final[Mapping[type[Request], Rule]] = {
     ListConfigResources: on_cluster(_O.DESCRIBE_CONFIGS),
     DescribeClientQuotas: on_cluster(_O.DESCRIBE_CONFIGS),
     AlterClientQuotas: at_controller,
-    # The registry judges each call by its subject.
-    AskRegistry: lambda access, request, proceed: proceed(request),
+    # Schemas
+    AskRegistry: _check_registry,
     SyncSchemas: _check_schemas,
     # The cluster
     DescribeCluster: unrestricted,

@@ -9,12 +9,23 @@ from dataclasses import replace
 from typing import Final
 
 from raftkafka.model.api.registry import AskRegistry, AskRegistryResponse, SyncSchemas, SyncSchemasResponse
+from raftkafka.model.fields import Int32, Int64
+from raftkafka.model.frozen import frozen
+from raftkafka.model.ids import TopicId
 from raftkafka.model.shape import Shape, malformed
 from raftkafka.model.slices import sliced
 from raftkafka.wire.native.codec import Buffer, split_records, without_records
 
+
+@frozen
+class _SyncHeader:
+    topic_id: TopicId
+    offset: Int64
+    changes: tuple[tuple[Int32, Int32], ...]
+
+
 _ASK: Final = Shape(AskRegistry)
-_SYNC: Final = Shape(SyncSchemas)
+_SIZES: Final = Shape(_SyncHeader)
 _NULL: Final = -1
 
 
@@ -23,10 +34,9 @@ def _encode_ask(request: AskRegistry) -> tuple[object, list[Buffer]]:
 
 
 def _decode_ask(body: object, records: memoryview) -> AskRegistry:
-    match body:
-        case [method, target, size, user, host] if size == len(records):
-            return replace(_ASK.decode([method, target, b"", user, host]), body=bytes(records))
-    malformed("expected the fields of AskRegistry, with the size of its body")
+    if not isinstance(body, list) or len(body) != 5 or body[2] != len(records):
+        malformed("expected the fields of AskRegistry, with the size of its body")
+    return replace(_ASK.decode([*body[:2], b"", *body[3:]]), body=bytes(records))
 
 
 def _encode_sync(request: SyncSchemas) -> tuple[object, list[Buffer]]:
@@ -36,25 +46,16 @@ def _encode_sync(request: SyncSchemas) -> tuple[object, list[Buffer]]:
 
 
 def _decode_sync(body: object, records: memoryview) -> SyncSchemas:
-    match body:
-        case [topic_id, offset, [*sizes]] if all(map(_is_change, sliced(sizes))):
-            views = split_records(records, [max(each, 0) for change in sliced(sizes) for each in change])
-            rows = zip(views[::2], views[1::2], sizes, strict=True)
-            changes = [(bytes(key), None if size == _NULL else bytes(value)) for key, value, (_, size) in sliced(rows)]
-            return replace(_SYNC.decode([topic_id, offset, []]), changes=tuple(changes))
-    malformed("expected the fields of SyncSchemas, with the sizes of its keys and values")
-
-
-def _is_change(sizes: object) -> bool:
-    match sizes:
-        case [int(key), int(value)]:
-            return key >= 0 and value >= _NULL
-    return False
+    sent = _SIZES.decode(body)
+    views = split_records(records, [max(each, 0) for change in sliced(sent.changes) for each in change])
+    rows = zip(views[::2], views[1::2], sent.changes, strict=True)
+    changes = [(bytes(key), None if size == _NULL else bytes(value)) for key, value, (_, size) in sliced(rows)]
+    return SyncSchemas(topic_id=sent.topic_id, offset=sent.offset, changes=tuple(changes))
 
 
 ASK_REGISTRY: Final = replace(
     without_records(_ASK, Shape(AskRegistryResponse)), encode_request=_encode_ask, decode_request=_decode_ask
 )
 SYNC_SCHEMAS: Final = replace(
-    without_records(_SYNC, Shape(SyncSchemasResponse)), encode_request=_encode_sync, decode_request=_decode_sync
+    without_records(_SIZES, Shape(SyncSchemasResponse)), encode_request=_encode_sync, decode_request=_decode_sync
 )

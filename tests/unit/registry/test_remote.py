@@ -158,9 +158,11 @@ async def test_the_clusters_acls_apply(
     "url", ["registry:8081", "file:///a", "http://", "http://a:70000", "http://a?b", "http://me:hunter2@a", "http://a,"]
 )
 def test_a_wrong_url_gets_one_line(url: str) -> None:
-    with pytest.raises(ConfigurationError, match=r"^file:1: schema\.registry\.url: must ") as caught:
-        load(f"schema.registry.url={url}", source="file")
-    assert "hunter2" not in str(caught.value)
+    """Kafka and earlier releases ignore the key, so it must not stop the node."""
+    loaded = load(f"schema.registry.url={url}", source="file")
+    [note] = loaded.notes
+    assert note.startswith("file:1: 'schema.registry.url' is ignored")
+    assert ("must " in note, "hunter2" in note, loaded.settings.schema_registry_url) == (True, False, "")
 
 
 def test_a_missing_authority_file_gets_one_line(tmp_path: Path) -> None:

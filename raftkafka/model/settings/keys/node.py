@@ -6,7 +6,7 @@ import re
 from typing import Final
 
 from raftkafka.model.settings import parsers
-from raftkafka.model.settings.keys.key import COUNT, row
+from raftkafka.model.settings.keys.key import COUNT, Key, row
 from raftkafka.model.settings.parsers import INT64_MAX, integer
 
 _URL: Final = re.compile(
@@ -14,13 +14,13 @@ _URL: Final = re.compile(
 )
 
 
-def registry_urls(text: str, *, may_log_in: bool = False) -> str:
+def registry_urls(text: str) -> str:
     """Raises ValueError, which does not repeat the text, because it may hold a password."""
     urls = [each.strip() for each in text.split(",")]
-    for found in map(_URL.fullmatch, urls if text or may_log_in else ()):
+    for found in map(_URL.fullmatch, urls if text else ()):
         if found is None or not 0 < int(found[3] or 80) < 1 << 16:
             raise ValueError("must be http://HOST[:PORT][/PATH] or https://..., or several of them with commas")
-        if found[1] and not may_log_in:
+        if found[1]:
             raise ValueError("must hold no password; set schema.registry.basic.auth.user.info")
     return ",".join(urls)
 
@@ -103,12 +103,14 @@ KEYS: Final = (
         "address of the [schema registry](../guides/schema-registry.md), such as `HTTP://localhost:8081`; default: no registry",
         ours=True,
     ),
-    row(
-        "schema.registry.url",
-        "schema_registry_url",
-        registry_urls,
-        "another schema registry, from which the console and `rk` take the schemas of records; several URLs with commas",
+    Key(
+        name="schema.registry.url",
+        section="",
+        field="schema_registry_url",
+        parse=registry_urls,
+        meaning="another schema registry, from which the console and `rk` take the schemas of records; several URLs with commas",
         ours=True,
+        is_lenient=True,  # Kafka ignores the key, so its files may have any value.
     ),
     row(
         "schema.registry.basic.auth.user.info",

@@ -65,3 +65,10 @@ def test_nodes_on_one_machine_get_a_port_each():
     ).drafts
     ports = [load(each.content, source="p").settings.schema_registry_listener.port for each in drafts]
     assert ports == [8081, 8082, 8083]
+
+
+@pytest.mark.parametrize("url", ["registry:8081", "mock://tests", "http://user:secret@registry:8081"])
+def test_a_file_of_kafka_with_an_unusable_registry_url_starts(url):
+    loaded = load(f"schema.registry.url={url}", source="p")
+    [note] = loaded.notes
+    assert (loaded.settings.schema_registry_url, "is ignored" in note, "secret" in note) == ("", True, False)
