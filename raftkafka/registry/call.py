@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Awaitable, Callable, Generator, Mapping
+from collections.abc import Generator, Mapping
 from dataclasses import dataclass, field
 from types import coroutine
 from typing import Any, Final, TypeVar
@@ -18,7 +18,6 @@ from raftkafka.registry.state import State
 from raftkafka.registry.values import LATEST, Version, context_of, qualified
 from raftkafka.schemas.documents import Json, checked, decoded, measured
 from raftkafka.schemas.errors import Code, RegistryError
-from raftkafka.schemas.parser import Parser
 
 NAME_MAX: Final = 16_384
 """The characters of a subject, and of a path with its query."""
@@ -41,9 +40,9 @@ class Call:
     is_lasting: bool = False
 
     @coroutine
-    def ask(self, question: Callable[[Parser], Awaitable[_Item]]) -> Generator[Any, _Item, _Item]:
-        """Hand a question to `decision`, which awaits the answer outside of the handler's slices."""
-        return (yield question)
+    def ask(self, task: str, *arguments: object) -> Generator[Any, Any, Any]:
+        """Hand a task of `Parser.ask` to `decision`, which awaits the answer outside of the handler's slices."""
+        return (yield task, *arguments)
 
     def require(self, subject: str, operation: AclOperation, *others: AclOperation) -> None:
         """Any of `others` will do instead of `operation`."""

@@ -57,5 +57,5 @@ async def violations(
 async def _problems(state: State, call: Call, subject: str, reader: Schema, writer: Schema) -> list[Problem]:
     if reader.type != writer.type:
         return [Problem("SCHEMA_TYPE_CHANGED", "/", f"reader: {reader.type}, writer: {writer.type}")]
-    sources = source(state, subject, reader), source(state, subject, writer)
-    return await call.ask(lambda parser: parser.problems(*sources))
+    found = await call.ask("problems", source(state, subject, reader), source(state, subject, writer))
+    return [Problem(*each) for each in sliced(found)]

@@ -5,7 +5,7 @@ A handler runs in slices, so it may pause at any mark. It leaves them only to aw
 
 from __future__ import annotations
 
-from collections.abc import Callable, Coroutine, Iterator
+from collections.abc import Awaitable, Callable, Coroutine, Iterator
 from functools import partial
 from io import BytesIO
 from typing import Any, Final
@@ -23,9 +23,11 @@ from raftkafka.registry.routes import route
 from raftkafka.registry.state import State
 from raftkafka.schemas.documents import compact
 from raftkafka.schemas.errors import Code, LimitError, RegistryError
-from raftkafka.schemas.parser import Parser
 
 _REPEATS_MAX: Final = 3
+
+Ask = Callable[..., Awaitable[Any]]
+"""Like `Parser.ask`."""
 
 
 @frozen
@@ -37,25 +39,25 @@ class Decision:
     """No later registration can change this response, so a node that cannot catch up may give it."""
 
 
-async def decide(state: State, parser: Parser, request: AskRegistry, rights: SubjectRights) -> Decision:
+async def decide(state: State, ask: Ask, request: AskRegistry, rights: SubjectRights) -> Decision:
     """Changes nothing. Records may be applied to `state` while this waits. Raises RegistryError."""
     for _ in range(_REPEATS_MAX):
         applied = state.applied
         try:
-            return await _run(_decision(state, request, rights), parser)
+            return await _run(_decision(state, request, rights), ask)
         except RegistryError as error:
             # A refusal may rest on facts from before and after a change, which were never true together.
             if state.applied == applied or error.code is Code.FORBIDDEN or isinstance(error, LimitError):
                 raise
-    return await _run(_decision(state, request, rights), parser)
+    return await _run(_decision(state, request, rights), ask)
 
 
-async def _run(work: Coroutine[Any, Any, Decision], parser: Parser) -> Decision:
+async def _run(work: Coroutine[Any, Any, Decision], ask: Ask) -> Decision:
     step = partial(work.send, None)
     try:
         while not isinstance(outcome := await in_slices(_advance, step), Decision):
             try:
-                step = partial(work.send, await outcome(parser))
+                step = partial(work.send, await ask(*outcome))
             except RegistryError as error:
                 step = partial(work.throw, error)
         return outcome

@@ -115,7 +115,7 @@ async def formatted(state: State, call: Call, found: Version) -> Json:
     answer = found.to_json()
     if form := call.query.get("format", "").lower():
         whole = source(state, found.subject, found.schema, shown_to=call if form == "resolved" else None)
-        answer["schema"] = await call.ask(lambda parser: parser.formatted(whole, form)) or found.schema.text
+        answer["schema"] = await call.ask("formatted", whole, form) or found.schema.text
     if "qualified" in (call.query.get("referenceFormat"), call.query.get("reference_format")):
         for reference in answer.get("references", ()):
             reference["subject"] = qualified(reference["subject"], context_of(found.subject))

@@ -150,19 +150,22 @@ def _propose(state: State, call: Call, subject: str, schema: Schema, *, number: 
     if state.mode(subject) == "IMPORT":
         added = (each for each in call.added if (context_of(each.subject), each.id) == (context, schema_id))
         holder = next(chain(added, state.indexed("id", context, str(schema_id))), None)
-        if holder and holder.schema != schema:
+        if holder is None:
+            # All subjects share the ids. This one may be cached for a deleted schema, or be the last of all.
+            call.require(context, AclOperation.ALTER_CONFIGS)
+        elif holder.schema != schema:
             raise RegistryError(Code.NOT_PERMITTED, f"Id {schema_id} belongs to a different schema")
-    # A schema that is registered again replaces its soft-deleted version.
-    same = state.indexed("id", context, str(schema_id), subject=subject)
-    replaced = [each for each in same if each.deleted and not any(state.referrers(each, deleted=True))]
     if (hidden := state.get(subject, number, deleted=True)) and hidden.id != schema_id:
         call.require(subject, AclOperation.DELETE)
         check_unreferenced(state, [hidden], permanent=True)
-        replaced.append(hidden)
-    call.records += records.removal(replaced, state.last_ids)
+        call.records += records.removal([hidden], state.last_ids)
     if context and context.strip(":") not in state.contexts:
         call.records.append(records.of_context(context.strip(":")))
     version = Version(subject=subject, number=number, id=schema_id, guid=schema.guid, schema=schema)
     call.added.append(version)
     call.records.append(records.of_version(version))
+    # It replaces the soft-deleted versions of the same schema. They go last, so that a reader never misses the id.
+    same = (each for each in state.indexed("id", context, str(schema_id), subject=subject) if each.number != number)
+    replaced = [each for each in same if each.deleted and not any(state.referrers(each, deleted=True))]
+    call.records += records.removal(replaced, state.last_ids)
     return version

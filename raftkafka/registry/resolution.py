@@ -50,8 +50,7 @@ async def canonical(state: State, call: Call, subject: str, schema: Schema, *, n
     schema = pinned(state, subject, schema)
     if normalize:
         schema = replace(schema, references=tuple(sorted(set(schema.references))))
-    whole = source(state, subject, schema)
-    return replace(schema, text=await call.ask(lambda parser: parser.text(whole, normalize=normalize)))
+    return replace(schema, text=await call.ask("text", source(state, subject, schema), normalize))
 
 
 async def spellings(state: State, call: Call, version: Version, *, normalize: bool) -> tuple[int, ...]:
@@ -71,7 +70,7 @@ async def spellings(state: State, call: Call, version: Version, *, normalize: bo
             found.append(stored.spelling)
             # Generated Avro classes carry their schema with the referenced types inlined.
             whole = whole._replace(text=stored.text)
-            if whole.imports and (text := await call.ask(lambda parser: parser.formatted(whole, "resolved"))):
+            if whole.imports and (text := await call.ask("formatted", whole, "resolved")):
                 found.append(replace(stored, text=text, references=()).spelling)
         version.spellings[normalize] = tuple(found)
     return version.spellings[normalize]
@@ -81,8 +80,7 @@ async def check_new(state: State, call: Call, subject: str, schema: Schema) -> N
     """Apply `validateNewSchemas`. If it is not set, names are checked and defaults are not."""
     wanted = state.config(subject).get("validateNewSchemas")
     if wanted is not False:
-        whole = source(state, subject, schema)
-        await call.ask(lambda parser: parser.check_new(whole, defaults=wanted is True))
+        await call.ask("check_new", source(state, subject, schema), wanted is True)
 
 
 def target(state: State, owner: str, reference: Reference, *, deleted: bool) -> Version:

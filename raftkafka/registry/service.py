@@ -11,8 +11,8 @@ import asyncio
 import logging
 from asyncio.tasks import sleep
 from collections.abc import Awaitable, Callable
-from dataclasses import replace
-from typing import Final
+from dataclasses import dataclass, replace
+from typing import Any, Final
 
 from raftkafka.broker import background
 from raftkafka.broker.task_kinds import TaskKind
@@ -27,23 +27,42 @@ from raftkafka.schemas.parser import Parser
 from raftkafka.schemas.sandbox import Sandbox
 
 TIMEOUT_S: Final = 15.0
-"""Long enough for the election of a new leader."""
+"""The wait for `_schemas`, without the time for parsing. It is long enough for the election of a new leader."""
+ANSWER_MAX_S: Final = 90.0
+"""The time for a whole request, which may need several slow tasks of the parser."""
+HOLD_MAX_S: Final = 1.0
+"""The other writers wait so long for a task of the parser. Then its request must go on without the writer's lock."""
 BODY_MAX_BYTES: Final = 8 * RECORD_MAX_BYTES
 FOLLOW_S: Final = 2.0
 COMPLAIN_S: Final = 30.0
-_RETRY_S: Final = 0.05
+_RETRY_S: Final = 0.1
 _LOG: Final = logging.getLogger("raftkafka.registry")
 
-PassOn = Callable[[AskRegistry], Awaitable[AskRegistryResponse | None]]
-"""Asks the leader's registry. None if this node leads, or the leader runs none. Raises RaftKafkaError."""
+PassOn = Callable[[AskRegistry, float], Awaitable[AskRegistryResponse | None]]
+"""Like `SchemaLog.pass_on`."""
+
+
+@dataclass(slots=True)
+class _Asked:
+    request: AskRegistry
+    rights: SubjectRights
+    began: float
+    parsing_s: float = 0.0
+    doubt: RaftKafkaError | None = None
+    """Why the outcome of an earlier attempt to write is unknown."""
+
+    @property
+    def deadline(self) -> float:
+        return self.began + self.parsing_s + TIMEOUT_S
 
 
 class RegistryService:
     """Without `pass_on`, this is a test's only registry: it trusts its state while no broker answers."""
 
-    def __init__(self, sync: Sync, sandbox: Sandbox, pass_on: PassOn | None = None) -> None:
+    def __init__(self, sync: Sync, pass_on: PassOn | None = None) -> None:
         self.store = Store(sync)
-        self._parser = Parser(sandbox)
+        self._sandbox = Sandbox()
+        self._parser = Parser(self._sandbox)
         self._pass_on = pass_on
         self._now = asyncio.get_running_loop().time
         self._writer = asyncio.Lock()
@@ -56,82 +75,98 @@ class RegistryService:
     async def stop(self) -> None:
         await self._follower.stop()
         await self.store.stop()
+        await self._sandbox.stop()
 
     async def answer(self, request: AskRegistry, rights: SubjectRights) -> AskRegistryResponse:
         try:
             if len(request.body) > BODY_MAX_BYTES:
                 raise RegistryError(Code.SCHEMA_TOO_LARGE, f"The request is larger than {BODY_MAX_BYTES} bytes")
-            return await self._answer(request, rights, deadline=self._now() + TIMEOUT_S)
+            async with asyncio.timeout(ANSWER_MAX_S):
+                return await self._answer(_Asked(request, rights, began=self._now()))
+        except TimeoutError:
+            message = f"The request has taken more than {ANSWER_MAX_S:.0f} s; a change may take effect"
+            return refusal(RegistryError(Code.STORE_TIMED_OUT, message))
         except RegistryError as error:
             return refusal(error)
 
-    async def _answer(self, request: AskRegistry, rights: SubjectRights, deadline: float) -> AskRegistryResponse:
-        doubt: RaftKafkaError | None = None
-        while (decision := await self._read(request, rights, deadline, is_in_doubt=doubt is not None)) is not None:
+    async def _answer(self, asked: _Asked) -> AskRegistryResponse:
+        while (decision := await self._read(asked)) is not None:
+            if not decision.records:
+                if asked.doubt is not None:  # that attempt has taken effect
+                    asked.rights.note_change()
+                return _response(decision)
             try:
-                response = await self._write(request, rights, deadline) if decision.records else _response(decision)
+                if (response := await self._write(asked)) is not None:
+                    return response
             except RegistryError:
                 raise
             except RaftKafkaError as error:
-                doubt, response = error, None
+                asked.doubt = error
+                # If a deletion of the latest version has taken effect, another attempt would delete the one before it.
+                if asked.request.method == "DELETE":
+                    break
                 await sleep(_RETRY_S)
-            if response is not None:
-                return response
-        why = f"{doubt}; the change may take effect" if doubt else self.store.problem or "the registry is busy"
+        why = f"{asked.doubt}; the change may take effect" if asked.doubt else self.store.problem or "it is busy"
         raise RegistryError(Code.STORE_TIMED_OUT, f"Timed out waiting for topic {SCHEMAS_TOPIC}: {why}")
 
-    async def _read(
-        self, request: AskRegistry, rights: SubjectRights, deadline: float, *, is_in_doubt: bool
-    ) -> Decision | None:
+    async def _read(self, asked: _Asked) -> Decision | None:
         """None if the request needs a current state, and there is none in time."""
-        store, has_tried_old = self.store, is_in_doubt
+        has_tried_old = asked.doubt is not None
         # During an outage, what cannot be outdated waits for no attempt.
-        has_failed = store.problem is not None and self._pass_on is not None
-        while self._now() < deadline:
-            attempt = store.catch_up()
+        has_failed = self.store.problem is not None and self._pass_on is not None
+        while self._now() < asked.deadline:
+            attempt = self.store.catch_up()
             if has_failed and not has_tried_old:
                 has_tried_old = True
-                if (decision := await self._without_leader(request, rights)) is not None:
+                if (decision := await self._without_leader(asked)) is not None:
                     return decision
-            await asyncio.wait([attempt], timeout=deadline - self._now())
+            await asyncio.wait([attempt], timeout=asked.deadline - self._now())
             if attempt.done() and attempt.result():
-                try:
-                    return await decide(store.copy.state, self._parser, request, rights)
-                except RegistryError as error:
-                    # A deletion that is repeated would report that its own work is done already.
-                    if is_in_doubt and request.method == "DELETE" and error.code.status == 404:
-                        return None
-                    raise
+                return await self._decide(asked)
             await sleep(_RETRY_S if has_failed else 0)
             has_failed = True
         return None
 
-    async def _without_leader(self, request: AskRegistry, rights: SubjectRights) -> Decision | None:
+    async def _without_leader(self, asked: _Asked) -> Decision | None:
         is_alone = self._pass_on is None
         try:
-            decision = await decide(self.store.copy.state, self._parser, request, rights)
+            decision = await self._decide(asked)
         except RegistryError:
             if is_alone:
                 raise
             return None
         return decision if (is_alone or decision.is_lasting) and not decision.records else None
 
-    async def _write(self, request: AskRegistry, rights: SubjectRights, deadline: float) -> AskRegistryResponse | None:
+    async def _decide(self, asked: _Asked, *, task_max_s: float | None = None) -> Decision:
+        async def ask(*question: Any) -> Any:
+            began = self._now()
+            try:
+                async with asyncio.timeout(task_max_s):
+                    return await self._parser.ask(*question)
+            finally:
+                asked.parsing_s += self._now() - began
+
+        return await decide(self.store.copy.state, ask, asked.request, asked.rights)
+
+    async def _write(self, asked: _Asked) -> AskRegistryResponse | None:
         """None if the request must be decided again."""
+        request, rights = asked.request, asked.rights
         if (link := self.store.copy.state.link) is not None:
             raise RegistryError(
                 Code.NOT_PERMITTED, f"The registry is in read-only mode until link '{link}' is promoted"
             )
         if self._pass_on is not None and request.user is None:
-            response = await self._pass_on(replace(request, user=rights.user, host=rights.host))
+            response = await self._pass_on(replace(request, user=rights.user, host=rights.host), asked.parsing_s)
             if response is not None:
                 return response
         async with self._writer:
-            if self._now() >= deadline:
+            if self._now() >= asked.deadline:
                 return None
-            copy = self.store.copy
-            place = copy.place
-            decision = await decide(copy.state, self._parser, request, rights)
+            place = self.store.copy.place
+            try:
+                decision = await self._decide(asked, task_max_s=HOLD_MAX_S)
+            except TimeoutError:
+                return None
             if decision.records:
                 if not await self.store.write(decision.records, place):
                     return None

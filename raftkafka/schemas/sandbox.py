@@ -95,7 +95,7 @@ class _Lane:
                 return self._end_child()
             request, answer = task
             try:
-                outcome = None if answer.cancelled() else self._ask(encoded(request))
+                outcome = None if answer.cancelled() else self._ask(encoded(request), answer)
             except Exception as error:  # noqa: BLE001 - the caller must get an answer
                 self._end_child()
                 outcome = error if isinstance(error, RegistryError) else _failed(error)
@@ -105,7 +105,7 @@ class _Lane:
             else:
                 _settle(answer, outcome)
 
-    def _ask(self, request: bytes) -> object:
+    def _ask(self, request: bytes, answer: Future[Any]) -> object:
         """The task's result or error, or `_AGAIN`. After an exception the child is unusable."""
         is_used = self._child is not None and self._child.poll() is None
         if not is_used and not self._is_stopped:
@@ -118,17 +118,19 @@ class _Lane:
         cpu_max_s = CPU_MAX_S * min(1 + len(request) / 500_000, 3)
         with suppress(EOFError), DefaultSelector() as pipes:
             frame = HEADER.pack(len(request), cpu_max_s) + request
-            return self._exchange(frame, pipes, child.stdin.fileno(), child.stdout.fileno())
+            return self._exchange(frame, answer, pipes, child.stdin.fileno(), child.stdout.fileno())
         if (status := child.wait()) == -signal.SIGPROF:
             raise LimitError(f"it needs more than {cpu_max_s:.0f} s of processor time")
         if status != OUT_OF_MEMORY_STATUS and -status not in _CRASHES:
             raise _failed(f"its process ended with status {status}")
         if is_used:  # earlier tasks may have filled the memory
             self._end_child()
-            return self._ask(request)
+            return self._ask(request, answer)
         raise LimitError(f"it needs more than {MEMORY_MAX_BYTES >> 20} MiB of memory, or is nested too deeply")
 
-    def _exchange(self, request: bytes, pipes: BaseSelector, requests: int, answers: int) -> object:
+    def _exchange(
+        self, request: bytes, answer: Future[Any], pipes: BaseSelector, requests: int, answers: int
+    ) -> object:
         os.set_blocking(requests, False)
         pipes.register(requests, EVENT_WRITE)
         pipes.register(answers, EVENT_READ)
@@ -136,7 +138,8 @@ class _Lane:
         while len(received) < HEADER.size or len(received) < HEADER.size + HEADER.unpack_from(received)[0]:
             if self._is_stopped or silence_s > SILENCE_MAX_S:
                 raise _failed("it was stopped" if self._is_stopped else "its process does not answer")
-            if is_slow and not received and self._slower is not None and not self._tasks.empty():
+            is_in_the_way = self._slower is not None and not self._tasks.empty()
+            if is_slow and not received and (is_in_the_way or answer.cancelled()):
                 return _AGAIN
             if not (ready := [key.fd for key, _ in pipes.select(_TICK_S)]):
                 silence_s += _TICK_S  # no clock is read: a suspended machine loses one tick

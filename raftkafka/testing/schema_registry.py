@@ -7,7 +7,6 @@ from asyncio.tasks import sleep
 from contextlib import AsyncExitStack
 from typing import Final, Self
 
-from raftkafka.broker.access.audit import visitor
 from raftkafka.broker.schemas.callers import Callers
 from raftkafka.broker.schemas.log import COMMIT_S, CONFIRM_S
 from raftkafka.client.admin.admin import Admin
@@ -16,7 +15,6 @@ from raftkafka.listeners.http.server import HttpServer
 from raftkafka.model.api.registry import SyncSchemas, SyncSchemasResponse
 from raftkafka.model.settings.values import Listener
 from raftkafka.registry import service
-from raftkafka.schemas.sandbox import Sandbox
 from raftkafka.testing.errors import ClusterError
 
 _LISTENER: Final = Listener(name="HTTP", host="127.0.0.1", port=0)
@@ -46,9 +44,7 @@ class SchemaRegistry:
             raise ClusterError("the schema registry is already running")
         async with AsyncExitStack() as cleanup:
             nodes = await cleanup.enter_async_context(_Nodes(self._bootstrap, client_id="raftkafka-testing"))
-            sandbox = Sandbox()
-            cleanup.push_async_callback(sandbox.stop)
-            registry = service.RegistryService(nodes.sync, sandbox)
+            registry = service.RegistryService(nodes.sync)
             cleanup.push_async_callback(registry.stop)
             deadline = asyncio.get_running_loop().time() + service.TIMEOUT_S
             while not await asyncio.shield(registry.store.catch_up()):
@@ -57,8 +53,7 @@ class SchemaRegistry:
                     raise ClusterError(f"the schema registry cannot start on {self._bootstrap}: {why}")
                 await sleep(0.05)
             callers = Callers(registry=registry, authorizer=None, is_current=lambda: True)
-            app = RegistryApp(lambda user, address, request: callers.ask(visitor("HTTP", address, user), request))
-            server = HttpServer(listener=_LISTENER, app=app, limits=LIMITS)
+            server = HttpServer(listener=_LISTENER, app=RegistryApp(callers, _LISTENER.name), limits=LIMITS)
             await server.start()
             cleanup.push_async_callback(server.stop)
             self._url = f"http://{_LISTENER.host}:{server.port}"

@@ -19,7 +19,7 @@ from raftkafka.broker.turns import in_slices
 from raftkafka.metadata.image import Topic
 from raftkafka.model.api.configs import AlterableConfig, AlterConfigsResource, IncrementalAlterConfigs, ResourceType
 from raftkafka.model.api.history import DescribePartitionHistory, DescribePartitionHistoryResponse
-from raftkafka.model.api.registry import SyncSchemas, SyncSchemasResponse
+from raftkafka.model.api.registry import AskRegistry, AskRegistryResponse, SyncSchemas, SyncSchemasResponse
 from raftkafka.model.api.topics import NewTopic
 from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode, StorageError
 from raftkafka.model.ids import NO_EPOCH, NO_NODE, NO_TOPIC_ID, LeaderEpoch, NodeId, Offset, PartitionIndex
@@ -30,6 +30,7 @@ CHUNK_BYTES: Final = 256 << 10
 CONFIRM_S: Final = 1.0
 COMMIT_S: Final = 5.0
 _REPLICAS_MAX: Final = 3
+_CONNECTIONS_MAX: Final = 16
 _CONFIGS: Final = {
     "cleanup.policy": "compact",
     "unclean.leader.election.enable": "false",
@@ -50,6 +51,8 @@ class SchemaLog:
         self._topic = InternalTopic(
             store=services.store, channel=services.channel, topic=self._new_topic, timeout_s=services.timeout_s
         )
+        self._passed_on = {f"registry {each}": 0 for each in range(_CONNECTIONS_MAX)}
+        """The waiting requests of each connection. Responses keep their order, so a slow one would hold up the others."""
 
     async def sync(self, request: SyncSchemas, *, passes_on: bool = True) -> SyncSchemasResponse:
         """Raises ApiError, and the request may be repeated. Its changes may have been appended."""
@@ -75,6 +78,23 @@ class SchemaLog:
             raise ApiError(ErrorCode.KAFKA_STORAGE_ERROR, str(error)) from error
         assert isinstance(response, SyncSchemasResponse)
         return response
+
+    async def pass_on(self, request: AskRegistry, parsing_s: float) -> AskRegistryResponse | None:
+        """Ask the leader's registry, which must parse too. None if this node leads, or the leader runs no registry."""
+        topic = self._services.store.image.topic_by_name(SCHEMAS_TOPIC)
+        leader = NO_NODE if topic is None else topic.partitions[_PARTITION].leader
+        if leader in (NO_NODE, self._node_id):
+            return None
+        purpose, timeout_s = min(self._passed_on, key=self._passed_on.__getitem__), 2 * (COMMIT_S + parsing_s)
+        self._passed_on[purpose] += 1
+        try:
+            response = await self._services.peers.request(leader, request, timeout_s=timeout_s, purpose=purpose)
+        finally:
+            self._passed_on[purpose] -= 1
+        assert isinstance(response, AskRegistryResponse)
+        if response.error_code not in (ErrorCode.NONE, ErrorCode.UNSUPPORTED_VERSION):
+            raise ApiError(response.error_code, response.error_message or "")
+        return response if response.error_code is ErrorCode.NONE else None
 
     def _new_topic(self) -> NewTopic:
         image = self._services.store.image

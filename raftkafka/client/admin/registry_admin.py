@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from contextlib import suppress
 from typing import Final
 
 from raftkafka.client.admin.controller_calls import ControllerCalls
@@ -39,18 +38,15 @@ class RegistryAdministration(ControllerCalls):
                 unreached = error
                 continue
             self._registry_node = None
-            with suppress(_LacksRegistryError):
-                try:
-                    response = await channel.request(request, timeout_s=self._timeout_s)
-                    assert isinstance(response, AskRegistryResponse)
-                    if response.error_code is not ErrorCode.NONE:
-                        raise ApiError(response.error_code, response.error_message or "")
-                except ApiError as error:
-                    raise (_LacksRegistryError if error.code is ErrorCode.UNSUPPORTED_VERSION else error) from None
+            try:
+                response = await channel.request(request, timeout_s=self._timeout_s)
+                assert isinstance(response, AskRegistryResponse)
+                if response.error_code is not ErrorCode.NONE:
+                    raise ApiError(response.error_code, response.error_message or "")
+            except ApiError as error:
+                if error.code is not ErrorCode.UNSUPPORTED_VERSION:
+                    raise
+            else:
                 self._registry_node = node
                 return response.status, response.body
         raise unreached or ApiError(ErrorCode.UNSUPPORTED_VERSION, _OFF)
-
-
-class _LacksRegistryError(Exception):
-    pass

@@ -12,28 +12,27 @@ from starlette.requests import ClientDisconnect, Request
 from starlette.responses import Response
 from starlette.types import Receive, Scope, Send
 
+from raftkafka.broker.access.audit import visitor
+from raftkafka.broker.schemas.callers import Callers
 from raftkafka.listeners.http.access import Access
 from raftkafka.listeners.http.credentials import address_of, authorization_of, user_and_password
 from raftkafka.listeners.http.hosts import AllowedHosts
 from raftkafka.listeners.http.limits import HttpLimits
-from raftkafka.model.api.registry import AskRegistry, AskRegistryResponse
+from raftkafka.model.api.registry import AskRegistry
 from raftkafka.model.context import ANONYMOUS
 from raftkafka.model.errors import ApiError, LoginRefusedError
 from raftkafka.model.frozen import frozen
 from raftkafka.ports.access import CONNECTION, Caller, TooManyFailuresError
 from raftkafka.ports.tls import Tls
-from raftkafka.registry.service import BODY_MAX_BYTES
+from raftkafka.registry.service import ANSWER_MAX_S, BODY_MAX_BYTES
 from raftkafka.schemas.errors import Code, RegistryError, refusal
 
-LIMITS: Final = HttpLimits(head_s=65.0, idle_s=65.0, connections_max=4096)
+LIMITS: Final = HttpLimits(head_s=65.0, exchange_s=ANSWER_MAX_S + 30, idle_s=65.0, connections_max=4096)
 """A client's pool should drop an idle connection before the server does."""
 BODIES_MAX_BYTES: Final = 64 << 20
 _MEDIA_TYPE: Final = "application/vnd.schemaregistry.v1+json"
 _ACCEPTED: Final = (_MEDIA_TYPE, "application/vnd.schemaregistry+json", "application/json", "application/octet-stream")
 _HEADERS: Final = {"x-content-type-options": "nosniff"}
-
-Ask = Callable[[str, str, AskRegistry], Awaitable[AskRegistryResponse]]
-"""Takes the caller's user and address."""
 
 
 @frozen
@@ -74,8 +73,11 @@ class Logins:
 class RegistryApp:
     """Without `logins`, credentials are ignored. `hosts` guards a port on loopback against DNS rebinding."""
 
-    def __init__(self, ask: Ask, *, logins: Logins | None = None, hosts: AllowedHosts | None = None) -> None:
-        self._ask = ask
+    def __init__(
+        self, callers: Callers, listener: str, *, logins: Logins | None = None, hosts: AllowedHosts | None = None
+    ) -> None:
+        self._callers = callers
+        self._listener = listener
         self._logins = logins
         self._hosts = hosts
         self._held_bytes = 0
@@ -88,7 +90,7 @@ class RegistryApp:
             await self._receive(request, body)
             target = b"?".join(filter(None, (scope["raw_path"], scope["query_string"]))).decode("latin-1")
             asked = AskRegistry(method=request.method, target=target, body=bytes(body))
-            answer = await self._ask(user, address_of(request), asked)
+            answer = await self._callers.ask(visitor(self._listener, address_of(request), user), asked)
         except RegistryError as error:
             answer = refusal(error)
         except ApiError as error:

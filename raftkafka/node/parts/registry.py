@@ -5,29 +5,22 @@ A node imports this module only if one of the two is set.
 
 from __future__ import annotations
 
-from functools import partial
-
-from raftkafka.broker.access.audit import visitor
 from raftkafka.broker.authorization.authorizer import Latched
 from raftkafka.broker.requests.services import Services
 from raftkafka.broker.schemas.callers import Callers
-from raftkafka.broker.schemas.log import COMMIT_S, SchemaLog
+from raftkafka.broker.schemas.log import SchemaLog
 from raftkafka.listeners.http.access import Access
 from raftkafka.listeners.http.hosts import allowed_hosts
 from raftkafka.listeners.http.registry import LIMITS, Logins, RegistryApp
 from raftkafka.listeners.http.server import HttpServer
-from raftkafka.model.api.registry import AskRegistry, AskRegistryResponse
-from raftkafka.model.errors import ApiError, ErrorCode
-from raftkafka.model.ids import NO_NODE
 from raftkafka.model.settings.validate import has_logins, is_loopback
 from raftkafka.model.settings.values import Listener
-from raftkafka.model.topics import SCHEMAS_TOPIC
 from raftkafka.node.parts.given import Given
 from raftkafka.node.parts.http import Users
 from raftkafka.node.parts.security import Security
 from raftkafka.registry.service import RegistryService
 from raftkafka.schemas.remote import RemoteRegistry
-from raftkafka.schemas.sandbox import Sandbox, require_libraries
+from raftkafka.schemas.sandbox import require_libraries
 
 
 class RegistryPart:
@@ -35,12 +28,12 @@ class RegistryPart:
 
     def __init__(self, given: Given, services: Services, security: Security) -> None:
         listener = given.settings.schema_registry_listener
-        self._sandbox = Sandbox()
         self.service: RegistryService | None = None
         self.server: HttpServer | None = None
         if listener is not None:
             require_libraries()
-            self.service = RegistryService(SchemaLog(services).sync, self._sandbox, partial(_pass_on, services))
+            log = SchemaLog(services)
+            self.service = RegistryService(log.sync, log.pass_on)
         self.callers = Callers(
             registry=self.service or RemoteRegistry(given.settings),
             authorizer=security.authorizer,
@@ -58,21 +51,6 @@ class RegistryPart:
         if self.server is not None and self.service is not None:
             await self.server.stop()
             await self.service.stop()
-        await self._sandbox.stop()
-
-
-async def _pass_on(services: Services, request: AskRegistry) -> AskRegistryResponse | None:
-    topic = services.store.image.topic_by_name(SCHEMAS_TOPIC)
-    leader = NO_NODE if topic is None else topic.partitions[0].leader
-    if leader in (NO_NODE, services.settings.node_id):
-        return None
-    response = await services.peers.request(leader, request, timeout_s=2 * COMMIT_S, purpose="registry")
-    assert isinstance(response, AskRegistryResponse)
-    if response.error_code is ErrorCode.UNSUPPORTED_VERSION:
-        return None
-    if response.error_code is not ErrorCode.NONE:
-        raise ApiError(response.error_code, response.error_message or "")
-    return response
 
 
 def _server(given: Given, listener: Listener, callers: Callers, security: Security) -> HttpServer:
@@ -90,7 +68,8 @@ def _server(given: Given, listener: Listener, callers: Callers, security: Securi
     )
     hosts = allowed_hosts(listener, given=settings.http_allowed_hosts, advertised=())
     app = RegistryApp(
-        lambda user, address, request: callers.ask(visitor(listener.name, address, user), request),
+        callers,
+        listener.name,
         logins=logins if logins.is_required or security.authorizer is not None else None,
         hosts=hosts if is_loopback(listener.host) and not logins.is_required else None,
     )

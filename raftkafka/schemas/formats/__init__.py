@@ -34,10 +34,11 @@ class Parsed(Protocol):
         """The canonical text, which is stored and compared."""
 
     def check_new(self, *, defaults: bool) -> None:
-        """Apply the rules that only new schemas must meet. Raises InvalidSchemaError."""
+        """Apply the rules that only new schemas must meet, if the format has any. Raises InvalidSchemaError."""
 
     def formatted(self, form: str) -> str | None:
         """The text for `?format=form`, or None if this format has no such form."""
+        return None
 
     def problems_reading(self, writer: Self) -> list[Problem]:
         """Empty if this schema can read the data of `writer`."""

@@ -11,7 +11,7 @@ from avro.schema import make_avsc_object
 
 from raftkafka.schemas.documents import Json, compact, decoded
 from raftkafka.schemas.errors import InvalidSchemaError
-from raftkafka.schemas.formats import Imports, Problem
+from raftkafka.schemas.formats import Imports, Parsed, Problem
 from raftkafka.schemas.formats.avro_types import Types, full_name
 
 _NO_NAMESPACE: Final = "__none__"
@@ -30,7 +30,7 @@ class _Checker(ReaderWriterCompatibilityChecker):
         return result
 
 
-class ParsedSchema:
+class ParsedSchema(Parsed):
     def __init__(self, text: str, imports: Imports) -> None:
         self._types = Types()
         for source in dict.fromkeys(source for _, source in imports):

@@ -12,12 +12,12 @@ from referencing.exceptions import Unresolvable
 from referencing.jsonschema import specification_with
 
 from raftkafka.schemas.documents import compact, decoded
-from raftkafka.schemas.formats import Imports, Problem
+from raftkafka.schemas.formats import Imports, Parsed, Problem
 from raftkafka.schemas.formats.json_changes import Comparison
 from raftkafka.schemas.formats.json_nodes import Graph
 
 
-class ParsedSchema:
+class ParsedSchema(Parsed):
     def __init__(self, text: str, imports: Imports) -> None:
         self._document = decoded(text)
         draft = _draft(self._document)
@@ -47,12 +47,6 @@ class ParsedSchema:
 
     def text(self, *, normalize: bool) -> str:
         return compact(self._document, sort=normalize)
-
-    def check_new(self, *, defaults: bool) -> None:
-        """JSON Schema has no further rules for new schemas."""
-
-    def formatted(self, form: str) -> str | None:
-        return None
 
     def problems_reading(self, writer: Self) -> list[Problem]:
         return Comparison().problems(writer._root, self._root, "#")

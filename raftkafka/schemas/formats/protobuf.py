@@ -20,7 +20,7 @@ from grpc_tools import protoc  # type: ignore[import-untyped]
 
 from raftkafka.schemas.cache import Cache
 from raftkafka.schemas.errors import Code, RegistryError
-from raftkafka.schemas.formats import Imports, Problem
+from raftkafka.schemas.formats import Imports, Parsed, Problem
 from raftkafka.schemas.formats.protobuf_changes import Comparison, messages_in
 from raftkafka.schemas.formats.protobuf_text import Printer
 
@@ -52,7 +52,7 @@ _compiled: Final[Cache[bytes]] = Cache(16 << 20)
 """Many schemas share their imports."""
 
 
-class ParsedSchema:
+class ParsedSchema(Parsed):
     """`descriptor` is the schema's own file. `pool` holds it with its imports."""
 
     def __init__(self, text: str, imports: Imports) -> None:
@@ -74,9 +74,6 @@ class ParsedSchema:
 
     def text(self, *, normalize: bool) -> str:
         return Printer(self._file, self.pool, normalize=True).text() if normalize else self._text
-
-    def check_new(self, *, defaults: bool) -> None:
-        """Protobuf has no further rules for new schemas."""
 
     def formatted(self, form: str) -> str | None:
         return base64.b64encode(self._file.SerializeToString()).decode() if form == "serialized" else None

@@ -33,7 +33,10 @@ class Parser:
         self.asked = []
         self.meanwhile = lambda: None
 
-    async def text(self, source, *, normalize):
+    async def ask(self, task, *arguments):
+        return await getattr(self, task)(*arguments)
+
+    async def text(self, source, normalize):
         self.asked.append(source)
         await asyncio.sleep(0)
         self.meanwhile()
@@ -43,7 +46,7 @@ class Parser:
             raise InvalidSchemaError("it is empty")
         return source.text.replace(" ", "")
 
-    async def check_new(self, source, *, defaults):
+    async def check_new(self, source, defaults):
         pass
 
     async def formatted(self, source, form):
@@ -93,7 +96,7 @@ class Registry:
         method, target = line.split()
         content = body if isinstance(body, bytes) else json.dumps(body).encode()
         request = AskRegistry(method=method, target=target, body=content)
-        return await decide(self.state, self.parser, request, rights or Rights())
+        return await decide(self.state, self.parser.ask, request, rights or Rights())
 
     async def __call__(self, line, body=None, granted=None):
         """The answer, or the code of the refusal."""
@@ -207,8 +210,33 @@ async def test_aliases_global_settings_imports_and_cascades_need_their_rights(re
     await registry("DELETE /subjects/a")
     assert await registry("PUT /mode", {"mode": "IMPORT"}, {"ALTER_CONFIGS "}) == 40301
     await registry("PUT /mode?force=true", {"mode": "IMPORT"})
-    assert await registry("POST /subjects/a/versions", LONG | {"id": 9, "version": 1}, {"WRITE a"}) == 40301
+    assert (
+        await registry("POST /subjects/a/versions", LONG | {"id": 9, "version": 1}, {"WRITE a", "ALTER_CONFIGS "})
+        == 40301
+    )
     assert await registry("GET /subjects/a/versions?deleted=true") == [1]
+
+
+@pytest.mark.parametrize("context", ["", ":.x:"])
+async def test_only_who_configures_the_context_may_import_a_new_id(registry, context):
+    registry.store(f"{context}a", 1, 1)
+    line, own = f"POST /subjects/{context}b/versions", {f"WRITE {context}b", f"ALTER_CONFIGS {context}b"}
+    await registry(f"PUT /mode/{context}b", {"mode": "IMPORT"}, own)
+    assert await registry(line, LONG | {"id": 2**31 - 1}, own) == 40301
+    assert (await registry(line, INT | {"id": 1}, own))["id"] == 1
+    assert (await registry(line, LONG | {"id": 7}, own | {f"ALTER_CONFIGS {context}"}))["id"] == 7
+
+
+@pytest.mark.parametrize("imported", [{}, {"id": 1, "version": 1}])
+async def test_an_id_stays_readable_between_the_records_of_its_new_registration(registry, imported):
+    registry.store("a", 1, 1, deleted=True)
+    if imported:
+        await registry("PUT /mode?force=true", {"mode": "IMPORT"})
+    for record in (await registry.decide("POST /subjects/a/versions", INT | imported)).records:
+        registry.append(*record)
+        assert await registry("GET /schemas/ids/1") != 40403
+    registry.compact_and_restart()
+    assert await registry("GET /subjects/a/versions?deleted=true") == [1 if imported else 2]
 
 
 async def test_one_request_gives_two_schemas_two_ids(registry):

@@ -97,14 +97,14 @@ async def test_the_parser_asks_each_question_once():
     parser = Parser(Counting())
     sources = [INT, INT._replace(type="JSON"), INT._replace(imports=(("a", "b"),)), INT._replace(text=" " * (2 << 20))]
     for source in sources * 2:
-        await parser.check_new(source, defaults=False)
-        await parser.check_new(source, defaults=True)
+        await parser.ask("check_new", source, False)
+        await parser.ask("check_new", source, True)
     assert len(asked) == 2 * len(sources)
 
 
 async def test_enormous_references_reach_no_child():
     with pytest.raises(LimitError, match="characters with its references"):
-        await Parser(None).problems(INT, INT._replace(imports=(("a", " " * 1_000_000),) * 16))
+        await Parser(None).ask("problems", INT, INT._replace(imports=(("a", " " * 1_000_000),) * 16))
 
 
 def test_a_missing_library_stops_the_start(monkeypatch):
@@ -138,6 +138,16 @@ async def test_quick_tasks_overtake_slow_ones_and_stop_ends_those(sandbox, monke
     assert not any(each.done() for each in slow)
     await sandbox.stop()
     assert [each.code for each in await asyncio.gather(*slow, return_exceptions=True)] == [Code.FAILED] * 2
+
+
+@long
+async def test_a_slow_task_ends_with_its_caller(sandbox, monkeypatch):
+    monkeypatch.setattr(module, "CPU_MAX_S", 3600)
+    call = asyncio.ensure_future(sandbox.run(*ENDLESS))
+    [child] = await until(children)
+    await until(lambda: int(read(Path(f"/proc/{child}/stat")).split()[13]) > 5)  # ticks of processor time
+    call.cancel()
+    await until(lambda: not children())
 
 
 @long
@@ -274,16 +284,16 @@ async def test_shared_definitions_do_not_multiply_the_work_of_a_comparison(sandb
         return Source("JSON", json.dumps({"$ref": "#/$defs/d0", "$defs": definitions | {"d40": {"type": leaf}}}))
 
     parser = Parser(sandbox)
-    assert [each.type for each in await parser.problems(avro("int"), avro("string"))] == ["TYPE_MISMATCH"]
-    assert json.loads(await parser.formatted(avro("int"), "resolved")) == json.loads(avro("int").text)
+    assert [each[0] for each in await parser.ask("problems", avro("int"), avro("string"))] == ["TYPE_MISMATCH"]
+    assert json.loads(await parser.ask("formatted", avro("int"), "resolved")) == json.loads(avro("int").text)
     for level in (
         lambda inner: {"properties": {"a": inner, "b": inner}},
         lambda inner: {"allOf": [inner, inner | {"title": "b"}]},
         lambda inner: {"anyOf": [inner, inner | {"title": "b"}]},
     ):
-        assert 0 < len(await parser.problems(linked("string", level), linked("null", level))) <= 100
+        assert 0 < len(await parser.ask("problems", linked("string", level), linked("null", level))) <= 100
     wide, wider = (Source("AVRO", json.dumps(record("R", ["int"] * count))) for count in (12_000, 12_001))
-    assert await parser.problems(wide, wide) == await parser.problems(wide, wider) == []
+    assert await parser.ask("problems", wide, wide) == await parser.ask("problems", wide, wider) == []
 
 
 @long

@@ -10,9 +10,19 @@ import httpx2
 import psutil
 import pytest
 
-from raftkafka.client import Admin, ConfigResource, Consumer, Producer, ResourceType, TopicPartition
+from raftkafka.client import (
+    Admin,
+    ApiError,
+    ConfigResource,
+    Consumer,
+    ErrorCode,
+    Producer,
+    ResourceType,
+    TopicPartition,
+)
 from raftkafka.registry import service
-from raftkafka.testing import Cluster, ClusterError
+from raftkafka.schemas.parser import Parser
+from raftkafka.testing import Cluster, ClusterError, schema_registry
 from raftkafka.testing.schema_registry import SchemaRegistry
 
 PARTITION = TopicPartition("_schemas", 0)
@@ -41,6 +51,47 @@ async def test_two_registries_never_give_one_id_to_two_schemas():
         schemas = [json.dumps({"type": "fixed", "name": "F", "size": size}) for size in range(1, 11)]
         asked = [ask((one, two)[at % 2], f"/subjects/s{at}/versions", each) for at, each in enumerate(schemas)]
         assert sorted(each["id"] for each in await asyncio.gather(*asked)) == list(range(1, 11))
+
+
+async def test_a_write_whose_response_is_lost_takes_effect_once(monkeypatch):
+    sync, noted = schema_registry._Nodes.sync, []
+
+    async def lossy(nodes, request):
+        if (response := await sync(nodes, request)).is_written:
+            raise ApiError(ErrorCode.REQUEST_TIMED_OUT)
+        return response
+
+    monkeypatch.setattr(schema_registry._Nodes, "sync", lossy)
+    monkeypatch.setattr("raftkafka.broker.schemas.callers._Rights.note_change", lambda rights: noted.append(rights.api))
+    async with Cluster() as cluster, SchemaRegistry(cluster.bootstrap) as registry:
+        for number, schema in enumerate(('"int"', '"long"'), 1):
+            assert (await ask(registry, "/subjects/a/versions", schema))["version"] == number
+        assert noted == ["POST /subjects/a/versions"] * 2
+        async with httpx2.AsyncClient(timeout=60, verify=False) as http:
+            assert (await http.delete(f"{registry.url}/subjects/a/versions/latest")).json()["error_code"] == 50002
+        assert await ask(registry, "/subjects/a/versions") == [1]
+
+
+async def test_a_slow_task_holds_up_no_other_writer_and_its_request_ends(monkeypatch):
+    asked, is_stuck = [], asyncio.Event()
+
+    async def parse(_, task, source, *more):
+        asked.append((task, source.text))
+        # The second decision is made under the writer's lock.
+        if asked.count(("text", '"slow"')) > 1 and source.text == '"slow"':
+            is_stuck.set()
+            await asyncio.Future()
+        return source.text
+
+    monkeypatch.setattr(Parser, "ask", parse)
+    monkeypatch.setattr(service, "HOLD_MAX_S", 0.01)
+    async with Cluster() as cluster, SchemaRegistry(cluster.bootstrap) as registry:
+        slow = asyncio.create_task(ask(registry, "/subjects/a/versions", '"slow"'))
+        await is_stuck.wait()
+        assert (await ask(registry, "/subjects/b/versions", '"int"'))["id"] == 1
+        monkeypatch.setattr(service, "ANSWER_MAX_S", 0.05)
+        assert (await ask(registry, "/subjects/c/versions", '"slow"'))["error_code"] == 50002
+        slow.cancel()
 
 
 async def test_a_topic_that_was_replaced_is_read_anew_and_gets_compaction():
