@@ -162,13 +162,13 @@ class RegistryService:
         async with self._writer:
             if self._now() >= asked.deadline:
                 return None
-            place = self.store.copy.place
+            copy, offset = self.store.copy, self.store.copy.offset
             try:
                 decision = await self._decide(asked, task_max_s=HOLD_MAX_S)
             except TimeoutError:
                 return None
             if decision.records:
-                if not await self.store.write(decision.records, place):
+                if not await self.store.write(decision.records, copy, offset):
                     return None
                 rights.note_change()
         return _response(decision)

@@ -43,10 +43,6 @@ class Copy:
     topic_id: TopicId = NO_TOPIC_ID
     offset: int = 0
 
-    @property
-    def place(self) -> tuple[TopicId, int]:
-        return self.topic_id, self.offset
-
 
 class Store:
     def __init__(self, sync: Sync) -> None:
@@ -69,12 +65,13 @@ class Store:
         self._reader.start()
         return self._next
 
-    async def write(self, records: Sequence[Record], decided_at: tuple[TopicId, int]) -> bool:
-        """False if the log has grown since that place. Raises RegistryError; any other RaftKafkaError leaves it open."""
+    async def write(self, records: Sequence[Record], copy: Copy, offset: int) -> bool:
+        """False if the log has grown since `copy` was at `offset`. An error other than RegistryError leaves it open."""
         changes = await in_slices(_encoded, records)
-        request = SyncSchemas(topic_id=decided_at[0], offset=decided_at[1], changes=changes)
-        response = await self._ask(request)
-        await self._adopt(request, response)
+        response = await self._ask(SyncSchemas(topic_id=copy.topic_id, offset=offset, changes=changes))
+        if not response.starts_over:
+            # A cancelled caller must not leave the work to run without the lock.
+            await asyncio.shield(self._apply(copy, response))
         return response.is_written
 
     async def stop(self) -> None:
@@ -103,26 +100,17 @@ class Store:
         if self._now() - self.current_at > BEHIND_MAX_S and self._filling is self.copy:
             self._filling = Copy()
         while True:
-            request = SyncSchemas(topic_id=self._filling.topic_id, offset=self._filling.offset)
-            response = await self._ask(request)
-            await self._adopt(request, response)
-            if self._filling.topic_id == response.topic_id and self._filling.offset >= response.end_offset:
+            response = await self._ask(SyncSchemas(topic_id=self._filling.topic_id, offset=self._filling.offset))
+            if response.starts_over:
+                self._filling = Copy(topic_id=response.topic_id)
+            await self._apply(self._filling, response)
+            if self._filling.offset >= response.end_offset:
                 self.copy, self.current_at = self._filling, self._now()
                 return
 
-    async def _adopt(self, request: SyncSchemas, response: SyncSchemasResponse) -> None:
-        """A read and a write may overlap. A cancelled caller must not leave the work to run without the lock."""
-
-        async def adopt() -> None:
-            async with self._applying:
-                copy = self._filling
-                if response.starts_over and copy.place == (request.topic_id, request.offset):
-                    copy = self._filling = Copy(topic_id=response.topic_id)
-                elif response.starts_over or copy.topic_id != request.topic_id or copy.offset < request.offset:
-                    return
-                await in_slices(_replay, copy, response)
-
-        await asyncio.shield(adopt())
+    async def _apply(self, copy: Copy, response: SyncSchemasResponse) -> None:
+        async with self._applying:  # a read and a write may overlap
+            await in_slices(_replay, copy, response)
 
 
 def _encoded(records: Sequence[Record]) -> tuple[tuple[bytes, bytes | None], ...]:

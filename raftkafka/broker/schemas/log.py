@@ -72,6 +72,10 @@ class SchemaLog:
             # Responses keep their order, so a read must not share the connection of a write.
             purpose, timeout_s = ("schema writes", COMMIT_S) if request.changes else ("schemas", CONFIRM_S)
             response = await services.peers.request(leader, request, timeout_s=timeout_s + CONFIRM_S, purpose=purpose)
+        except ApiError as error:
+            if error.code is ErrorCode.UNSUPPORTED_VERSION:
+                raise ApiError(error.code, f"the leader of {SCHEMAS_TOPIC} runs an older release; upgrade it") from None
+            raise
         except PeerUnavailableError as error:
             raise ApiError(ErrorCode.LEADER_NOT_AVAILABLE, str(error)) from error
         except (CorruptionError, StorageError) as error:

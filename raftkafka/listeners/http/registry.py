@@ -5,7 +5,6 @@ Invariant: the bodies that are being received or answered take a bounded amount 
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable
 from typing import Final
 
 from starlette.requests import ClientDisconnect, Request
@@ -13,6 +12,7 @@ from starlette.responses import Response
 from starlette.types import Receive, Scope, Send
 
 from raftkafka.broker.access.audit import visitor
+from raftkafka.broker.access.logins import CheckToken
 from raftkafka.broker.schemas.callers import Callers
 from raftkafka.listeners.http.access import Access
 from raftkafka.listeners.http.credentials import address_of, authorization_of, user_and_password
@@ -37,12 +37,12 @@ _HEADERS: Final = {"x-content-type-options": "nosniff"}
 
 @frozen
 class Logins:
-    """The cluster's ways to log in. `user_of_token` verifies an OAuth token, and raises LoginRefusedError."""
+    """The cluster's ways to log in. `check_token` verifies an OAuth token, and raises LoginRefusedError."""
 
     access: Access
     is_required: bool
     tls: Tls | None = None
-    user_of_token: Callable[[str], Awaitable[str]] | None = None
+    check_token: CheckToken | None = None
 
     async def user(self, request: Request) -> str:
         """Raises RegistryError."""
@@ -60,9 +60,9 @@ class Logins:
     async def _verified(self, request: Request, scheme: str, credentials: str, address: str) -> str | None:
         if scheme == "basic":
             return (await self.access.caller_with_password(*user_and_password(credentials), address)).user
-        if scheme == "bearer" and self.user_of_token is not None:
+        if scheme == "bearer" and self.check_token is not None:
             try:
-                return await self.user_of_token(credentials)
+                return (await self.check_token(credentials)).user
             except LoginRefusedError as error:
                 self.access.refusals.login(address, user="", mechanism="OAUTHBEARER", reason=str(error))
         if scheme:

@@ -58,14 +58,7 @@ def _server(given: Given, listener: Listener, callers: Callers, security: Securi
     users = Users(settings, given.store, security.cover)
     access = Access(token=None, cookie_name="", now=given.now, users=users, listener=listener.name)
     check = next((each.check_token for each in security.logins.values() if each.check_token is not None), None)
-
-    async def user_of_token(text: str) -> str:
-        assert check is not None
-        return (await check(text)).user
-
-    logins = Logins(
-        access=access, is_required=has_logins(settings), tls=tls, user_of_token=None if check is None else user_of_token
-    )
+    logins = Logins(access=access, is_required=has_logins(settings), tls=tls, check_token=check)
     hosts = allowed_hosts(listener, given=settings.http_allowed_hosts, advertised=())
     app = RegistryApp(
         callers,

@@ -5,11 +5,13 @@ from __future__ import annotations
 import asyncio
 import json
 import threading
+from unittest.mock import MagicMock
 
 import httpx2
 import psutil
 import pytest
 
+from raftkafka.broker.schemas.log import SchemaLog
 from raftkafka.client import (
     Admin,
     ApiError,
@@ -20,6 +22,7 @@ from raftkafka.client import (
     ResourceType,
     TopicPartition,
 )
+from raftkafka.model.api.registry import AskRegistry, AskRegistryResponse, SyncSchemas
 from raftkafka.registry import service
 from raftkafka.schemas.parser import Parser
 from raftkafka.testing import Cluster, ClusterError, schema_registry
@@ -92,6 +95,37 @@ async def test_a_slow_task_holds_up_no_other_writer_and_its_request_ends(monkeyp
         monkeypatch.setattr(service, "ANSWER_MAX_S", 0.05)
         assert (await ask(registry, "/subjects/c/versions", '"slow"'))["error_code"] == 50002
         slow.cancel()
+
+
+def follower(request):
+    """The log of a node that does not lead. `request` stands for the leader."""
+    services = MagicMock()
+    services.peers.request = request
+    return SchemaLog(services)
+
+
+async def test_a_slow_write_shares_no_connection_to_the_leader():
+    purposes = []
+
+    async def request(_, asked, *, timeout_s, purpose):
+        purposes.append(purpose)
+        return await asyncio.Future() if asked.body else AskRegistryResponse()
+
+    log = follower(request)
+    slow = asyncio.create_task(log.pass_on(AskRegistry(body=b"slow"), 0))
+    await asyncio.sleep(0)
+    for _ in range(50):
+        await log.pass_on(AskRegistry(), 0)
+    slow.cancel()
+    assert purposes.count(purposes[0]) == 1
+
+
+async def test_a_leader_of_an_older_release_is_named_as_the_cause():
+    async def request(*_, **__):
+        raise ApiError(ErrorCode.UNSUPPORTED_VERSION, "version 0 of API 10022 is not supported here")
+
+    with pytest.raises(ApiError, match="runs an older release"):
+        await follower(request).sync(SyncSchemas())
 
 
 async def test_a_topic_that_was_replaced_is_read_anew_and_gets_compaction():
