@@ -119,6 +119,8 @@ class Field(NamedTuple):
         return self.since <= version <= self.until
 
 
+THROTTLE: Final = Field("throttle_time_ms", INT32)
+OUTCOME: Final = (Field("error_code", ERROR), Field("error_message", STRING, nullable=0))
 OWN_TAG: Final = 10_000
 """Our own tagged fields begin here, far from Kafka's. A broker skips a tag that it does not know."""
 
@@ -212,6 +214,11 @@ class Structure:
             return message
         # An error response is a dict even if normal responses are value classes.
         return lambda value: value.get(name, default) if type(value) is dict else getattr(value, name, default)
+
+
+def rows(name: str, of: Callable[..., Any], *fields: Field, **options: Any) -> Field:
+    """A field that is an array of structures. `options` are those of `Field`."""
+    return Field(name, array(Structure(of, *fields).kind), **options)
 
 
 def nullable_structure(of: Structure) -> Kind:
