@@ -5,45 +5,44 @@ Invariant: the bodies that are being received or answered take a bounded amount 
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable
 from typing import Final
 
 from starlette.requests import ClientDisconnect, Request
 from starlette.responses import Response
 from starlette.types import Receive, Scope, Send
 
+from raftkafka.broker.access.audit import visitor
+from raftkafka.broker.access.logins import CheckToken
+from raftkafka.broker.schemas.callers import Callers
 from raftkafka.listeners.http.access import Access
 from raftkafka.listeners.http.credentials import address_of, authorization_of, user_and_password
 from raftkafka.listeners.http.hosts import AllowedHosts
 from raftkafka.listeners.http.limits import HttpLimits
-from raftkafka.model.api.registry import AskRegistry, AskRegistryResponse
+from raftkafka.model.api.registry import AskRegistry
 from raftkafka.model.context import ANONYMOUS
 from raftkafka.model.errors import ApiError, LoginRefusedError
 from raftkafka.model.frozen import frozen
 from raftkafka.ports.access import CONNECTION, Caller, TooManyFailuresError
 from raftkafka.ports.tls import Tls
-from raftkafka.registry.service import BODY_MAX_BYTES
+from raftkafka.registry.service import ANSWER_MAX_S, BODY_MAX_BYTES
 from raftkafka.schemas.errors import Code, RegistryError, refusal
 
-LIMITS: Final = HttpLimits(head_s=65.0, idle_s=65.0, connections_max=4096)
+LIMITS: Final = HttpLimits(head_s=65.0, exchange_s=ANSWER_MAX_S + 30, idle_s=65.0, connections_max=4096)
 """A client's pool should drop an idle connection before the server does."""
 BODIES_MAX_BYTES: Final = 64 << 20
 _MEDIA_TYPE: Final = "application/vnd.schemaregistry.v1+json"
 _ACCEPTED: Final = (_MEDIA_TYPE, "application/vnd.schemaregistry+json", "application/json", "application/octet-stream")
 _HEADERS: Final = {"x-content-type-options": "nosniff"}
 
-Ask = Callable[[str, str, AskRegistry], Awaitable[AskRegistryResponse]]
-"""Takes the caller's user and address."""
-
 
 @frozen
 class Logins:
-    """The cluster's ways to log in. `user_of_token` verifies an OAuth token, and raises LoginRefusedError."""
+    """The cluster's ways to log in. `check_token` verifies an OAuth token, and raises LoginRefusedError."""
 
     access: Access
     is_required: bool
     tls: Tls | None = None
-    user_of_token: Callable[[str], Awaitable[str]] | None = None
+    check_token: CheckToken | None = None
 
     async def user(self, request: Request) -> str:
         """Raises RegistryError."""
@@ -61,9 +60,9 @@ class Logins:
     async def _verified(self, request: Request, scheme: str, credentials: str, address: str) -> str | None:
         if scheme == "basic":
             return (await self.access.caller_with_password(*user_and_password(credentials), address)).user
-        if scheme == "bearer" and self.user_of_token is not None:
+        if scheme == "bearer" and self.check_token is not None:
             try:
-                return await self.user_of_token(credentials)
+                return (await self.check_token(credentials)).user
             except LoginRefusedError as error:
                 self.access.refusals.login(address, user="", mechanism="OAUTHBEARER", reason=str(error))
         if scheme:
@@ -74,8 +73,11 @@ class Logins:
 class RegistryApp:
     """Without `logins`, credentials are ignored. `hosts` guards a port on loopback against DNS rebinding."""
 
-    def __init__(self, ask: Ask, *, logins: Logins | None = None, hosts: AllowedHosts | None = None) -> None:
-        self._ask = ask
+    def __init__(
+        self, callers: Callers, listener: str, *, logins: Logins | None = None, hosts: AllowedHosts | None = None
+    ) -> None:
+        self._callers = callers
+        self._listener = listener
         self._logins = logins
         self._hosts = hosts
         self._held_bytes = 0
@@ -88,7 +90,7 @@ class RegistryApp:
             await self._receive(request, body)
             target = b"?".join(filter(None, (scope["raw_path"], scope["query_string"]))).decode("latin-1")
             asked = AskRegistry(method=request.method, target=target, body=bytes(body))
-            answer = await self._ask(user, address_of(request), asked)
+            answer = await self._callers.ask(visitor(self._listener, address_of(request), user), asked)
         except RegistryError as error:
             answer = refusal(error)
         except ApiError as error:
