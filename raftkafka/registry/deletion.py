@@ -64,6 +64,16 @@ def delete_version(state: State, call: Call) -> int:
     return version.number
 
 
+def delete_context(state: State, call: Call) -> None:
+    name = call.context.strip(":")
+    call.require(call.scope, AclOperation.DELETE)
+    state.check_writable(call.scope)
+    if not call.scope or state.starting_with(call.context):
+        raise RegistryError(Code.CONTEXT_NOT_EMPTY, f"The context '{name}' is not empty")
+    if name in state.contexts:
+        call.records.append(records.of_context(name)._replace(value=None))
+
+
 def check_unreferenced(state: State, versions: list[Version], *, permanent: bool) -> None:
     """A soft-deleted schema is still served by id, so its references block a permanent delete."""
     places = {(each.subject, each.number) for each in sliced(versions)}

@@ -31,7 +31,9 @@ def contexts(state: State, call: Call) -> list[str]:
         inside = _permitted(call, AclOperation.DESCRIBE, state.starting_with(f":{name}:"))
         return call.rights.may(AclOperation.DESCRIBE, f":{name}:") or any(inside)
 
-    return call.page(sliced_sort(list({".", *filter(is_visible, sliced(list(state.contexts)))})))
+    names = {".", *filter(is_visible, sliced(list(state.contexts)))}
+    prefix = call.query.get("contextPrefix", "")
+    return call.page(sliced_sort([each for each in sliced(names) if each.startswith(prefix)]))
 
 
 def subjects(state: State, call: Call) -> list[str]:
@@ -97,6 +99,12 @@ async def by_guid(state: State, call: Call) -> Json:
     answer = await formatted(state, call, next(_readable(state, call, guid, ("guid", guid))))
     # An id is valid in one context only, so the client must not cache it for a guid.
     return {key: value for key, value in answer.items() if key != "id"}
+
+
+def ids_of_guid(state: State, call: Call) -> Iterator[Json]:
+    guid = call.path["guid"].lower()
+    found = dict.fromkeys((context_of(each.subject), each.id) for each in _readable(state, call, guid, ("guid", guid)))
+    return ({"context": context.strip(":") or ".", "id": number} for context, number in found)
 
 
 def subjects_of_id(state: State, call: Call) -> list[str]:

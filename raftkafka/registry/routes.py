@@ -25,6 +25,7 @@ _MODE: Final[dict[str, Handler]] = {"GET": settings.mode, "PUT": settings.set_mo
 _ROUTES: Final[dict[str, dict[str, Handler]]] = {
     "": {"GET": partial(queries.constant, {})},
     "contexts": {"GET": queries.contexts},
+    "contexts/:context": {"DELETE": deletion.delete_context},
     "schemas": {"GET": queries.schemas},
     "schemas/types": {"GET": partial(queries.constant, list(formats.MODULES))},
     "schemas/ids/:id": {"GET": queries.by_id},
@@ -32,6 +33,7 @@ _ROUTES: Final[dict[str, dict[str, Handler]]] = {
     "schemas/ids/:id/subjects": {"GET": queries.subjects_of_id},
     "schemas/ids/:id/versions": {"GET": queries.versions_of_id},
     "schemas/guids/:guid": {"GET": queries.by_guid},
+    "schemas/guids/:guid/ids": {"GET": queries.ids_of_guid},
     "subjects": {"GET": queries.subjects},
     "subjects/:subject": {"POST": registration.lookup, "DELETE": deletion.delete_subject},
     "subjects/:subject/metadata": {"GET": queries.latest_with_metadata},

@@ -31,7 +31,7 @@ from raftkafka.testing.forks import ForkGuard
 from raftkafka.testing.network import Network
 from raftkafka.testing.node_files import make_nodes, own_connect, place_of
 from raftkafka.testing.nodes import Nodes
-from raftkafka.testing.ports import NodePorts
+from raftkafka.testing.ports import NodePorts, ReservedPort
 from raftkafka.testing.reported import REPORTED
 from raftkafka.testing.share_records import SharedRecord
 from raftkafka.testing.story import Story
@@ -349,6 +349,12 @@ class Cluster:
             from raftkafka.capture.file import read_capture
 
             capture = read_capture(self._load)
+        if self._wants_registry:
+            # rk and the console reach the registry through the nodes, which must know its port before they start.
+            port = ReservedPort()
+            self._services.callback(port.release)
+            if "schema.registry.listener" not in self._properties:
+                self._properties.setdefault("schema.registry.url", f"http://{HOST}:{port.number}")
         directories = self._prepare()
         for node_id in self.node_ids:
             await self._launch(node_id)
@@ -363,7 +369,8 @@ class Cluster:
         if self._wants_registry:
             from raftkafka.testing.schema_registry import SchemaRegistry
 
-            self._registry_url = (await self._services.enter_async_context(SchemaRegistry(self.bootstrap))).url
+            registry = SchemaRegistry(self.bootstrap, port=port.number)
+            self._registry_url = (await self._services.enter_async_context(registry)).url
 
     def _prepare(self) -> dict[int, Path]:
         """Reserve the ports and write the settings. Returns the log directory of each node."""

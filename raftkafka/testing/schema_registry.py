@@ -17,7 +17,7 @@ from raftkafka.model.settings.values import Listener
 from raftkafka.registry import service
 from raftkafka.testing.errors import ClusterError
 
-_LISTENER: Final = Listener(name="HTTP", host="127.0.0.1", port=0)
+_HOST: Final = "127.0.0.1"
 
 
 class SchemaRegistry:
@@ -27,14 +27,15 @@ class SchemaRegistry:
         ClusterError: on entry, if the topic `_schemas` cannot be read.
     """
 
-    def __init__(self, bootstrap: str) -> None:
+    def __init__(self, bootstrap: str, *, port: int = 0) -> None:
+        self._listener = Listener(name="HTTP", host=_HOST, port=port)
         self._bootstrap = bootstrap
         self._cleanup = AsyncExitStack()
         self._url: str | None = None
 
     @property
     def url(self) -> str:
-        """`http://127.0.0.1:PORT`, with a port that was free."""
+        """`http://127.0.0.1:PORT`, with the given port, or one that was free."""
         if self._url is None:
             raise ClusterError("the schema registry is not running")
         return self._url
@@ -53,10 +54,10 @@ class SchemaRegistry:
                     raise ClusterError(f"the schema registry cannot start on {self._bootstrap}: {why}")
                 await sleep(0.05)
             callers = Callers(registry=registry, authorizer=None, is_current=lambda: True)
-            server = HttpServer(listener=_LISTENER, app=RegistryApp(callers, _LISTENER.name), limits=LIMITS)
+            server = HttpServer(listener=self._listener, app=RegistryApp(callers, "HTTP"), limits=LIMITS)
             await server.start()
             cleanup.push_async_callback(server.stop)
-            self._url = f"http://{_LISTENER.host}:{server.port}"
+            self._url = f"http://{_HOST}:{server.port}"
             self._cleanup = cleanup.pop_all()
         return self
 

@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+import asyncio
+
 import pytest
+from confluent_kafka.schema_registry import Schema, SchemaRegistryClient
 
 from raftkafka.client import Admin
 from raftkafka.schemas.client import RegistryClient
@@ -28,3 +31,12 @@ def test_the_registry_variables_of_a_container_do_not_reach_the_node():
     variables = {"KAFKA_SCHEMA_REGISTRY_LISTENER": "HTTP://:8081", "KAFKA_SCHEMA_REGISTRY_URL": "http://registry:8081"}
     found = properties_of(variables, listener="PLAINTEXT", protocol="PLAINTEXT", volumes={})
     assert found == ({}, [f"the variable {name}" for name in variables])
+
+
+@pytest.mark.long
+async def test_the_nodes_lead_to_the_registry_of_the_test():
+    async with Cluster(schema_registry=True) as cluster, Admin(cluster.bootstrap) as admin:
+        with SchemaRegistryClient({"url": cluster.schema_registry_url}) as client:
+            number = await asyncio.to_thread(client.register_schema, "orders-value", Schema('"string"', "AVRO"))
+        found = await RegistryClient(admin.ask_registry).call("GET", f"/schemas/ids/{number}")
+        assert found["schema"] == '"string"'
