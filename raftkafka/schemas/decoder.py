@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-import asyncio
 import sys
 import time
+from asyncio.tasks import sleep
 from bisect import bisect, insort
 from collections.abc import Callable, Sequence
 from dataclasses import replace
@@ -159,7 +159,7 @@ class Decoder:
 
     async def _pause(self) -> None:
         if time.monotonic() > self._pause_at:
-            await asyncio.sleep(0)
+            await sleep(0)
             self._pause_at = time.monotonic() + SLICE_S
 
 

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-import asyncio
 import json
 import re
+from asyncio.tasks import sleep
 from collections.abc import Callable, Iterator
 from functools import partial
 from typing import Any, Final
@@ -88,7 +88,7 @@ class RemoteRegistry:
             page = await self._get(path, query | {"offset": str(before := len(seen)), "limit": str(_PAGE)})
             size += len(page)
             for text, row in _rows(page.decode().strip()):
-                await asyncio.sleep(0)
+                await sleep(0)
                 subject = row if isinstance(row, str) else row["subject"]
                 if len(rows) != most and text not in seen and may(subject):
                     rows.append(text)

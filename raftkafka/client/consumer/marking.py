@@ -6,7 +6,7 @@ needs only the right to read the topic. Records outside transactions cause no re
 
 from __future__ import annotations
 
-import asyncio
+from asyncio.tasks import sleep
 from bisect import bisect_left
 from collections.abc import Iterable, Mapping, Sequence
 from functools import cached_property
@@ -126,7 +126,7 @@ class MarkingConsumer(Consumer):
                 return received.chunk
             if offset >= (found.last_stable_offset if committed else found.high_watermark):
                 return None
-            await asyncio.sleep(_RETRY_S)  # a broker that throttles, or lacks memory, responds without records
+            await sleep(_RETRY_S)  # a broker that throttles, or lacks memory, responds without records
         raise ApiError(ErrorCode.REQUEST_TIMED_OUT, f"the leader of {partition} does not send offset {offset}")
 
 
