@@ -11,7 +11,7 @@ from raftkafka.client.admin.configs import ConfigResource
 from raftkafka.console.api.cluster import GLANCE_S, brokers_of, quorum_of
 from raftkafka.console.api.config_values import ConfigValue, config_values
 from raftkafka.console.api.errors import HttpError
-from raftkafka.console.api.routes import Call, NoQuery, Route
+from raftkafka.console.api.routes import Call, NoQuery, Routes
 from raftkafka.console.api.schema import Says
 from raftkafka.console.context import or_none
 from raftkafka.console.sizes import log_dirs
@@ -42,6 +42,10 @@ class BrokerDescription:
     ]
 
 
+ROUTES: Final = Routes()
+
+
+@ROUTES.add("GET", "/brokers/{broker}", "One broker with its log directories and configs")
 async def get_broker(call: Call[NoQuery, None]) -> BrokerDescription:
     context, node_id = call.context, NodeId(call.path["broker"])
     figures = await in_slices(context.broker.view.cluster)
@@ -76,14 +80,3 @@ async def get_broker(call: Call[NoQuery, None]) -> BrokerDescription:
         log_dirs=described,
         configs=None if configs is None else config_values(configs[resource]),
     )
-
-
-ROUTES: Final = (
-    Route(
-        method="GET",
-        path="/brokers/{broker}",
-        summary="One broker with its log directories and configs",
-        handler=get_broker,
-        answer=BrokerDescription,
-    ),
-)

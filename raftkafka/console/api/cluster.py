@@ -8,7 +8,7 @@ from functools import partial
 from typing import Annotated, Final, Literal
 
 from raftkafka.broker.turns import in_slices
-from raftkafka.console.api.routes import Call, NoQuery, Route
+from raftkafka.console.api.routes import Call, NoQuery, Routes
 from raftkafka.console.api.schema import Says
 from raftkafka.console.context import Context, or_none
 from raftkafka.console.sizes import broker_sizes, log_dirs, log_sizes
@@ -95,6 +95,10 @@ class Cluster:
     ]
 
 
+ROUTES: Final = Routes()
+
+
+@ROUTES.add("GET", "/cluster", "Brokers, Raft state and cluster-wide counts")
 async def get_cluster(call: Call[NoQuery, None]) -> Cluster:
     context = call.context
     figures = await in_slices(context.broker.view.cluster)
@@ -189,14 +193,3 @@ def _lag(quorum: DescribeQuorumResponse) -> dict[str, int]:
         for each in (*quorum.voters, *quorum.observers)
         if each.log_end_index >= 0
     }
-
-
-ROUTES: Final = (
-    Route(
-        method="GET",
-        path="/cluster",
-        summary="Brokers, Raft state and cluster-wide counts",
-        handler=get_cluster,
-        answer=Cluster,
-    ),
-)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Annotated, Final
 
 from raftkafka.console.api.reassignments import MOVES_MAX, NamedPartition, existing
-from raftkafka.console.api.routes import Call, NoQuery, Route
+from raftkafka.console.api.routes import Call, NoQuery, Routes
 from raftkafka.console.api.schema import Says, Size
 from raftkafka.model.api.elections import ElectionType
 from raftkafka.model.errors import ErrorCode
@@ -31,6 +31,10 @@ class Elections:
     results: tuple[Elected, ...]
 
 
+ROUTES: Final = Routes()
+
+
+@ROUTES.add("POST", "/elections/preferred", "Elect the first replica of each partition as its leader, if it is in sync")
 async def elect_preferred(call: Call[NoQuery, Elect]) -> Elections:
     context, wanted = call.context, call.body.partitions
     named = None if wanted is None else list(await existing(context, wanted))
@@ -48,15 +52,3 @@ async def elect_preferred(call: Call[NoQuery, Elect]) -> Elections:
             if key.topic in shown
         )
     )
-
-
-ROUTES: Final = (
-    Route(
-        method="POST",
-        path="/elections/preferred",
-        summary="Elect the first replica of each partition as its leader, if it is in sync",
-        handler=elect_preferred,
-        body=Elect,
-        answer=Elections,
-    ),
-)

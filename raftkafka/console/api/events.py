@@ -8,13 +8,22 @@ from typing import Final
 
 from starlette.types import ASGIApp
 
-from raftkafka.console.api.routes import Call, EventStream, NoQuery, Route
+from raftkafka.console.api.routes import Call, EventStream, NoQuery, Routes
 from raftkafka.console.streams import Event
 
 QUIET_S: Final = 1.0
 """A stream without events checks this often whether its caller is still logged in."""
 
 
+ROUTES: Final = Routes()
+
+
+@ROUTES.add(
+    "GET",
+    "/events",
+    "`stats` of this node each second, `metadata` when topics change, `lag` of groups every five seconds",
+    answer=EventStream,
+)
 async def get_events(call: Call[NoQuery, None]) -> ASGIApp:
     context = call.context
 
@@ -30,14 +39,3 @@ async def get_events(call: Call[NoQuery, None]) -> ASGIApp:
                 yield event
 
     return call.stream(events)
-
-
-ROUTES: Final = (
-    Route(
-        method="GET",
-        path="/events",
-        summary="`stats` of this node each second, `metadata` when topics change, `lag` of groups every five seconds",
-        handler=get_events,
-        answer=EventStream,
-    ),
-)

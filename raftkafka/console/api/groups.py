@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Mapping
-from http import HTTPStatus
 from typing import Annotated, Final
 
 from raftkafka.broker.turns import in_slices
@@ -14,7 +13,7 @@ from raftkafka.client.admin.group_holdups import holdups
 from raftkafka.client.admin.group_lag import GroupReport, groups_of
 from raftkafka.client.types import TopicPartition
 from raftkafka.console.api.errors import bad_request
-from raftkafka.console.api.routes import INT32_MAX, Call, NoQuery, Route
+from raftkafka.console.api.routes import INT32_MAX, Call, NoQuery, Routes
 from raftkafka.console.api.schema import INT64_MAX, Natural, Range, Says, Size
 from raftkafka.console.api.topic_changes import NAME, Confirm, check_confirmed
 from raftkafka.console.context import Context, or_none
@@ -161,6 +160,10 @@ class ResetOffsets:
     offsets: tuple[ResetOffset, ...]
 
 
+ROUTES: Final = Routes()
+
+
+@ROUTES.add("GET", "/groups", "Groups by id")
 async def list_groups(call: Call[GroupsQuery, None]) -> Groups:
     context, query = call.context, call.query
     admin = await context.admin()
@@ -176,6 +179,7 @@ async def list_groups(call: Call[GroupsQuery, None]) -> Groups:
     )
 
 
+@ROUTES.add("GET", "/groups/{group}", "One group with its members, committed offsets and lag")
 async def get_group(call: Call[NoQuery, None]) -> Group:
     context = call.context
     admin = await context.admin()
@@ -202,12 +206,14 @@ async def get_group(call: Call[NoQuery, None]) -> Group:
     )
 
 
+@ROUTES.add("GET", "/groups/{group}/lag", "A group's lag over time")
 async def get_group_lag(call: Call[LagQuery, None]) -> Lag:
     await call.context.broker.admit_to_group(call.path["group"])
     call.context.lag.look()
     return Lag(samples=tuple(call.context.lag.of(call.path["group"], call.query.since_ms)))
 
 
+@ROUTES.add("POST", "/groups/{group}/reset", "Reset the offsets of an empty group")
 async def reset_group(call: Call[NoQuery, Reset]) -> ResetOffsets:
     context, wanted = call.context, call.body
     name = call.path["group"]
@@ -240,6 +246,7 @@ async def reset_group(call: Call[NoQuery, Reset]) -> ResetOffsets:
     )
 
 
+@ROUTES.add("DELETE", "/groups/{group}", "Delete a group and its committed offsets")
 async def delete_group(call: Call[NoQuery, Confirm]) -> None:
     check_confirmed(call.path["group"], call.body)
     await known_group(call.context, call.path["group"])
@@ -339,46 +346,3 @@ def _offsets(found: GroupReport, bounds: Mapping[TopicPartition, Extent]) -> tup
 
 def _node(node_id: int) -> int | None:
     return None if node_id < 0 else node_id
-
-
-ROUTES: Final = (
-    Route(
-        method="GET",
-        path="/groups",
-        summary="Groups by id",
-        handler=list_groups,
-        query=GroupsQuery,
-        answer=Groups,
-    ),
-    Route(
-        method="GET",
-        path="/groups/{group}",
-        summary="One group with its members, committed offsets and lag",
-        handler=get_group,
-        answer=Group,
-    ),
-    Route(
-        method="GET",
-        path="/groups/{group}/lag",
-        summary="A group's lag over time",
-        handler=get_group_lag,
-        query=LagQuery,
-        answer=Lag,
-    ),
-    Route(
-        method="POST",
-        path="/groups/{group}/reset",
-        summary="Reset the offsets of an empty group",
-        handler=reset_group,
-        body=Reset,
-        answer=ResetOffsets,
-    ),
-    Route(
-        method="DELETE",
-        path="/groups/{group}",
-        summary="Delete a group and its committed offsets",
-        handler=delete_group,
-        body=Confirm,
-        status=HTTPStatus.NO_CONTENT,
-    ),
-)

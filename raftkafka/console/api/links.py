@@ -7,11 +7,10 @@ logs in, and no route takes a secret. Links are created and promoted with `rk li
 from __future__ import annotations
 
 from collections import Counter
-from http import HTTPStatus
 from typing import Annotated, Final
 
 from raftkafka.broker.turns import in_slices
-from raftkafka.console.api.routes import Call, NoQuery, Nothing, Route
+from raftkafka.console.api.routes import Call, NoQuery, Nothing, Routes
 from raftkafka.console.api.schema import Natural, Range, Says, Size
 from raftkafka.model.api.links import DescribedLink, MirroredTopic, MirrorState
 from raftkafka.model.frozen import frozen
@@ -82,20 +81,27 @@ class LinkDescription:
     topics: Annotated[tuple[LinkTopic, ...], Says("stopped ones first, then those with a problem, then by name")]
 
 
+ROUTES: Final = Routes()
+
+
+@ROUTES.add("GET", "/links", "Links to other clusters, with their state and lag")
 async def list_links(call: Call[NoQuery, None]) -> Links:
     found = await (await call.context.admin()).describe_links()
     return await in_slices(lambda: Links(links=tuple(map(summary, found))))
 
 
+@ROUTES.add("GET", "/links/{link}", "One link with the state, lag and problem of each topic")
 async def get_link(call: Call[LinkQuery, None]) -> LinkDescription:
     [found] = await (await call.context.admin()).describe_links(call.path["link"])
     return await in_slices(description, found, call.query)
 
 
+@ROUTES.add("POST", "/links/{link}/pause", "Stop copying until the link is resumed")
 async def pause_link(call: Call[NoQuery, Nothing]) -> None:
     await (await call.context.admin()).pause_link(call.path["link"])
 
 
+@ROUTES.add("POST", "/links/{link}/resume", "Continue to copy, and give stopped topics another try")
 async def resume_link(call: Call[NoQuery, Nothing]) -> None:
     await (await call.context.admin()).resume_link(call.path["link"])
 
@@ -154,38 +160,3 @@ def _topic(topic: MirroredTopic) -> LinkTopic:
         lag=None if topic.lag < 0 or topic.state is MirrorState.PROMOTED else topic.lag,
         problem=topic.problem,
     )
-
-
-ROUTES: Final = (
-    Route(
-        method="GET",
-        path="/links",
-        summary="Links to other clusters, with their state and lag",
-        handler=list_links,
-        answer=Links,
-    ),
-    Route(
-        method="GET",
-        path="/links/{link}",
-        summary="One link with the state, lag and problem of each topic",
-        handler=get_link,
-        query=LinkQuery,
-        answer=LinkDescription,
-    ),
-    Route(
-        method="POST",
-        path="/links/{link}/pause",
-        summary="Stop copying until the link is resumed",
-        handler=pause_link,
-        body=Nothing,
-        status=HTTPStatus.NO_CONTENT,
-    ),
-    Route(
-        method="POST",
-        path="/links/{link}/resume",
-        summary="Continue to copy, and give stopped topics another try",
-        handler=resume_link,
-        body=Nothing,
-        status=HTTPStatus.NO_CONTENT,
-    ),
-)

@@ -7,7 +7,7 @@ from collections.abc import Iterable
 from typing import Annotated, Final
 
 from raftkafka.broker.turns import in_slices
-from raftkafka.console.api.routes import Call, Route
+from raftkafka.console.api.routes import Call, Routes
 from raftkafka.console.api.schema import Natural, Range, Says, Size
 from raftkafka.model.api.cluster import PartitionMetadata
 from raftkafka.model.frozen import frozen
@@ -55,6 +55,10 @@ class PartitionMap:
     partitions: tuple[PlacedPartition, ...]
 
 
+ROUTES: Final = Routes()
+
+
+@ROUTES.add("GET", "/partition-map", "Leaders and replicas by broker, and their balance")
 async def get_partition_map(call: Call[MapQuery, None]) -> PartitionMap:
     query, broker = call.query, call.context.broker
     found = [(topic.name, partition) for topic in await broker.topics(query.topic) for partition in topic.partitions]
@@ -101,15 +105,3 @@ def _placed(name: str, partition: PartitionMetadata) -> PlacedPartition:
         replicas=partition.replica_nodes,
         isr=partition.isr_nodes,
     )
-
-
-ROUTES: Final = (
-    Route(
-        method="GET",
-        path="/partition-map",
-        summary="Leaders and replicas by broker, and their balance",
-        handler=get_partition_map,
-        query=MapQuery,
-        answer=PartitionMap,
-    ),
-)

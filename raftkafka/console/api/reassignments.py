@@ -12,7 +12,7 @@ from raftkafka.client.admin.replica_placement import SpreadError, machines_of, s
 from raftkafka.client.admin.throttles import moves_of, set_throttles
 from raftkafka.client.types import TopicPartition
 from raftkafka.console.api.errors import bad_request
-from raftkafka.console.api.routes import INT32_MAX, Call, NoQuery, Nothing, Route
+from raftkafka.console.api.routes import INT32_MAX, Call, NoQuery, Nothing, Routes
 from raftkafka.console.api.schema import INT64_MAX, Range, Says, Size
 from raftkafka.console.api.topic_changes import NAME
 from raftkafka.console.context import Context
@@ -110,6 +110,10 @@ class Cancelled:
     cancelled: int
 
 
+ROUTES: Final = Routes()
+
+
+@ROUTES.add("POST", "/reassignments/plan", "Propose a placement of partitions on the given brokers; nothing is moved")
 async def plan_reassignment(call: Call[NoQuery, PlanRequest]) -> Plan:
     context, wanted = call.context, call.body
     topics = [await context.broker.topic(name) for name in dict.fromkeys(wanted.topics)]
@@ -132,6 +136,7 @@ async def plan_reassignment(call: Call[NoQuery, PlanRequest]) -> Plan:
     return Plan(assignments=tuple(moves), bytes_to_move=sum(each.bytes_to_move or 0 for each in moves))
 
 
+@ROUTES.add("GET", "/reassignments", "The moves that are under way")
 async def list_reassignments(call: Call[NoQuery, None]) -> Moving:
     context = call.context
     moving: dict[TopicPartition, DescribePartitionHistoryResponse] = {}
@@ -146,6 +151,7 @@ async def list_reassignments(call: Call[NoQuery, None]) -> Moving:
     )
 
 
+@ROUTES.add("POST", "/reassignments", "Begin to move partitions", status=HTTPStatus.ACCEPTED)
 async def start_reassignment(call: Call[NoQuery, Start]) -> Started:
     context, wanted = call.context, call.body
     targets: dict[TopicPartition, tuple[int, ...]] = {}
@@ -184,6 +190,7 @@ async def start_reassignment(call: Call[NoQuery, Start]) -> Started:
     return Started(partitions=len(targets))
 
 
+@ROUTES.add("DELETE", "/reassignments", "Cancel running moves")
 async def cancel_reassignments(call: Call[NoQuery, Cancel]) -> Cancelled:
     context, wanted = call.context, call.body
     named = None if wanted.partitions is None else list(await existing(context, wanted.partitions))
@@ -196,6 +203,7 @@ async def cancel_reassignments(call: Call[NoQuery, Cancel]) -> Cancelled:
     return Cancelled(cancelled=len(moving))
 
 
+@ROUTES.add("DELETE", "/reassignments/throttle", "Remove all replication throttles from brokers and topics")
 async def remove_throttle(call: Call[NoQuery, Nothing]) -> None:
     throttle = call.context.throttle
     await throttle.clear()
@@ -246,47 +254,3 @@ def _size(known: dict[NodeId, int], leader: NodeId, isr: Sequence[NodeId]) -> in
     if leader in known:
         return known[leader]
     return max((known[node] for node in isr if node in known), default=None)
-
-
-ROUTES: Final = (
-    Route(
-        method="POST",
-        path="/reassignments/plan",
-        summary="Propose a placement of partitions on the given brokers; nothing is moved",
-        handler=plan_reassignment,
-        body=PlanRequest,
-        answer=Plan,
-    ),
-    Route(
-        method="GET",
-        path="/reassignments",
-        summary="The moves that are under way",
-        handler=list_reassignments,
-        answer=Moving,
-    ),
-    Route(
-        method="POST",
-        path="/reassignments",
-        summary="Begin to move partitions",
-        handler=start_reassignment,
-        body=Start,
-        answer=Started,
-        status=HTTPStatus.ACCEPTED,
-    ),
-    Route(
-        method="DELETE",
-        path="/reassignments",
-        summary="Cancel running moves",
-        handler=cancel_reassignments,
-        body=Cancel,
-        answer=Cancelled,
-    ),
-    Route(
-        method="DELETE",
-        path="/reassignments/throttle",
-        summary="Remove all replication throttles from brokers and topics",
-        handler=remove_throttle,
-        body=Nothing,
-        status=HTTPStatus.NO_CONTENT,
-    ),
-)

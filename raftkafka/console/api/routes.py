@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import re
 from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
+from dataclasses import is_dataclass
 from http import HTTPStatus
-from typing import Annotated, Any, Final, Generic, Literal, TypeVar
+from typing import Annotated, Any, Final, Generic, Literal, TypeVar, get_args, get_type_hints
 
 from starlette.types import ASGIApp
 
@@ -18,6 +19,7 @@ from raftkafka.ports.access import Caller
 Method = Literal["GET", "POST", "PATCH", "DELETE"]
 Q = TypeVar("Q")
 B = TypeVar("B")
+_Handler = TypeVar("_Handler", bound=Callable[..., Awaitable[Any]])
 
 INT32_MAX: Final = (1 << 31) - 1
 
@@ -68,7 +70,7 @@ class Call(Generic[Q, B]):
 class Route:
     """One operation of the JSON API. `path` is relative to /api/v1 and may contain `{names}`.
 
-    `answer` is None for an empty response. `refusals` lists error statuses beyond those common to all routes.
+    `answer` is None for an empty response.
     """
 
     method: Method
@@ -79,8 +81,38 @@ class Route:
     body: type | None = None
     answer: Any = None
     status: HTTPStatus = HTTPStatus.OK
-    refusals: tuple[HTTPStatus, ...] = ()
 
     @property
     def names(self) -> tuple[str, ...]:
         return tuple(re.findall(r"{(\w+)}", self.path))
+
+
+class Routes(list[Route]):
+    """The routes of one module, in the order of their handlers."""
+
+    def add(
+        self, method: Method, path: str, summary: str, *, status: HTTPStatus = HTTPStatus.OK, answer: Any = None
+    ) -> Callable[[_Handler], _Handler]:
+        """Decorate a handler. Its signature, `(call: Call[Query, Body]) -> Answer`, gives the types of the route.
+
+        `answer` is for a handler that builds the response itself. A route without an answer has the status 204.
+        """
+
+        def added(handler: _Handler) -> _Handler:
+            hints = get_type_hints(handler)
+            query, body = get_args(hints["call"])
+            answered = hints["return"] if is_dataclass(hints["return"]) else answer
+            route = Route(
+                method=method,
+                path=path,
+                summary=summary,
+                handler=handler,
+                query=query,
+                body=None if body is type(None) else body,
+                answer=answered,
+                status=HTTPStatus.NO_CONTENT if answered is None else status,
+            )
+            self.append(route)
+            return handler
+
+        return added

@@ -9,7 +9,7 @@ from starlette.responses import JSONResponse, Response
 
 from raftkafka import __version__
 from raftkafka.console.api.errors import HttpError, bad_request
-from raftkafka.console.api.routes import Call, NoQuery, Nothing, Route
+from raftkafka.console.api.routes import Call, NoQuery, Nothing, Routes
 from raftkafka.console.api.schema import Says, Size, as_json
 from raftkafka.model.frozen import frozen
 from raftkafka.ports.access import TooManyFailuresError
@@ -40,6 +40,10 @@ class Login:
 _WRONG: Final = ("that is not the token of this node", "unknown user or wrong password")
 
 
+ROUTES: Final = Routes()
+
+
+@ROUTES.add("GET", "/session", "The current session and its CSRF token", answer=Session)
 async def get_session(call: Call[NoQuery, None]) -> Response:
     node, caller = call.context.node, call.caller
     known = caller.session_id
@@ -59,6 +63,7 @@ async def get_session(call: Call[NoQuery, None]) -> Response:
     return answer
 
 
+@ROUTES.add("POST", "/login", "Log in with the token of http.auth.token.file, or with a user name and password")
 async def log_in(call: Call[NoQuery, Login]) -> Response:
     sessions, given = call.context.node.sessions, call.body
     if (given.token is None) == (given.user is None or given.password is None):
@@ -82,6 +87,7 @@ async def log_in(call: Call[NoQuery, Login]) -> Response:
     return answer
 
 
+@ROUTES.add("POST", "/logout", "End this session")
 async def log_out(call: Call[NoQuery, Nothing]) -> Response:
     sessions = call.context.node.sessions
     if call.caller.session_id is not None:
@@ -94,30 +100,3 @@ async def log_out(call: Call[NoQuery, Nothing]) -> Response:
 def _set_cookie(answer: Response, name: str, value: str) -> None:
     # No max-age: the cookie ends with the browser session, and the node expires it independently.
     answer.set_cookie(name, value, path="/", httponly=True, samesite="strict")
-
-
-ROUTES: Final = (
-    Route(
-        method="GET",
-        path="/session",
-        summary="The current session and its CSRF token",
-        handler=get_session,
-        answer=Session,
-    ),
-    Route(
-        method="POST",
-        path="/login",
-        summary="Log in with the token of http.auth.token.file, or with a user name and password",
-        handler=log_in,
-        body=Login,
-        status=HTTPStatus.NO_CONTENT,
-    ),
-    Route(
-        method="POST",
-        path="/logout",
-        summary="End this session",
-        handler=log_out,
-        body=Nothing,
-        status=HTTPStatus.NO_CONTENT,
-    ),
-)

@@ -13,7 +13,7 @@ from raftkafka.client.admin.unfinished import Unfinished, state_of, unfinished_o
 from raftkafka.client.admin.waiting_letters import TOPIC_CONFIG
 from raftkafka.console.api.contents import Binary, Text, content
 from raftkafka.console.api.groups import known_group
-from raftkafka.console.api.routes import INT32_MAX, Call, NoQuery, Route
+from raftkafka.console.api.routes import INT32_MAX, Call, NoQuery, Routes
 from raftkafka.console.api.schema import Natural, Range, Says, Size
 from raftkafka.console.context import Context
 from raftkafka.console.lag import reports_of
@@ -128,6 +128,10 @@ class Redriven:
     unchecked: Annotated[tuple[str, ...], Says("topics that may be compacted: the caller may not see their configs")]
 
 
+ROUTES: Final = Routes()
+
+
+@ROUTES.add("GET", "/groups/{group}/records", "The records that a share group has begun and not finished")
 async def get_records(call: Call[NoQuery, None]) -> UnfinishedRanges:
     context, name = call.context, call.path["group"]
     await _check_share_group(context, name)
@@ -138,6 +142,7 @@ async def get_records(call: Call[NoQuery, None]) -> UnfinishedRanges:
     return UnfinishedRanges(records=(), blocked=(), truncated=False, accounts=())
 
 
+@ROUTES.add("GET", "/groups/{group}/dead-letters", "The first dead letters of a share group that were not sent back")
 async def get_dead_letters(call: Call[NoQuery, None]) -> Letters:
     context, name = call.context, call.path["group"]
     await _check_share_group(context, name)
@@ -153,6 +158,7 @@ async def get_dead_letters(call: Call[NoQuery, None]) -> Letters:
     return Letters(topic=topic, letters=tuple(shown))
 
 
+@ROUTES.add("POST", "/groups/{group}/redrive", "Send dead letters of a share group back to their partitions")
 async def redrive(call: Call[NoQuery, Redrive]) -> Redriven:
     context, name, wanted = call.context, call.path["group"], call.body
     await _check_share_group(context, name)
@@ -244,29 +250,3 @@ def _letter(letter: DeadLetter, decoded: DecodedRecord) -> Letter:
         key=content(letter.key, _SHOWN_BYTES, decoded.key),
         value=content(letter.value, _SHOWN_BYTES, decoded.value),
     )
-
-
-ROUTES: Final = (
-    Route(
-        method="GET",
-        path="/groups/{group}/records",
-        summary="The records that a share group has begun and not finished",
-        handler=get_records,
-        answer=UnfinishedRanges,
-    ),
-    Route(
-        method="GET",
-        path="/groups/{group}/dead-letters",
-        summary="The first dead letters of a share group that were not sent back",
-        handler=get_dead_letters,
-        answer=Letters,
-    ),
-    Route(
-        method="POST",
-        path="/groups/{group}/redrive",
-        summary="Send dead letters of a share group back to their partitions",
-        handler=redrive,
-        body=Redrive,
-        answer=Redriven,
-    ),
-)

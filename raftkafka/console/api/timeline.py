@@ -14,7 +14,7 @@ from raftkafka.broker.turns import in_slices
 from raftkafka.client.admin.partition_history import cause_words, document, known_cause, sentences
 from raftkafka.client.types import TopicPartition
 from raftkafka.console.api.incidents import Incident, Past, TimelineEvent, incidents_of, node_or_none, told
-from raftkafka.console.api.routes import Call, NoQuery, Route
+from raftkafka.console.api.routes import Call, NoQuery, Routes
 from raftkafka.console.api.schema import INT64_MAX, Natural, Range, Says, Size
 from raftkafka.console.context import Context
 from raftkafka.model.api.history import DescribePartitionHistoryResponse, PartitionCause
@@ -105,6 +105,10 @@ class History:
     sentences: Annotated[tuple[str, ...], Says("the output of `rk why partition`")]
 
 
+ROUTES: Final = Routes()
+
+
+@ROUTES.add("GET", "/timeline", "The history of leaders and in-sync replicas")
 async def get_timeline(call: Call[TimelineQuery, None]) -> Timeline:
     query = call.query
     now_ms = call.context.node.clock.now_ms()
@@ -135,6 +139,7 @@ def _timeline(past: list[Past], *, first_ms: int, now_ms: int, limit: int) -> Ti
     )
 
 
+@ROUTES.add("GET", "/timeline/state", "Each partition's leader at a given moment, with start time and cause")
 async def get_moment(call: Call[MomentQuery, None]) -> Moment:
     query = call.query
     found: list[PartitionThen] = []
@@ -147,6 +152,7 @@ async def get_moment(call: Call[MomentQuery, None]) -> Moment:
     return Moment(at_ms=query.at_ms, partitions=tuple(found))
 
 
+@ROUTES.add("GET", "/topics/{topic}/partitions/{partition}/history", "Why a partition has its current leader")
 async def get_history(call: Call[NoQuery, None]) -> History:
     topic, index = call.path["topic"], call.path["partition"]
     await call.context.broker.partition(topic, index)
@@ -200,30 +206,3 @@ def _then(place: TopicPartition, history: DescribePartitionHistoryResponse, at_m
         node_id=node_or_none(began.node_id),
         text=cause_words(began),
     )
-
-
-ROUTES: Final = (
-    Route(
-        method="GET",
-        path="/timeline",
-        summary="The history of leaders and in-sync replicas",
-        handler=get_timeline,
-        query=TimelineQuery,
-        answer=Timeline,
-    ),
-    Route(
-        method="GET",
-        path="/timeline/state",
-        summary="Each partition's leader at a given moment, with start time and cause",
-        handler=get_moment,
-        query=MomentQuery,
-        answer=Moment,
-    ),
-    Route(
-        method="GET",
-        path="/topics/{topic}/partitions/{partition}/history",
-        summary="Why a partition has its current leader",
-        handler=get_history,
-        answer=History,
-    ),
-)

@@ -9,7 +9,7 @@ from typing import Annotated, Final
 
 from raftkafka.client.admin.configs import ConfigResource
 from raftkafka.console.api.errors import bad_request
-from raftkafka.console.api.routes import Call, NoQuery, Route
+from raftkafka.console.api.routes import Call, NoQuery, Routes
 from raftkafka.console.api.schema import Range, Says, Size
 from raftkafka.console.own_broker import see
 from raftkafka.model.api.configs import AlterableConfig, AlterOperation, ConfigSource, ResourceType
@@ -58,6 +58,10 @@ class Confirm:
     confirm: Annotated[str, Size(0, 4_000), Says("the name of the resource to delete, as confirmation")]
 
 
+ROUTES: Final = Routes()
+
+
+@ROUTES.add("POST", "/topics", "Create a topic", status=HTTPStatus.CREATED)
 async def create_topic(call: Call[NoQuery, CreateTopic]) -> CreatedTopic:
     context, wanted = call.context, call.body
     admin = await context.admin()
@@ -81,6 +85,7 @@ async def create_topic(call: Call[NoQuery, CreateTopic]) -> CreatedTopic:
     )
 
 
+@ROUTES.add("PATCH", "/topics/{topic}/configs", "Set configs of a topic, or go back to their defaults")
 async def alter_topic_configs(call: Call[NoQuery, AlterConfigs]) -> None:
     topic = await call.context.broker.topic(call.path["topic"])
     await alter_configs(call, ConfigResource(ResourceType.TOPIC, topic.name))
@@ -107,6 +112,9 @@ async def alter_configs(call: Call[NoQuery, AlterConfigs], resource: ConfigResou
     await see(is_shown)
 
 
+@ROUTES.add(
+    "POST", "/topics/{topic}/partitions", "Give a topic more partitions; keys hash to other partitions from then on"
+)
 async def grow_topic(call: Call[NoQuery, Grow]) -> None:
     context, total = call.context, call.body.total
     topic = await context.broker.topic(call.path["topic"])
@@ -119,6 +127,7 @@ async def grow_topic(call: Call[NoQuery, Grow]) -> None:
     await see(is_shown)
 
 
+@ROUTES.add("DELETE", "/topics/{topic}", "Delete a topic with all its records")
 async def delete_topic(call: Call[NoQuery, Confirm]) -> None:
     context = call.context
     topic = await context.broker.topic(call.path["topic"])
@@ -136,40 +145,3 @@ def check_confirmed(name: str, body: Confirm) -> None:
     """Raises HttpError if the confirmation does not match the name."""
     if body.confirm != name:
         raise bad_request(f"confirm has to be {name!r}: nothing was deleted")
-
-
-ROUTES: Final = (
-    Route(
-        method="POST",
-        path="/topics",
-        summary="Create a topic",
-        handler=create_topic,
-        body=CreateTopic,
-        answer=CreatedTopic,
-        status=HTTPStatus.CREATED,
-    ),
-    Route(
-        method="PATCH",
-        path="/topics/{topic}/configs",
-        summary="Set configs of a topic, or go back to their defaults",
-        handler=alter_topic_configs,
-        body=AlterConfigs,
-        status=HTTPStatus.NO_CONTENT,
-    ),
-    Route(
-        method="POST",
-        path="/topics/{topic}/partitions",
-        summary="Give a topic more partitions; keys hash to other partitions from then on",
-        handler=grow_topic,
-        body=Grow,
-        status=HTTPStatus.NO_CONTENT,
-    ),
-    Route(
-        method="DELETE",
-        path="/topics/{topic}",
-        summary="Delete a topic with all its records",
-        handler=delete_topic,
-        body=Confirm,
-        status=HTTPStatus.NO_CONTENT,
-    ),
-)

@@ -9,7 +9,7 @@ from typing import Annotated, Final
 from raftkafka.client.types import TopicPartition
 from raftkafka.console.api.config_values import ConfigValue, config_values
 from raftkafka.console.api.errors import unknown_topic
-from raftkafka.console.api.routes import Call, NoQuery, Route
+from raftkafka.console.api.routes import Call, NoQuery, Routes
 from raftkafka.console.api.schema import Natural, Range, Says, Size
 from raftkafka.console.context import Context
 from raftkafka.console.offsets import extents
@@ -81,6 +81,10 @@ class TopicDescription:
     configs: Annotated[tuple[ConfigValue, ...], Says("empty without DESCRIBE_CONFIGS on the topic")]
 
 
+ROUTES: Final = Routes()
+
+
+@ROUTES.add("GET", "/topics", "Topics by name, internal ones last")
 async def list_topics(call: Call[TopicsQuery, None]) -> Topics:
     context, query = call.context, call.query
     context.throughput.look(partial(log_sizes, context))
@@ -113,6 +117,7 @@ def _sum(parts: list[int | None]) -> int | None:
     return sum(known) if len(known) == len(parts) else None
 
 
+@ROUTES.add("GET", "/topics/{topic}", "One topic with its partitions and configs")
 async def get_topic(call: Call[NoQuery, None]) -> TopicDescription:
     context = call.context
     topic = await context.broker.topic(call.path["topic"])
@@ -167,22 +172,3 @@ def _summary(
         records_in_per_s=None if rate is None else round(rate.records_per_s, 1),
         bytes_in_per_s=None if rate is None or size_bytes is None else round(rate.bytes_per_s, 1),
     )
-
-
-ROUTES: Final = (
-    Route(
-        method="GET",
-        path="/topics",
-        summary="Topics by name, internal ones last",
-        handler=list_topics,
-        query=TopicsQuery,
-        answer=Topics,
-    ),
-    Route(
-        method="GET",
-        path="/topics/{topic}",
-        summary="One topic with its partitions and configs",
-        handler=get_topic,
-        answer=TopicDescription,
-    ),
-)

@@ -5,7 +5,6 @@ The brokers check the rights: Describe for each transactional id that is shown, 
 
 from __future__ import annotations
 
-from http import HTTPStatus
 from typing import Annotated, Final
 
 from raftkafka.broker.turns import in_slices
@@ -13,7 +12,7 @@ from raftkafka.client.admin.open_transactions import open_transactions
 from raftkafka.client.admin.transaction_ending import abort, abort_hanging
 from raftkafka.client.admin.transaction_types import TransactionDescription, TransactionListing
 from raftkafka.client.types import TopicPartition
-from raftkafka.console.api.routes import Call, NoQuery, Nothing, Route
+from raftkafka.console.api.routes import Call, NoQuery, Nothing, Routes
 from raftkafka.console.api.schema import Natural, Range, Says, Size
 from raftkafka.console.context import Context
 from raftkafka.model.errors import ApiError, ErrorCode
@@ -88,6 +87,10 @@ class HangingTransactions:
     hanging: tuple[HangingTransaction, ...]
 
 
+ROUTES: Final = Routes()
+
+
+@ROUTES.add("GET", "/transactions", "Transactional ids, with the start time and partitions of open transactions")
 async def list_transactions(call: Call[TransactionsQuery, None]) -> Transactions:
     query, admin = call.query, await call.context.admin()
     wanted = query.search.lower()
@@ -107,6 +110,7 @@ async def list_transactions(call: Call[TransactionsQuery, None]) -> Transactions
     )
 
 
+@ROUTES.add("GET", "/transactions/hanging", "Open transactions that no coordinator knows; looks into every partition")
 async def find_hanging(call: Call[HangingQuery, None]) -> HangingTransactions:
     context = call.context
     before_ms = call.query.written_before_ms
@@ -130,6 +134,7 @@ async def find_hanging(call: Call[HangingQuery, None]) -> HangingTransactions:
     )
 
 
+@ROUTES.add("POST", "/transactions/{transaction}/abort", "Abort the open transaction of an id, and fence its producer")
 async def abort_transaction(call: Call[NoQuery, Nothing]) -> None:
     name = call.path["transaction"]
     await call.context.broker.admit_to_transaction(name)
@@ -139,6 +144,11 @@ async def abort_transaction(call: Call[NoQuery, Nothing]) -> None:
     await abort(await call.context.admin(), name)
 
 
+@ROUTES.add(
+    "POST",
+    "/topics/{topic}/partitions/{partition}/transactions/{offset}/abort",
+    "Abort the hanging transaction that is open from this offset on",
+)
 async def abort_in_partition(call: Call[NoQuery, Nothing]) -> None:
     topic, partition = call.path["topic"], call.path["partition"]
     await call.context.broker.partition(topic, partition)
@@ -175,39 +185,3 @@ def _summary(listed: TransactionListing, found: TransactionDescription | None) -
         if found is not None and is_open
         else None,
     )
-
-
-ROUTES: Final = (
-    Route(
-        method="GET",
-        path="/transactions",
-        summary="Transactional ids, with the start time and partitions of open transactions",
-        handler=list_transactions,
-        query=TransactionsQuery,
-        answer=Transactions,
-    ),
-    Route(
-        method="GET",
-        path="/transactions/hanging",
-        summary="Open transactions that no coordinator knows; looks into every partition",
-        handler=find_hanging,
-        query=HangingQuery,
-        answer=HangingTransactions,
-    ),
-    Route(
-        method="POST",
-        path="/transactions/{transaction}/abort",
-        summary="Abort the open transaction of an id, and fence its producer",
-        handler=abort_transaction,
-        body=Nothing,
-        status=HTTPStatus.NO_CONTENT,
-    ),
-    Route(
-        method="POST",
-        path="/topics/{topic}/partitions/{partition}/transactions/{offset}/abort",
-        summary="Abort the hanging transaction that is open from this offset on",
-        handler=abort_in_partition,
-        body=Nothing,
-        status=HTTPStatus.NO_CONTENT,
-    ),
-)

@@ -9,7 +9,7 @@ from typing import Annotated, Final, Literal
 from raftkafka.broker.turns import in_slices
 from raftkafka.console.api.errors import bad_request
 from raftkafka.console.api.reassignments import Id, PlannedMove
-from raftkafka.console.api.routes import Call, NoQuery, Route
+from raftkafka.console.api.routes import Call, NoQuery, Routes
 from raftkafka.console.api.schema import INT64_MAX, Range, Says, Size
 from raftkafka.console.context import Context
 from raftkafka.model.api.upkeep import AlterUpkeepResponse, BrokerLoad, LeavingBroker
@@ -80,6 +80,10 @@ class Withdrawal:
     brokers: Annotated[tuple[Id, ...], Size(0, 1_000), Says("the brokers to keep; none cancels the balance")] = ()
 
 
+ROUTES: Final = Routes()
+
+
+@ROUTES.add("GET", "/upkeep", "The controller's goals and their progress")
 async def get_upkeep(call: Call[NoQuery, None]) -> Goals:
     found = await (await call.context.admin()).describe_upkeep()
     return Goals(
@@ -97,14 +101,19 @@ async def get_upkeep(call: Call[NoQuery, None]) -> Goals:
     )
 
 
+@ROUTES.add("POST", "/upkeep/plan", "Plan a balance, a drain or a removal; nothing is changed")
 async def plan_upkeep(call: Call[NoQuery, Goal]) -> GoalPlan:
     return await _submit(call.context, call.body, validate_only=True)
 
 
+@ROUTES.add(
+    "POST", "/upkeep", "Make the controller balance the cluster, or drain or remove brokers", status=HTTPStatus.ACCEPTED
+)
 async def start_upkeep(call: Call[NoQuery, Goal]) -> GoalPlan:
     return await _submit(call.context, call.body, validate_only=False)
 
 
+@ROUTES.add("DELETE", "/upkeep", "Cancel a balance, a drain or a removal; moves that have begun still finish")
 async def cancel_upkeep(call: Call[NoQuery, Withdrawal]) -> None:
     admin = await call.context.admin()
     await (admin.cancel_drain(call.body.brokers) if call.body.brokers else admin.cancel_balance())
@@ -164,43 +173,3 @@ def _load(load: BrokerLoad) -> Load:
 
 def _leaving(brokers: Sequence[LeavingBroker]) -> tuple[Leaving, ...]:
     return tuple([Leaving(id=each.node_id, replicas=each.replicas) for each in brokers])
-
-
-ROUTES: Final = (
-    Route(
-        method="GET",
-        path="/upkeep",
-        summary="The controller's goals and their progress",
-        handler=get_upkeep,
-        answer=Goals,
-        refusals=(HTTPStatus.CONFLICT,),
-    ),
-    Route(
-        method="POST",
-        path="/upkeep/plan",
-        summary="Plan a balance, a drain or a removal; nothing is changed",
-        handler=plan_upkeep,
-        body=Goal,
-        answer=GoalPlan,
-        refusals=(HTTPStatus.CONFLICT,),
-    ),
-    Route(
-        method="POST",
-        path="/upkeep",
-        summary="Make the controller balance the cluster, or drain or remove brokers",
-        handler=start_upkeep,
-        body=Goal,
-        answer=GoalPlan,
-        status=HTTPStatus.ACCEPTED,
-        refusals=(HTTPStatus.CONFLICT,),
-    ),
-    Route(
-        method="DELETE",
-        path="/upkeep",
-        summary="Cancel a balance, a drain or a removal; moves that have begun still finish",
-        handler=cancel_upkeep,
-        body=Withdrawal,
-        status=HTTPStatus.NO_CONTENT,
-        refusals=(HTTPStatus.CONFLICT,),
-    ),
-)
