@@ -86,6 +86,11 @@ def json_option(command: Command) -> Command:
     )(command)
 
 
+def cluster_options(command: Command) -> Command:
+    """`bootstrap_server`, `timeout_ms` and `json`, for a command that asks the cluster and prints a result."""
+    return bootstrap_option(timeout_option(json_option(command)))
+
+
 def topic_partition(text: str, hint: str) -> tuple[str, int]:
     """Parse a partition name such as orders-0.
 

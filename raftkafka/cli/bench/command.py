@@ -6,7 +6,7 @@ from typing import Any
 
 import click
 
-from raftkafka.cli.options import CONNECT_TIMEOUT_MS_MAX, bootstrap_option, json_option, timeout_option
+from raftkafka.cli.options import CONNECT_TIMEOUT_MS_MAX, cluster_options
 from raftkafka.cli.output import as_json, line
 
 _RECORDS = click.option("--records", metavar="N", type=click.IntRange(min=1), default=1_000_000, show_default=True)
@@ -41,9 +41,7 @@ def bench() -> None:
     default="none",
     show_default=True,
 )
-@bootstrap_option
-@timeout_option
-@json_option
+@cluster_options
 def producer(
     topic: str,
     records: int,
@@ -67,9 +65,7 @@ def producer(
 @bench.command()
 @click.argument("topic")
 @_RECORDS
-@bootstrap_option
-@timeout_option
-@json_option
+@cluster_options
 def consumer(topic: str, records: int, bootstrap_server: str, timeout_ms: int, json: bool) -> None:
     """Read records from the beginning of the topic, at most up to its end."""
     from raftkafka.cli.bench.run import consume
@@ -92,9 +88,7 @@ def consumer(topic: str, records: int, bootstrap_server: str, timeout_ms: int, j
     help="Records per second.",
 )
 @_ACKS
-@bootstrap_option
-@timeout_option
-@json_option
+@cluster_options
 def latency(
     topic: str,
     records: int,

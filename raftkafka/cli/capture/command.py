@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, cast
 import click
 
 from raftkafka.cli.live_line import LiveLine
-from raftkafka.cli.options import bootstrap_option, json_option, timeout_option
+from raftkafka.cli.options import cluster_options
 from raftkafka.cli.output import as_json, line, say, table
 
 if TYPE_CHECKING:
@@ -37,9 +37,7 @@ if TYPE_CHECKING:
     help="values, keys, headers, all or none. Values are masked unless this is none.",
 )
 @click.option("--open-transactions", is_flag=True, help="Read past open transactions, and keep them open.")
-@bootstrap_option
-@timeout_option
-@json_option
+@cluster_options
 def capture(
     file: str,
     topics: Sequence[str],

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any, Final, TypeVar
 import click
 
 from raftkafka.cli.admin import admin_of
-from raftkafka.cli.options import bootstrap_option, json_option, timeout_option
+from raftkafka.cli.options import cluster_options
 from raftkafka.cli.output import as_json, line, say, table
 
 if TYPE_CHECKING:
@@ -55,9 +55,7 @@ def config() -> None:
 @config.command()
 @_target_options
 @click.option("--all", "everything", is_flag=True, help="For a topic, group or broker, also show default values.")
-@bootstrap_option
-@timeout_option
-@json_option
+@cluster_options
 def describe(everything: bool, bootstrap_server: str, timeout_ms: int, json: bool, **target: Any) -> None:
     """Show configs with their sources, or quotas.
 
@@ -102,9 +100,7 @@ def describe(everything: bool, bootstrap_server: str, timeout_ms: int, json: boo
 @click.argument("pairs", metavar="KEY=VALUE...", nargs=-1, required=True)
 @_target_options
 @click.option("--validate-only", is_flag=True, help="Validate the change without applying it.")
-@bootstrap_option
-@timeout_option
-@json_option
+@cluster_options
 def set_(
     pairs: Sequence[str], validate_only: bool, bootstrap_server: str, timeout_ms: int, json: bool, **target: Any
 ) -> None:
@@ -128,9 +124,7 @@ def set_(
 @click.argument("keys", metavar="KEY...", nargs=-1, required=True)
 @_target_options
 @click.option("--validate-only", is_flag=True, help="Validate the change without applying it.")
-@bootstrap_option
-@timeout_option
-@json_option
+@cluster_options
 def delete(
     keys: Sequence[str], validate_only: bool, bootstrap_server: str, timeout_ms: int, json: bool, **target: Any
 ) -> None:

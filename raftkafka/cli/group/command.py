@@ -10,7 +10,7 @@ import click
 from raftkafka.cli.admin import admin_of
 from raftkafka.cli.group.redrive import redrive
 from raftkafka.cli.group.reset import is_share_group, reset_offsets
-from raftkafka.cli.options import bootstrap_option, json_option, timeout_option
+from raftkafka.cli.options import cluster_options
 from raftkafka.cli.output import as_json, line, say, table
 from raftkafka.cli.terminal import clear_screen
 
@@ -39,9 +39,7 @@ group.add_command(reset_offsets)
     multiple=True,
     help="Only groups of this type.",
 )
-@bootstrap_option
-@timeout_option
-@json_option
+@cluster_options
 def list_(state: Sequence[str], types: Sequence[str], bootstrap_server: str, timeout_ms: int, json: bool) -> None:
     """List the groups with their states and types."""
     from raftkafka.cli.session import run
@@ -80,9 +78,7 @@ def list_(state: Sequence[str], types: Sequence[str], bootstrap_server: str, tim
 @click.option(
     "--watch", metavar="SECONDS", type=click.FloatRange(min=0.1), help="Repeat at this interval until Ctrl-C."
 )
-@bootstrap_option
-@timeout_option
-@json_option
+@cluster_options
 def describe(
     groups: Sequence[str], what: str, watch: float | None, bootstrap_server: str, timeout_ms: int, json: bool
 ) -> int:
@@ -176,9 +172,7 @@ def _show(
 
 @group.command()
 @click.argument("groups", metavar="GROUP...", nargs=-1, required=True)
-@bootstrap_option
-@timeout_option
-@json_option
+@cluster_options
 def delete(groups: Sequence[str], bootstrap_server: str, timeout_ms: int, json: bool) -> None:
     """Delete empty groups and their offsets."""
     from raftkafka.cli.session import run
@@ -199,9 +193,7 @@ def delete(groups: Sequence[str], bootstrap_server: str, timeout_ms: int, json: 
 @click.argument("name", metavar="GROUP")
 @click.argument("members", metavar="[MEMBER]...", nargs=-1)
 @click.option("--all", "everyone", is_flag=True, help="Remove every member.")
-@bootstrap_option
-@timeout_option
-@json_option
+@cluster_options
 def remove_members(
     name: str, members: Sequence[str], everyone: bool, bootstrap_server: str, timeout_ms: int, json: bool
 ) -> None:
@@ -231,9 +223,7 @@ def remove_members(
 @group.command("delete-offsets")
 @click.argument("name", metavar="GROUP")
 @click.option("--topic", "topics", metavar="TOPIC[:P,P]", multiple=True, required=True, help="May be repeated.")
-@bootstrap_option
-@timeout_option
-@json_option
+@cluster_options
 def delete_offsets(name: str, topics: Sequence[str], bootstrap_server: str, timeout_ms: int, json: bool) -> None:
     """Delete a group's offsets for a topic that none of its members reads.
 

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from raftkafka.cli.admin import client_of
-from raftkafka.cli.options import bootstrap_option, json_option, timeout_option
+from raftkafka.cli.options import cluster_options
 from raftkafka.cli.output import as_json, line, say, table
 
 if TYPE_CHECKING:
@@ -21,9 +21,7 @@ if TYPE_CHECKING:
 @click.option(
     "--overwrite-newer", is_flag=True, help="In a compacted topic, also send records whose keys have changed."
 )
-@bootstrap_option
-@timeout_option
-@json_option
+@cluster_options
 def redrive(
     name: str,
     topic: str | None,

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from raftkafka.cli.admin import admin_of
-from raftkafka.cli.options import bootstrap_option, json_option, timeout_option
+from raftkafka.cli.options import cluster_options
 from raftkafka.cli.output import as_json, line, no_partition, say, table
 
 if TYPE_CHECKING:
@@ -42,9 +42,7 @@ if TYPE_CHECKING:
 @click.option("--dry-run", is_flag=True, help="Only show what would be done (the default).")
 @click.option("--execute", is_flag=True, help="Apply the reset.")
 @click.option("--export", is_flag=True, help="Print CSV for --from-file.")
-@bootstrap_option
-@timeout_option
-@json_option
+@cluster_options
 def reset_offsets(
     name: str,
     topics: Sequence[str],

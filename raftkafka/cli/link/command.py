@@ -15,7 +15,7 @@ from raftkafka.cli.ending import FAILED
 from raftkafka.cli.link import documents, promoting, report
 from raftkafka.cli.link.salvage import salvage
 from raftkafka.cli.link.source import Source, source_options, throttle_option
-from raftkafka.cli.options import Command, bootstrap_option, json_option, timeout_option
+from raftkafka.cli.options import cluster_options
 from raftkafka.cli.output import as_json, line, printable, say
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.escaping import shell_command
@@ -25,10 +25,6 @@ if TYPE_CHECKING:
 
 _Result = TypeVar("_Result")
 _MILLISECONDS: Final = click.IntRange(min=0, max=(1 << 31) - 1)
-
-
-def _cluster_options(command: Command) -> Command:
-    return bootstrap_option(timeout_option(json_option(command)))
 
 
 @click.group(no_args_is_help=True)
@@ -43,7 +39,7 @@ def link() -> None:
 @link.command()
 @click.argument("name", default="", metavar="[NAME]")
 @source_options
-@_cluster_options
+@cluster_options
 def check(name: str, bootstrap_server: str, timeout_ms: int, json: bool, **options: Any) -> int:
     """Say what cannot move from a source, and change nothing.
 
@@ -63,7 +59,7 @@ def check(name: str, bootstrap_server: str, timeout_ms: int, json: bool, **optio
 @click.argument("name")
 @source_options
 @throttle_option
-@_cluster_options
+@cluster_options
 def create(name: str, bootstrap_server: str, timeout_ms: int, json: bool, **options: Any) -> None:
     """Check a source and start to follow it.
 
@@ -78,7 +74,7 @@ def create(name: str, bootstrap_server: str, timeout_ms: int, json: bool, **opti
 @link.command()
 @click.argument("name", required=False)
 @click.option("--partitions", is_flag=True, help="Show the offsets of each partition.")
-@_cluster_options
+@cluster_options
 def status(name: str | None, partitions: bool, bootstrap_server: str, timeout_ms: int, json: bool) -> None:
     """Show the state, lag and problems of all links, or of one link and its topics."""
     links = _ask(bootstrap_server, timeout_ms, lambda admin: admin.describe_links(name, include_partitions=partitions))
@@ -92,7 +88,7 @@ def status(name: str | None, partitions: bool, bootstrap_server: str, timeout_ms
 @click.argument("name")
 @source_options
 @throttle_option
-@_cluster_options
+@cluster_options
 def alter(name: str, bootstrap_server: str, timeout_ms: int, json: bool, **options: Any) -> None:
     """Change the servers, credentials, patterns or throttle of a link.
 
@@ -114,7 +110,7 @@ def alter(name: str, bootstrap_server: str, timeout_ms: int, json: bool, **optio
 
 @link.command()
 @click.argument("name")
-@_cluster_options
+@cluster_options
 def pause(name: str, bootstrap_server: str, timeout_ms: int, json: bool) -> None:
     """Stop copying until the link is resumed."""
     _ask(bootstrap_server, timeout_ms, lambda admin: admin.pause_link(name))
@@ -123,7 +119,7 @@ def pause(name: str, bootstrap_server: str, timeout_ms: int, json: bool) -> None
 
 @link.command()
 @click.argument("name")
-@_cluster_options
+@cluster_options
 def resume(name: str, bootstrap_server: str, timeout_ms: int, json: bool) -> None:
     """Continue to copy, and give stopped topics another try."""
     _ask(bootstrap_server, timeout_ms, lambda admin: admin.resume_link(name))
@@ -150,7 +146,7 @@ def resume(name: str, bootstrap_server: str, timeout_ms: int, json: bool) -> Non
     show_default=True,
     help="How long to wait for a quiet source and a lag of zero.",
 )
-@_cluster_options
+@cluster_options
 def promote(
     name: str,
     topics: tuple[str, ...],
@@ -190,7 +186,7 @@ link.add_command(salvage)
 @click.option(
     "--delete-topics", is_flag=True, help="Also delete this cluster's copies of the topics that are not promoted."
 )
-@_cluster_options
+@cluster_options
 def delete(name: str, delete_topics: bool, bootstrap_server: str, timeout_ms: int, json: bool) -> None:
     """Remove a link and its credentials.
 

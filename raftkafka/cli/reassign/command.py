@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 import click
 
 from raftkafka.cli.admin import admin_of
-from raftkafka.cli.options import bootstrap_option, json_option, timeout_option
+from raftkafka.cli.options import cluster_options
 from raftkafka.cli.output import as_json, line, table
 
 if TYPE_CHECKING:
@@ -28,9 +28,7 @@ def reassign() -> None:
 
 @reassign.command()
 @_FILE
-@bootstrap_option
-@timeout_option
-@json_option
+@cluster_options
 def execute(file: Path, bootstrap_server: str, timeout_ms: int, json: bool) -> None:
     """Start the moves in FILE, replacing running moves of the same partitions.
 
@@ -56,9 +54,7 @@ def execute(file: Path, bootstrap_server: str, timeout_ms: int, json: bool) -> N
 
 @reassign.command()
 @_FILE
-@bootstrap_option
-@timeout_option
-@json_option
+@cluster_options
 def cancel(file: Path, bootstrap_server: str, timeout_ms: int, json: bool) -> None:
     """Cancel the running moves of the partitions in FILE.
 
@@ -89,9 +85,7 @@ def cancel(file: Path, bootstrap_server: str, timeout_ms: int, json: bool) -> No
 @click.option("--topic", "topics", metavar="TOPIC", multiple=True, required=True, help="May be repeated.")
 @click.option("--brokers", metavar="ID,...", required=True, help="The target brokers for the replicas.")
 @click.option("--disable-rack-aware", is_flag=True, help="Ignore racks.")
-@bootstrap_option
-@timeout_option
-@json_option
+@cluster_options
 def generate(
     topics: Sequence[str], brokers: str, disable_rack_aware: bool, bootstrap_server: str, timeout_ms: int, json: bool
 ) -> None:
@@ -126,9 +120,7 @@ def generate(
 
 @reassign.command()
 @_FILE
-@bootstrap_option
-@timeout_option
-@json_option
+@cluster_options
 def verify(file: Path, bootstrap_server: str, timeout_ms: int, json: bool) -> int:
     """Show the status of the moves in FILE.
 
@@ -162,9 +154,7 @@ def verify(file: Path, bootstrap_server: str, timeout_ms: int, json: bool) -> in
 
 
 @reassign.command("list")
-@bootstrap_option
-@timeout_option
-@json_option
+@cluster_options
 def list_(bootstrap_server: str, timeout_ms: int, json: bool) -> None:
     """Show the moves that are under way."""
     from raftkafka.cli.session import run

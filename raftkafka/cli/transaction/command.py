@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Final
 import click
 
 from raftkafka.cli.admin import admin_of
-from raftkafka.cli.options import bootstrap_option, json_option, timeout_option, topic_partition
+from raftkafka.cli.options import cluster_options, topic_partition
 from raftkafka.cli.output import as_json, line, say, table
 
 if TYPE_CHECKING:
@@ -37,9 +37,7 @@ def transaction() -> None:
     help="Only transactions in this state; may be repeated.",
 )
 @click.option("--open-for", metavar="DURATION", help="Only transactions open for longer than this, such as PT10M.")
-@bootstrap_option
-@timeout_option
-@json_option
+@cluster_options
 def list_(states: Sequence[str], open_for: str | None, bootstrap_server: str, timeout_ms: int, json: bool) -> None:
     """List transactional ids with the state of their transactions."""
     from raftkafka.cli.group.scope import duration_ms
@@ -75,9 +73,7 @@ def list_(states: Sequence[str], open_for: str | None, bootstrap_server: str, ti
 
 @transaction.command()
 @click.argument("ids", metavar="[TRANSACTIONAL-ID]...", nargs=-1)
-@bootstrap_option
-@timeout_option
-@json_option
+@cluster_options
 def describe(ids: Sequence[str], bootstrap_server: str, timeout_ms: int, json: bool) -> None:
     """Show the start time, timeout and partitions of transactions.
 
@@ -105,9 +101,7 @@ def describe(ids: Sequence[str], bootstrap_server: str, timeout_ms: int, json: b
 )
 @click.option("--start-offset", metavar="N", type=click.IntRange(min=0), help="Its first offset in that partition.")
 @_force_option
-@bootstrap_option
-@timeout_option
-@json_option
+@cluster_options
 def abort(
     name: str | None,
     partition: str | None,
@@ -167,9 +161,7 @@ def abort(
     help="The transaction's first offset there.",
 )
 @_force_option
-@bootstrap_option
-@timeout_option
-@json_option
+@cluster_options
 def commit(partition: str, start_offset: int, force: bool, bootstrap_server: str, timeout_ms: int, json: bool) -> None:
     """Commit a hanging transaction in one partition.
 
@@ -203,9 +195,7 @@ def commit(partition: str, start_offset: int, force: bool, bootstrap_server: str
     show_default=True,
     help="Only transactions that have written nothing for this long; use at least transaction.max.timeout.ms.",
 )
-@bootstrap_option
-@timeout_option
-@json_option
+@cluster_options
 def find_hanging(topics: Sequence[str], open_for: str, bootstrap_server: str, timeout_ms: int, json: bool) -> None:
     """Find open transactions that no coordinator knows.
 
