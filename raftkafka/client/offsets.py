@@ -1,4 +1,4 @@
-"""Sends ListOffsets, DeleteRecords and similar requests to partition leaders. Layer 3."""
+"""Sends ListOffsets, DeleteRecords, Fetch and similar requests to partition leaders. Layer 3."""
 
 from __future__ import annotations
 
@@ -16,6 +16,7 @@ from raftkafka.model.api.delete_records import (
     DeleteRecordsPartitionResponse,
     DeleteRecordsResponse,
 )
+from raftkafka.model.api.fetch import Fetch, FetchPartition, FetchPartitionResponse, FetchResponse
 from raftkafka.model.api.offsets import (
     ListOffsets,
     ListOffsetsPartition,
@@ -102,6 +103,27 @@ async def delete_records(
         return response.partitions
 
     return await ask_leaders(router, targets, request, answers, timeout_s=timeout_s)
+
+
+async def fetch_once(
+    router: Router, place: TopicPartition, offset: int, *, max_bytes: int, timeout_s: float, level: int = 0
+) -> FetchPartitionResponse:
+    """What the leader has at `offset` now, at the isolation `level`. Raises ApiError."""
+
+    def request(rows: Sequence[Row[Offset]]) -> Request:
+        ((topic_id, index, epoch, start),) = rows
+        wanted = FetchPartition(
+            topic_id=topic_id, partition=index, current_leader_epoch=epoch, fetch_offset=start, max_bytes=max_bytes
+        )
+        return Fetch(max_wait_ms=0, max_bytes=max_bytes, isolation_level=level, partitions=(wanted,))
+
+    def answers(response: object) -> tuple[FetchPartitionResponse, ...]:
+        assert isinstance(response, FetchResponse)
+        if response.error_code is not ErrorCode.NONE:
+            raise ApiError(response.error_code)
+        return response.partitions
+
+    return (await ask_leaders(router, {place: Offset(offset)}, request, answers, timeout_s=timeout_s))[place]
 
 
 async def ask_leaders(

@@ -4,17 +4,14 @@ from __future__ import annotations
 
 import asyncio
 from asyncio.tasks import sleep
-from collections.abc import AsyncIterator, Sequence
-from functools import partial
+from collections.abc import AsyncIterator
 from typing import Final, NamedTuple
 
 from raftkafka.client.admin.admin import Admin
-from raftkafka.client.offsets import Row, ask_leaders, list_offsets
+from raftkafka.client.offsets import fetch_once, list_offsets
 from raftkafka.client.types import TopicPartition
-from raftkafka.model.api.fetch import Fetch, FetchPartition, FetchPartitionResponse, FetchResponse
 from raftkafka.model.api.offsets import EARLIEST, LATEST
 from raftkafka.model.errors import ApiError, ErrorCode
-from raftkafka.model.ids import Offset
 from raftkafka.record.header import BatchHeader, iter_headers
 
 FETCH_BYTES: Final = 4 << 20
@@ -64,29 +61,10 @@ class Batches:
 
     async def _fetch(self, place: TopicPartition, offset: int, max_bytes: int) -> bytes | memoryview:
         now = asyncio.get_running_loop().time
-        deadline, request = now() + self._timeout_s, partial(_request, max_bytes)
+        deadline = now() + self._timeout_s
         while now() < deadline:
-            found = await ask_leaders(
-                self._router, {place: Offset(offset)}, request, _answers, timeout_s=self._timeout_s
-            )
-            if len(found[place].records):
-                return found[place].records
+            found = await fetch_once(self._router, place, offset, max_bytes=max_bytes, timeout_s=self._timeout_s)
+            if len(found.records):
+                return found.records
             await sleep(_RETRY_S)  # a broker that throttles, or lacks memory, responds without records
         raise ApiError(ErrorCode.REQUEST_TIMED_OUT, f"the leader of {place} does not send offset {offset}")
-
-
-def _request(max_bytes: int, rows: Sequence[Row[Offset]]) -> Fetch:
-    wanted = [
-        FetchPartition(
-            topic_id=topic_id, partition=index, current_leader_epoch=epoch, fetch_offset=offset, max_bytes=max_bytes
-        )
-        for topic_id, index, epoch, offset in rows
-    ]
-    return Fetch(max_wait_ms=0, max_bytes=max_bytes, partitions=tuple(wanted))
-
-
-def _answers(response: object) -> tuple[FetchPartitionResponse, ...]:
-    assert isinstance(response, FetchResponse)
-    if response.error_code is not ErrorCode.NONE:
-        raise ApiError(response.error_code)
-    return response.partitions

@@ -7,19 +7,14 @@ from __future__ import annotations
 
 import asyncio
 from asyncio.tasks import sleep
-from collections.abc import Sequence
-from functools import partial
 from typing import Final
 
 from raftkafka.client.connection.router import Router
-from raftkafka.client.offsets import Row, ask_leaders
+from raftkafka.client.offsets import fetch_once
 from raftkafka.client.types import Headers, TopicPartition
 from raftkafka.model import dead_letters
-from raftkafka.model.api import Request
-from raftkafka.model.api.fetch import Fetch, FetchPartition, FetchPartitionResponse, FetchResponse
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.frozen import frozen
-from raftkafka.model.ids import Offset
 from raftkafka.model.topics import why_illegal
 from raftkafka.record.header import iter_headers
 from raftkafka.record.iterate import Record, decode_records
@@ -133,39 +128,17 @@ class LogReader:
         return records, next_offset
 
     async def _fetch(self, partition: TopicPartition, offset: int) -> bytes | memoryview:
-        deadline = asyncio.get_running_loop().time() + self._timeout_s
+        deadline, level = asyncio.get_running_loop().time() + self._timeout_s, self._isolation_level
         while asyncio.get_running_loop().time() < deadline:
             try:
-                found = await ask_leaders(
-                    self._router,
-                    {partition: Offset(offset)},
-                    partial(_request, level=self._isolation_level),
-                    _answers,
-                    timeout_s=self._timeout_s,
+                row = await fetch_once(
+                    self._router, partition, offset, max_bytes=FETCH_BYTES, timeout_s=self._timeout_s, level=level
                 )
             except ApiError as error:
                 if error.code is not ErrorCode.OFFSET_OUT_OF_RANGE:
                     raise
                 return b""
-            row = found[partition]
-            if len(row.records) or offset >= (row.last_stable_offset if self._isolation_level else row.high_watermark):
+            if len(row.records) or offset >= (row.last_stable_offset if level else row.high_watermark):
                 return row.records
             await sleep(_RETRY_S)  # a broker that throttles, or lacks memory, responds without records
         raise ApiError(ErrorCode.REQUEST_TIMED_OUT, f"the leader of {partition} does not send offset {offset}")
-
-
-def _request(rows: Sequence[Row[Offset]], level: int = 0) -> Request:
-    wanted = [
-        FetchPartition(
-            topic_id=topic_id, partition=index, current_leader_epoch=epoch, fetch_offset=offset, max_bytes=FETCH_BYTES
-        )
-        for topic_id, index, epoch, offset in rows
-    ]
-    return Fetch(max_wait_ms=0, max_bytes=FETCH_BYTES, isolation_level=level, partitions=tuple(wanted))
-
-
-def _answers(response: object) -> tuple[FetchPartitionResponse, ...]:
-    assert isinstance(response, FetchResponse)
-    if response.error_code is not ErrorCode.NONE:
-        raise ApiError(response.error_code)
-    return response.partitions
