@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Final, Self, TypeVar, Unpack, cast
 
 from raftkafka.client.admin.group_admin import GroupAdministration
 from raftkafka.client.admin.link_admin import LinkAdministration
+from raftkafka.client.admin.refusals import check
 from raftkafka.client.admin.registry_admin import RegistryAdministration
 from raftkafka.client.admin.security_admin import SecurityAdministration
 from raftkafka.client.admin.share_admin import ShareAdministration
@@ -144,8 +145,7 @@ class Admin(
         request = CreateTopics(topics=tuple(topics), timeout_ms=self._timeout_ms, validate_only=validate_only)
         response = await self._change(request, CreateTopicsResponse, _first_error)
         for topic in response.topics:
-            if topic.error_code is not ErrorCode.NONE:
-                raise ApiError(topic.error_code, topic.error_message or f"topic {topic.name!r}")
+            check(topic.error_code, topic.error_message or f"topic {topic.name!r}")
         return list(response.topics)
 
     async def create_topic(
@@ -178,8 +178,7 @@ class Admin(
         request = DeleteTopics(topics=tuple(TopicToDelete(name=name) for name in names), timeout_ms=self._timeout_ms)
         response = await self._change(request, DeleteTopicsResponse, _first_error)
         for topic in response.topics:
-            if topic.error_code is not ErrorCode.NONE:
-                raise ApiError(topic.error_code, topic.error_message or f"topic {topic.name!r}")
+            check(topic.error_code, topic.error_message or f"topic {topic.name!r}")
         return list(response.topics)
 
     async def create_partitions(self, topics: Iterable[NewPartitions], *, validate_only: bool = False) -> None:
@@ -194,8 +193,7 @@ class Admin(
         request = CreatePartitions(topics=tuple(topics), timeout_ms=self._timeout_ms, validate_only=validate_only)
         response = await self._change(request, CreatePartitionsResponse, _first_error)
         for topic in response.topics:
-            if topic.error_code is not ErrorCode.NONE:
-                raise ApiError(topic.error_code, topic.error_message or f"topic {topic.name!r}")
+            check(topic.error_code, topic.error_message or f"topic {topic.name!r}")
 
     async def alter_partition_reassignments(
         self,
@@ -307,8 +305,7 @@ class Admin(
         """Return partitions with leaders, replicas and ISR. Raises ApiError for the first unavailable topic."""
         response = await self._read(Metadata(topics=tuple(names)), MetadataResponse)
         for topic in response.topics:
-            if topic.error_code is not ErrorCode.NONE:
-                raise ApiError(topic.error_code, f"topic {topic.name!r}")
+            check(topic.error_code, f"topic {topic.name!r}")
         return list(response.topics)
 
     async def describe_configs(
@@ -347,7 +344,7 @@ class Admin(
         from raftkafka.model.api.configs import ListConfigResources, ListConfigResourcesResponse, ResourceType
 
         response = await self._read(ListConfigResources(resource_types=tuple(types)), ListConfigResourcesResponse)
-        _raise(response.error_code, None)
+        check(response.error_code)
         return [ConfigResource(ResourceType(each.resource_type), each.resource_name) for each in response.resources]
 
     async def describe_log_dirs(
@@ -371,7 +368,7 @@ class Admin(
         """Return the partition's recent leader and ISR changes with their causes. Raises ApiError."""
         request = DescribePartitionHistory(topic=partition.topic, partition=PartitionIndex(partition.partition))
         response = await self._read(request, DescribePartitionHistoryResponse)
-        _raise(response.error_code, response.error_message)
+        check(response.error_code, response.error_message)
         return response
 
     async def describe_client_quotas(
@@ -387,8 +384,7 @@ class Admin(
     async def describe_cluster(self) -> DescribeClusterResponse:
         """All registered brokers, fenced ones included."""
         response = await self._read(DescribeCluster(), DescribeClusterResponse)
-        if response.error_code is not ErrorCode.NONE:
-            raise ApiError(response.error_code)
+        check(response.error_code)
         return response
 
     async def describe_quorum(self) -> DescribeQuorumResponse:
@@ -434,7 +430,7 @@ class Admin(
             timeout_ms=self._timeout_ms,
         )
         response = await self._change(request, AddRaftVoterResponse, lambda answer: answer.error_code)
-        _raise(response.error_code, response.error_message)
+        check(response.error_code, response.error_message)
 
     async def remove_voter(
         self, node_id: int, *, directory_id: bytes = NO_DIRECTORY, cluster_id: str | None = None
@@ -449,7 +445,7 @@ class Admin(
             timeout_ms=self._timeout_ms,
         )
         response = await self._change(request, RemoveRaftVoterResponse, lambda answer: answer.error_code)
-        _raise(response.error_code, response.error_message)
+        check(response.error_code, response.error_message)
 
     async def update_features(self, updates: Mapping[str, int], *, validate_only: bool = False) -> int:
         """Raise the feature level (`{"metadata.version": level}`) if every broker supports it; return the active level.
@@ -464,7 +460,7 @@ class Admin(
             timeout_ms=self._timeout_ms,
         )
         response = await self._change(request, UpdateFeaturesResponse, lambda answer: answer.error_code)
-        _raise(response.error_code, response.error_message)
+        check(response.error_code, response.error_message)
         return response.level
 
     async def list_partition_reassignments(
@@ -560,11 +556,6 @@ class Admin(
                     return response
                 self._router.ask_elsewhere()  # this node may be cut off from the controller
             await sleep(_RETRY_S)
-
-
-def _raise(code: ErrorCode, message: str | None) -> None:
-    if code is not ErrorCode.NONE:
-        raise ApiError(code, message or "")
 
 
 def _first_error(response: CreateTopicsResponse | DeleteTopicsResponse | CreatePartitionsResponse) -> ErrorCode:

@@ -6,6 +6,7 @@ import asyncio
 from collections.abc import Iterable, Mapping, Sequence
 from typing import NamedTuple
 
+from raftkafka.client.admin.refusals import check
 from raftkafka.client.connection.router import Router
 from raftkafka.model.api import Request, Response
 from raftkafka.model.api.configs import (
@@ -68,8 +69,7 @@ def first_error(response: IncrementalAlterConfigsResponse) -> ErrorCode:
 def check_altered(response: IncrementalAlterConfigsResponse) -> None:
     """Raises ApiError for the first resource that was refused."""
     for each in response.resources:
-        if each.error_code is not ErrorCode.NONE:
-            raise ApiError(each.error_code, each.error_message or each.resource_name)
+        check(each.error_code, each.error_message or each.resource_name)
 
 
 def describe_request(resources: Iterable[ConfigResource], *, include_synonyms: bool) -> DescribeConfigs:
@@ -85,8 +85,7 @@ def described(response: DescribeConfigsResponse) -> Described:
     """Raises ApiError for the first resource that cannot be described."""
     found: Described = {}
     for each in response.resources:
-        if each.error_code is not ErrorCode.NONE:
-            raise ApiError(each.error_code, each.error_message or each.resource_name)
+        check(each.error_code, each.error_message or each.resource_name)
         found[ConfigResource(ResourceType(each.resource_type), each.resource_name)] = each.configs
     return found
 

@@ -6,6 +6,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Final, Protocol, TypeVar
 
+from raftkafka.client.admin.refusals import check
 from raftkafka.model.api import Request
 from raftkafka.model.errors import ApiError, ErrorCode
 
@@ -61,8 +62,7 @@ class ControllerCalls(ABC):
                 raise
             text = f"This broker runs a release that cannot {ability}. Upgrade it first."
             raise ApiError(error.code, text) from error
-        if response.error_code is not ErrorCode.NONE:
-            raise ApiError(response.error_code, response.error_message or "")
+        check(response.error_code, response.error_message)
         return response
 
 

@@ -109,8 +109,3 @@ def check_inactive(group: GroupDescription) -> None:
 
 def node_of(coordinator: Coordinator) -> NodeId:
     return NodeId(-1) if coordinator.node is None else coordinator.node
-
-
-def check(code: ErrorCode, message: str) -> None:
-    if code is not ErrorCode.NONE:
-        raise ApiError(code, message)

@@ -5,10 +5,11 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Final
 
-from raftkafka.client.admin.coordinators import CoordinatorCalls, check, check_inactive, node_of
+from raftkafka.client.admin.coordinators import CoordinatorCalls, check_inactive, node_of
 from raftkafka.client.admin.every_broker import ask_every_broker
 from raftkafka.client.admin.group_descriptions import SHARE, GroupDescription, described, described_consumers
 from raftkafka.client.admin.offset_resets import OffsetReset
+from raftkafka.client.admin.refusals import check
 from raftkafka.client.admin.share_groups import ShareGroups
 from raftkafka.client.consumer.group.commits import fetch_committed, fetched_topics, offset_topics
 from raftkafka.client.consumer.group.coordinator import Coordinator

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+from raftkafka.client.admin.refusals import check
 from raftkafka.model.api.quotas import AlterClientQuotasResponse, DescribeClientQuotasResponse, DescribedQuota
-from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.errors import ErrorCode
 
 
 def first_error(response: AlterClientQuotasResponse) -> ErrorCode:
@@ -14,11 +15,9 @@ def first_error(response: AlterClientQuotasResponse) -> ErrorCode:
 def check_altered(response: AlterClientQuotasResponse) -> None:
     """Raises ApiError for the first entity that was refused."""
     for each in response.entries:
-        if each.error_code is not ErrorCode.NONE:
-            raise ApiError(each.error_code, each.error_message or "")
+        check(each.error_code, each.error_message)
 
 
 def described(response: DescribeClientQuotasResponse) -> list[DescribedQuota]:
-    if response.error_code is not ErrorCode.NONE:
-        raise ApiError(response.error_code, response.error_message or "")
+    check(response.error_code, response.error_message)
     return list(response.entries)

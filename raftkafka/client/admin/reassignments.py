@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 
+from raftkafka.client.admin.refusals import check
 from raftkafka.client.types import TopicPartition
 from raftkafka.model.api.elections import ElectedPartition, ElectLeaders, ElectLeadersResponse, TopicToElect
 from raftkafka.model.api.reassignments import (
@@ -41,7 +42,7 @@ def alter_request(
 
 def check_altered(response: AlterPartitionReassignmentsResponse) -> None:
     """Raises ApiError if the whole request failed, or for the first refused partition."""
-    _check(response)
+    check(response.error_code, response.error_message)
     for topic in response.topics:
         for each in topic.partitions:
             if each.error_code is not ErrorCode.NONE:
@@ -58,7 +59,7 @@ def list_request(partitions: Iterable[TopicPartition] | None, *, timeout_ms: int
 
 def listed(response: ListPartitionReassignmentsResponse) -> dict[TopicPartition, OngoingReassignment]:
     """Raises ApiError if the whole request failed."""
-    _check(response)
+    check(response.error_code, response.error_message)
     return {TopicPartition(topic.name, each.partition): each for topic in response.topics for each in topic.partitions}
 
 
@@ -71,15 +72,8 @@ def elect_request(election_type: int, partitions: Iterable[TopicPartition] | Non
 
 def elected(response: ElectLeadersResponse) -> dict[TopicPartition, ElectedPartition]:
     """Raises ApiError if the whole request failed."""
-    _check(response)
+    check(response.error_code, response.error_message)
     return {TopicPartition(topic.name, each.partition): each for topic in response.topics for each in topic.partitions}
-
-
-def _check(
-    response: AlterPartitionReassignmentsResponse | ListPartitionReassignmentsResponse | ElectLeadersResponse,
-) -> None:
-    if response.error_code is not ErrorCode.NONE:
-        raise ApiError(response.error_code, response.error_message or "")
 
 
 def _nodes(replicas: Sequence[int] | None) -> tuple[NodeId, ...] | None:

@@ -22,7 +22,7 @@ from itertools import count
 from random import Random
 from typing import Final
 
-from raftkafka.client.admin.coordinators import check
+from raftkafka.client.admin.refusals import check
 from raftkafka.client.admin.share_groups import ShareGroups
 from raftkafka.client.admin.waiting_letters import progress_group
 from raftkafka.client.connection.router import Router

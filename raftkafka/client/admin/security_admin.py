@@ -6,8 +6,9 @@ from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterable, Sequence
 from typing import TYPE_CHECKING, TypeVar
 
+from raftkafka.client.admin.refusals import check
 from raftkafka.model.api import Request
-from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.errors import ErrorCode
 
 if TYPE_CHECKING:
     from raftkafka.model.api.scram import DescribedUser, ScramDeletion, ScramUpsertion
@@ -41,7 +42,7 @@ class SecurityAdministration(ABC):
         from raftkafka.model.rights import AclFilter
 
         response = await self._read(DescribeAcls(filter=wanted or AclFilter()), DescribeAclsResponse)
-        _check(response.error_code, response.error_message)
+        check(response.error_code, response.error_message)
         return list(response.acls)
 
     async def create_acls(self, acls: Iterable[AclBinding]) -> None:
@@ -50,7 +51,7 @@ class SecurityAdministration(ABC):
 
         request = CreateAcls(creations=tuple(acls), timeout_ms=self._timeout_ms)
         for each in (await self._change(request, CreateAclsResponse, lambda it: _first(it.results))).results:
-            _check(each.error_code, each.error_message)
+            check(each.error_code, each.error_message)
 
     async def delete_acls(self, filters: Iterable[AclFilter]) -> list[AclBinding]:
         """Delete and return the ACLs that match any filter. Raises ApiError."""
@@ -59,7 +60,7 @@ class SecurityAdministration(ABC):
         request = DeleteAcls(filters=tuple(filters), timeout_ms=self._timeout_ms)
         response = await self._change(request, DeleteAclsResponse, lambda it: _first(it.filter_results))
         for each in response.filter_results:
-            _check(each.error_code, each.error_message)
+            check(each.error_code, each.error_message)
         return list(dict.fromkeys([acl for each in response.filter_results for acl in each.matching_acls]))
 
     # Users
@@ -70,7 +71,7 @@ class SecurityAdministration(ABC):
 
         request = DescribeUserScramCredentials(users=None if users is None else tuple(users))
         response = await self._read(request, DescribeUserScramCredentialsResponse)
-        _check(response.error_code, response.error_message)
+        check(response.error_code, response.error_message)
         return list(response.results)
 
     async def alter_user_scram_credentials(
@@ -84,7 +85,7 @@ class SecurityAdministration(ABC):
         )
         response = await self._change(request, AlterUserScramCredentialsResponse, lambda it: _first(it.results))
         for each in response.results:
-            _check(each.error_code, each.error_message)
+            check(each.error_code, each.error_message)
 
     async def set_password(
         self, user: str, password: str, *, mechanisms: Iterable[ScramMechanism] | None = None, iterations: int = 0
@@ -106,7 +107,7 @@ class SecurityAdministration(ABC):
         from raftkafka.model.api.scram import ScramDeletion
 
         [found] = await self.describe_user_scram_credentials([user])
-        _check(found.error_code, found.error_message)
+        check(found.error_code, found.error_message)
         await self.alter_user_scram_credentials(
             deletions=[ScramDeletion(name=user, mechanism=each.mechanism) for each in found.credential_infos]
         )
@@ -115,8 +116,3 @@ class SecurityAdministration(ABC):
 def _first(rows: Sequence[object]) -> ErrorCode:
     """A node that cannot reach the controller returns the same error for every row."""
     return ErrorCode(getattr(rows[0], "error_code")) if rows else ErrorCode.NONE  # noqa: B009
-
-
-def _check(code: ErrorCode, message: str | None) -> None:
-    if code is not ErrorCode.NONE:
-        raise ApiError(code, message or "")

@@ -7,9 +7,10 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
-from raftkafka.client.admin.coordinators import CoordinatorCalls, check, check_inactive, node_of
+from raftkafka.client.admin.coordinators import CoordinatorCalls, check_inactive, node_of
 from raftkafka.client.admin.group_descriptions import GroupDescription, described_consumers
 from raftkafka.client.admin.offset_resets import OffsetReset
+from raftkafka.client.admin.refusals import check
 from raftkafka.client.consumer.group.commits import fetched_topics
 from raftkafka.client.offsets import ROWS_MAX, Row, ask_leaders
 from raftkafka.client.types import TopicPartition

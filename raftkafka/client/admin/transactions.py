@@ -12,6 +12,7 @@ from typing import Final, TypeVar
 
 from raftkafka.client.admin.every_broker import ask_every_broker
 from raftkafka.client.admin.many import ask_each
+from raftkafka.client.admin.refusals import check
 from raftkafka.client.admin.transaction_types import (
     AbortTransactionSpec,
     FencedProducer,
@@ -244,8 +245,7 @@ class Transactions:
         if not isinstance(response, FindCoordinatorResponse) or len(response.coordinators) != 1:
             raise ProtocolError("unexpected response to FindCoordinator")
         place = response.coordinators[0]
-        if place.error_code is not ErrorCode.NONE:
-            raise ApiError(place.error_code, place.error_message or f"transactional id {transactional_id!r}")
+        check(place.error_code, place.error_message or f"transactional id {transactional_id!r}")
         if place.node_id not in self._router.view.brokers:
             await self._router.updated()
         return place.node_id
