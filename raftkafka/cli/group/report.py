@@ -72,7 +72,7 @@ def records_table(unfinished: Mapping[str, Unfinished]) -> tuple[Head, Rows]:
 def record_documents(unfinished: Unfinished) -> list[dict[str, Any]]:
     return [
         {
-            **_named(place),
+            **place._asdict(),
             "first_offset": each.first_offset,
             "last_offset": each.last_offset,
             "state": state_of(each),
@@ -86,7 +86,7 @@ def record_documents(unfinished: Unfinished) -> list[dict[str, Any]]:
 
 
 def account_documents(accounts: Accounts) -> list[dict[str, Any]]:
-    return [{**_named(place), **each._asdict()} for place, each in accounts.items()]
+    return [{**place._asdict(), **each._asdict()} for place, each in accounts.items()]
 
 
 def offset_rows(reports: Iterable[GroupReport]) -> Rows:
@@ -173,7 +173,7 @@ def as_document(
         ],
         "offsets": [
             {
-                **_named(each.partition),
+                **each.partition._asdict(),
                 "current_offset": each.current_offset,
                 "log_end_offset": each.log_end_offset,
                 "lag": each.lag,
@@ -198,7 +198,7 @@ def progress_of(member: MemberDescription) -> dict[str, Any]:
 
 
 def places(partitions: Iterable[TopicPartition]) -> list[dict[str, Any]]:
-    return [_named(each) for each in partitions]
+    return [each._asdict() for each in partitions]
 
 
 def _with_type(head: Head, groups: Iterable[GroupDescription | ListedGroup]) -> Head:
@@ -207,10 +207,6 @@ def _with_type(head: Head, groups: Iterable[GroupDescription | ListedGroup]) -> 
 
 def _listed(partitions: Iterable[TopicPartition]) -> str:
     return ",".join(map(str, partitions)) or "-"
-
-
-def _named(partition: TopicPartition) -> dict[str, Any]:
-    return {"topic": partition.topic, "partition": partition.partition}
 
 
 def _or_dash(number: int | None) -> object:

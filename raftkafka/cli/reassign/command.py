@@ -46,7 +46,7 @@ def execute(file: Path, bootstrap_server: str, timeout_ms: int, json: bool) -> N
 
     run(begin())
     if json:
-        as_json({"reassigning": [_named(partition) for partition in targets]})
+        as_json({"reassigning": [partition._asdict() for partition in targets]})
     else:
         for partition, replicas in targets.items():
             line(f"Moving {partition} to {_ids(replicas)}.")
@@ -73,7 +73,7 @@ def cancel(file: Path, bootstrap_server: str, timeout_ms: int, json: bool) -> No
 
     cancelled = run(take_back())
     if json:
-        as_json({"cancelled": [_named(partition) for partition in cancelled]})
+        as_json({"cancelled": [partition._asdict() for partition in cancelled]})
     elif not cancelled:
         line("None of these partitions is moving.")
     else:
@@ -142,7 +142,7 @@ def verify(file: Path, bootstrap_server: str, timeout_ms: int, json: bool) -> in
         as_json(
             {
                 "partitions": [
-                    {**_named(each), "state": state.value, "replicas": list(replicas)}
+                    {**each._asdict(), "state": state.value, "replicas": list(replicas)}
                     for each, (state, replicas) in states.items()
                 ]
             }
@@ -169,7 +169,7 @@ def list_(bootstrap_server: str, timeout_ms: int, json: bool) -> None:
             {
                 "reassignments": [
                     {
-                        **_named(partition),
+                        **partition._asdict(),
                         "replicas": list(each.replicas),
                         "adding_replicas": list(each.adding_replicas),
                         "removing_replicas": list(each.removing_replicas),
@@ -208,7 +208,3 @@ def _targets(file: Path) -> dict[TopicPartition, Sequence[int]]:
 
 def _ids(nodes: Sequence[int]) -> str:
     return ",".join(map(str, nodes))
-
-
-def _named(partition: TopicPartition) -> dict[str, object]:
-    return {"topic": partition.topic, "partition": partition.partition}

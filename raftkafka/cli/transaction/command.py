@@ -117,7 +117,6 @@ def abort(
     coordinator knows, is named by --partition and --start-offset: see rk transaction find-hanging.
     """
     from raftkafka.cli.session import run
-    from raftkafka.cli.transaction import report
     from raftkafka.client.admin import transaction_ending
     from raftkafka.client.types import TopicPartition
 
@@ -137,7 +136,7 @@ def abort(
             say("--force has no effect with TRANSACTIONAL-ID")
         places = run(abort_by_id(name))
         if json:
-            as_json({"transactional_id": name, "aborted": [report.place(each) for each in places]})
+            as_json({"transactional_id": name, "aborted": [each._asdict() for each in places]})
         else:
             line(f"Aborted the transaction of {name} in {', '.join(map(str, places))}.")
         return
@@ -146,7 +145,7 @@ def abort(
     place = TopicPartition(*topic_partition(partition, "--partition"))
     run(abort_in(place, start_offset))
     if json:
-        as_json({"transactional_id": None, "aborted": [report.place(place)]})
+        as_json({"transactional_id": None, "aborted": [place._asdict()]})
     else:
         line(f"Aborted the transaction from offset {start_offset} of {place}.")
 
@@ -168,7 +167,6 @@ def commit(partition: str, start_offset: int, force: bool, bootstrap_server: str
     Use this if the producer's commit was acknowledged but did not reach the partition: see rk transaction find-hanging.
     """
     from raftkafka.cli.session import run
-    from raftkafka.cli.transaction import report
     from raftkafka.client.admin.transaction_ending import commit_hanging
     from raftkafka.client.types import TopicPartition
 
@@ -181,7 +179,7 @@ def commit(partition: str, start_offset: int, force: bool, bootstrap_server: str
 
     run(ask())
     if json:
-        as_json({"committed": [report.place(place)]})
+        as_json({"committed": [place._asdict()]})
     else:
         line(f"Committed the transaction from offset {start_offset} of {place}.")
 

@@ -7,7 +7,6 @@ from typing import Any, Final
 from raftkafka.client.admin.open_transactions import OpenTransaction
 from raftkafka.client.admin.partition_history import at
 from raftkafka.client.admin.transaction_types import TransactionDescription
-from raftkafka.client.types import TopicPartition
 
 HEAD: Final = (
     "TRANSACTIONAL-ID",
@@ -45,12 +44,8 @@ def document(name: str, found: TransactionDescription) -> dict[str, Any]:
         "coordinator": found.coordinator_id,
         "timeout_ms": found.transaction_timeout_ms,
         "started": found.transaction_start_time_ms,
-        "partitions": [place(each) for each in found.topic_partitions],
+        "partitions": [each._asdict() for each in found.topic_partitions],
     }
-
-
-def place(partition: TopicPartition) -> dict[str, Any]:
-    return {"topic": partition.topic, "partition": partition.partition}
 
 
 def hanging_row(found: OpenTransaction) -> tuple[object, ...]:
@@ -68,7 +63,7 @@ def hanging_row(found: OpenTransaction) -> tuple[object, ...]:
 def hanging_document(found: OpenTransaction) -> dict[str, Any]:
     producer = found.producer
     return {
-        **place(found.topic_partition),
+        **found.topic_partition._asdict(),
         "start_offset": found.start_offset,
         "producer_id": producer.producer_id,
         "producer_epoch": producer.producer_epoch,
