@@ -11,7 +11,7 @@ from collections.abc import Iterable, Sequence
 from raftkafka.cli.terminal import unguarded
 from raftkafka.model.escaping import printable
 
-__all__ = ["as_json", "line", "no_partition", "one_line", "printable", "say", "sentence", "table"]
+__all__ = ["as_json", "counted", "joined", "line", "no_partition", "one_line", "printable", "say", "sentence", "table"]
 
 
 def line(text: str) -> None:
@@ -68,7 +68,15 @@ def sentence(error: BaseException) -> str:
     return text
 
 
+def joined(parts: Iterable[object], separator: str = ",") -> str:
+    """A list of ids or partitions, such as `1,2,3`."""
+    return separator.join(map(str, parts))
+
+
+def counted(count: int, noun: str) -> str:
+    return f"{count} {noun}{'' if count == 1 else 's'}"
+
+
 def no_partition(topic: str, partition: int, partitions: int) -> str:
     """The error message for a partition that does not exist."""
-    has = "1 partition" if partitions == 1 else f"{partitions} partitions"
-    return f"topic {topic!r} has {has}, counted from 0: there is no partition {partition}"
+    return f"topic {topic!r} has {counted(partitions, 'partition')}, counted from 0: there is no partition {partition}"

@@ -16,7 +16,7 @@ from raftkafka.cli.link import documents, promoting, report
 from raftkafka.cli.link.salvage import salvage
 from raftkafka.cli.link.source import Source, source_options, throttle_option
 from raftkafka.cli.options import cluster_options
-from raftkafka.cli.output import as_json, line, printable, say
+from raftkafka.cli.output import as_json, counted, line, printable, say
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.escaping import shell_command
 
@@ -51,7 +51,7 @@ def check(name: str, bootstrap_server: str, timeout_ms: int, json: bool, **optio
     _print(documents.examined(found) if json else report.examined(found))
     errors = report.error_count(found)
     if errors:
-        say(f"{report.counted(errors, 'finding')} must be resolved before these topics can move")
+        say(f"{counted(errors, 'finding')} must be resolved before these topics can move")
     return FAILED if errors else 0
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING
 
-from raftkafka.cli.output import line, printable, table
+from raftkafka.cli.output import counted, line, printable, table
 
 if TYPE_CHECKING:
     from raftkafka.model.api.links import (
@@ -15,10 +15,6 @@ if TYPE_CHECKING:
         MirroredTopic,
         PromoteLinkResponse,
     )
-
-
-def counted(count: int, noun: str) -> str:
-    return f"{count} {noun}{'' if count == 1 else 's'}"
 
 
 def error_count(source: CheckLinkResponse) -> int:

@@ -12,8 +12,7 @@ from typing import Final
 
 from raftkafka.cli.consume.formats import document
 from raftkafka.cli.json_text import json_text
-from raftkafka.cli.link.report import counted
-from raftkafka.cli.output import say, sentence
+from raftkafka.cli.output import counted, say, sentence
 from raftkafka.client.admin.admin import Admin
 from raftkafka.client.admin.batches import Batches
 from raftkafka.client.admin.configs import ConfigResource

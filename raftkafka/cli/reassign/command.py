@@ -10,7 +10,7 @@ import click
 
 from raftkafka.cli.admin import admin_of
 from raftkafka.cli.options import cluster_options
-from raftkafka.cli.output import as_json, line, table
+from raftkafka.cli.output import as_json, joined, line, table
 
 if TYPE_CHECKING:
     from raftkafka.client.types import TopicPartition
@@ -49,7 +49,7 @@ def execute(file: Path, bootstrap_server: str, timeout_ms: int, json: bool) -> N
         as_json({"reassigning": [partition._asdict() for partition in targets]})
     else:
         for partition, replicas in targets.items():
-            line(f"Moving {partition} to {_ids(replicas)}.")
+            line(f"Moving {partition} to {joined(replicas)}.")
 
 
 @reassign.command()
@@ -185,9 +185,9 @@ def list_(bootstrap_server: str, timeout_ms: int, json: bool) -> None:
             (
                 partition.topic,
                 partition.partition,
-                _ids(each.replicas),
-                _ids(each.adding_replicas) or "-",
-                _ids(each.removing_replicas) or "-",
+                joined(each.replicas),
+                joined(each.adding_replicas) or "-",
+                joined(each.removing_replicas) or "-",
             )
             for partition, each in moving.items()
         ],
@@ -204,7 +204,3 @@ def _targets(file: Path) -> dict[TopicPartition, Sequence[int]]:
         return json_file.read(str(file), parse_moves)
     except RaftKafkaError as error:
         raise click.BadParameter(str(error), param_hint="FILE") from error
-
-
-def _ids(nodes: Sequence[int]) -> str:
-    return ",".join(map(str, nodes))

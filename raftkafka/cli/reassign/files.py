@@ -12,6 +12,7 @@ from collections.abc import Container, Iterable, Mapping
 from enum import Enum
 from typing import Any, Final
 
+from raftkafka.cli.output import joined
 from raftkafka.client.admin.replica_placement import Replicas
 from raftkafka.client.types import TopicPartition
 from raftkafka.model.api.cluster import TopicMetadata
@@ -130,13 +131,9 @@ def describe_state(partition: TopicPartition, state: MoveState, now: Replicas, t
         case MoveState.IN_PROGRESS:
             return f"Reassignment of partition {partition} is still in progress."
     return (
-        f"There is no active reassignment of partition {partition}, but replica set is {_ids(now)} "
-        f"rather than {_ids(target)}."
+        f"There is no active reassignment of partition {partition}, but replica set is {joined(now)} "
+        f"rather than {joined(target)}."
     )
-
-
-def _ids(nodes: Iterable[int]) -> str:
-    return ",".join(map(str, nodes))
 
 
 def _document(text: str) -> Any:

@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import sys
-from typing import TYPE_CHECKING, Any, Final, NoReturn
+from typing import TYPE_CHECKING, Final, NoReturn
 
+from raftkafka.cli.output import joined
 from raftkafka.cli.scripts.entry import BOOTSTRAP_SERVER, COMMAND_CONFIG, start, tool
 from raftkafka.cli.scripts.options import Option, Parsed, UsageError
 
@@ -42,21 +43,21 @@ def main(parsed: Parsed) -> int:
             existing = sorted(int(each.node_id) for each in (await admin.describe_cluster()).brokers)
             if unknown := [each for each in wanted if each not in existing]:
                 sys.stderr.write(
-                    f"ERROR: The given brokers do not exist from --broker-list: {_joined(unknown)}. "
-                    f"Current existent brokers: {_joined(existing)}\n"
+                    f"ERROR: The given brokers do not exist from --broker-list: {joined(unknown)}. "
+                    f"Current existent brokers: {joined(existing)}\n"
                 )
                 return 1
             asked = wanted or existing
             sys.stdout.write("Querying brokers for log directories information\n")
             found = await admin.describe_log_dirs(asked, topics=topics or None)
-        sys.stdout.write(f"Received log directory information from brokers {_joined(map(int, found))}\n")
+        sys.stdout.write(f"Received log directory information from brokers {joined(map(int, found))}\n")
         brokers = [
             {"broker": int(broker), "logDirs": [_log_dir(each) for each in dirs]} for broker, dirs in found.items()
         ]
         as_json({"version": 1, "brokers": brokers})
         silent = [each for each in asked if each not in found]
         if silent:
-            sys.stderr.write(f"No answer from brokers {_joined(silent)}\n")
+            sys.stderr.write(f"No answer from brokers {joined(silent)}\n")
         return 1 if silent else 0
 
     return run_async(show())
@@ -68,10 +69,6 @@ def _brokers(text: str) -> list[int]:
         return list(dict.fromkeys(int(each) for each in text.split(",") if each.strip()))
     except ValueError:
         raise UsageError(f"Cannot parse argument '{text}' of option broker-list") from None
-
-
-def _joined(numbers: Any) -> str:
-    return ",".join(map(str, numbers))
 
 
 def _log_dir(each: DescribedLogDir) -> dict[str, object]:

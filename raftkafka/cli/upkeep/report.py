@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
-from raftkafka.cli.output import line, printable, table
+from raftkafka.cli.output import counted, line, printable, table
 from raftkafka.model.disk_room import size_text
 
 if TYPE_CHECKING:
@@ -31,10 +31,10 @@ def show_plan(plan: AlterUpkeepResponse, lost_voters: Sequence[int]) -> None:
     if not plan.move_count:
         line("No partition can move." if plan.warning else "No partition needs to move.")
     elif not plan.copy_count:
-        line(f"The plan changes {_count(plan.move_count, 'partition')} and copies nothing.")
+        line(f"The plan changes {counted(plan.move_count, 'partition')} and copies nothing.")
     else:
         line(
-            f"The plan changes {_count(plan.move_count, 'partition')} and copies {_count(plan.copy_count, 'replica')} "
+            f"The plan changes {counted(plan.move_count, 'partition')} and copies {counted(plan.copy_count, 'replica')} "
             f"with {size_text(plan.copy_bytes)}{_rate(plan.throttled_rate)}."
         )
     if plan.warning:
@@ -43,15 +43,15 @@ def show_plan(plan: AlterUpkeepResponse, lost_voters: Sequence[int]) -> None:
         left = sum(each.is_voter for each in plan.brokers) - len(lost_voters)
         tolerated = max(0, (left - 1) // 2)
         line(
-            f"The Raft quorum loses {named(lost_voters, 'voter')}. With {_count(left, 'voter')}, it tolerates "
-            f"{_count(tolerated, 'failure') if tolerated else 'no failure'}."
+            f"The Raft quorum loses {named(lost_voters, 'voter')}. With {counted(left, 'voter')}, it tolerates "
+            f"{counted(tolerated, 'failure') if tolerated else 'no failure'}."
         )
         line("Afterwards, take removed voters out of controller.quorum.voters, or they could start a second cluster.")
 
 
 def progress_text(upkeep: DescribeUpkeepResponse) -> str:
     return (
-        f"{_count(upkeep.moving, 'partition')} moving, {upkeep.queued} queued, "
+        f"{counted(upkeep.moving, 'partition')} moving, {upkeep.queued} queued, "
         f"{size_text(upkeep.bytes_left)} to copy{_rate(upkeep.throttled_rate)}"
     )
 
@@ -66,7 +66,7 @@ def goal_lines(upkeep: DescribeUpkeepResponse) -> list[str]:
         ("removing", upkeep.removing),
         ("replacing the replicas of absent", upkeep.absent),
     ):
-        lines += [f"{verb} broker {each.node_id}: {_count(each.replicas, 'replica')} left" for each in brokers]
+        lines += [f"{verb} broker {each.node_id}: {counted(each.replicas, 'replica')} left" for each in brokers]
     if upkeep.moving or upkeep.queued:
         lines.append(progress_text(upkeep))
     if upkeep.waiting_for:
@@ -130,10 +130,6 @@ def named(node_ids: Sequence[int], noun: str = "broker") -> str:
 
 def _rate(bytes_per_s: int) -> str:
     return f", at up to {size_text(bytes_per_s)}/s per broker" if bytes_per_s else ""
-
-
-def _count(number: int, noun: str) -> str:
-    return f"{number} {noun}{'' if number == 1 else 's'}"
 
 
 def _change(before: object, after: object) -> str:

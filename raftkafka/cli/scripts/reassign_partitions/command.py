@@ -9,6 +9,7 @@ import sys
 from collections.abc import Collection, Iterable, Mapping
 from typing import TYPE_CHECKING, Final, NoReturn
 
+from raftkafka.cli.output import joined
 from raftkafka.cli.scripts.entry import BOOTSTRAP_SERVER, COMMAND_CONFIG, start, tool
 from raftkafka.cli.scripts.options import Option, Parsed, UsageError
 from raftkafka.model.errors import RaftKafkaError
@@ -221,9 +222,11 @@ async def _execute(
         if not replicas:
             raise RaftKafkaError("Partition replica list cannot be empty")
         if len(set(replicas)) != len(replicas):
-            raise RaftKafkaError(f"Partition replica lists may not contain duplicate entries: {each} {_ids(replicas)}")
+            raise RaftKafkaError(
+                f"Partition replica lists may not contain duplicate entries: {each} {joined(replicas)}"
+            )
     if missing := [each for each in targets if each not in now]:
-        raise RaftKafkaError(f"Unable to find partition: {_names(missing, ', ')}")
+        raise RaftKafkaError(f"Unable to find partition: {joined(missing, ', ')}")
     sys.stdout.write(
         f"Current partition replica assignment\n\n{as_file({each: now[each] for each in targets})}\n\n"
         "Save this to use as the --reassignment-json-file option during rollback\n"
@@ -238,7 +241,7 @@ async def _execute(
         await admin.alter_partition_reassignments(targets, allow_replication_factor_change=allow_factor_change)
     except ApiError as error:
         raise _TerseError(f"Error reassigning partition(s):\n{_reason(error)}") from error
-    sys.stdout.write(f"Successfully started partition reassignment{_plural(targets)} for {_names(sorted(targets))}\n")
+    sys.stdout.write(f"Successfully started partition reassignment{_plural(targets)} for {joined(sorted(targets))}\n")
 
 
 async def _verify(admin: Admin, targets: Mapping[TopicPartition, Replicas], *, clear: bool) -> None:
@@ -261,7 +264,7 @@ async def _clear_throttles(admin: Admin, targets: Mapping[TopicPartition, Replic
 
     brokers = sorted(int(each.node_id) for each in (await admin.describe_cluster()).brokers)
     topics = sorted(each.name for each in await admin.known_topics({each.topic for each in targets}))
-    sys.stdout.write(f"Clearing broker-level throttles on broker{_plural(brokers)} {_ids(brokers)}\n")
+    sys.stdout.write(f"Clearing broker-level throttles on broker{_plural(brokers)} {joined(brokers)}\n")
     sys.stdout.write(f"Clearing topic-level throttles on topic{_plural(topics)} {','.join(topics)}\n")
     await clear_throttles(admin, brokers, topics)
 
@@ -271,7 +274,7 @@ async def _cancel(admin: Admin, targets: Mapping[TopicPartition, Replicas], *, c
     if moving:
         await admin.alter_partition_reassignments(dict.fromkeys(moving))
         sys.stdout.write(
-            f"Successfully cancelled partition reassignment{_plural(moving)} for: {_names(sorted(moving))}\n"
+            f"Successfully cancelled partition reassignment{_plural(moving)} for: {joined(sorted(moving))}\n"
         )
     else:
         sys.stdout.write("None of the specified partition reassignments are active.\n")
@@ -288,11 +291,11 @@ async def _list(admin: Admin) -> None:
     sys.stdout.write("Current partition reassignments:\n")
     for partition in sorted(ongoing):
         each = ongoing[partition]
-        line = f"{partition}: replicas: {_ids(each.replicas)}."
+        line = f"{partition}: replicas: {joined(each.replicas)}."
         if each.adding_replicas:
-            line += f" adding: {_ids(each.adding_replicas)}."
+            line += f" adding: {joined(each.adding_replicas)}."
         if each.removing_replicas:
-            line += f" removing: {_ids(each.removing_replicas)}."
+            line += f" removing: {joined(each.removing_replicas)}."
         sys.stdout.write(line + "\n")
 
 
@@ -319,11 +322,3 @@ def _reason(error: BaseException) -> str:
 
 def _plural(some: Collection[object]) -> str:
     return "" if len(some) == 1 else "s"
-
-
-def _names(partitions: Iterable[TopicPartition], separator: str = ",") -> str:
-    return separator.join(map(str, partitions))
-
-
-def _ids(nodes: Iterable[int]) -> str:
-    return ",".join(map(str, nodes))

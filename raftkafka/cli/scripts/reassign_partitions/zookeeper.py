@@ -7,6 +7,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Final
 
 from raftkafka.cli import json_file
+from raftkafka.cli.output import joined
 from raftkafka.cli.scripts.options import Parsed, UsageError
 from raftkafka.cli.scripts.zookeeper.client import connected, decoded, encoded, not_kafkas, read_configs, write_configs
 from raftkafka.cli.scripts.zookeeper.cluster import live_brokers, racks, replicas_of
@@ -51,7 +52,7 @@ def _generate(client: Client, parsed: Parsed) -> None:
     except ValueError:
         raise UsageError(f"Cannot parse argument '{brokers}' of option broker-list") from None
     if twice := sorted({each for each in wanted if wanted.count(each) > 1}):
-        raise ZookeeperError(f"Broker list contains duplicate entries: {_ids(twice)}")
+        raise ZookeeperError(f"Broker list contains duplicate entries: {joined(twice)}")
     now = _assignment(client, topics)
     if missing := [topic for topic in topics if TopicPartition(topic, 0) not in now]:
         raise ZookeeperError(f"Topic(s) {', '.join(missing)} do not exist")
@@ -92,7 +93,9 @@ def _execute(client: Client, targets: Mapping[TopicPartition, Replicas], throttl
     try:
         client.create(_NODE, encoded({"version": 1, "partitions": partitions}))
     except NodeExistsError:
-        under_way = ", ".join(f"{each} -> List({_ids(replicas, ', ')})" for each, replicas in _ongoing(client).items())
+        under_way = ", ".join(
+            f"{each} -> List({joined(replicas, ', ')})" for each, replicas in _ongoing(client).items()
+        )
         raise ZookeeperError(
             f"Partition reassignment currently in progress for Map({under_way}). Aborting operation"
         ) from None
@@ -108,13 +111,13 @@ def _check(client: Client, targets: Mapping[TopicPartition, Replicas], now: Mapp
             twice = sorted({node for node in replicas if list(replicas).count(node) > 1})
             raise ZookeeperError(
                 "Partition replica lists may not contain duplicate entries: "
-                f"{each} contains multiple entries for {_ids(twice)}"
+                f"{each} contains multiple entries for {joined(twice)}"
             )
     if missing := [str(each) for each in targets if each not in now]:
         raise ZookeeperError(f"The proposed assignment contains non-existent partitions: List({', '.join(missing)})")
     brokers = {node for replicas in targets.values() for node in replicas}
     if unknown := sorted(brokers.difference(live_brokers(client))):
-        raise ZookeeperError(f"The proposed assignment contains non-existent brokerIDs: {_ids(unknown)}")
+        raise ZookeeperError(f"The proposed assignment contains non-existent brokerIDs: {joined(unknown)}")
 
 
 def _limit(
@@ -185,7 +188,3 @@ def _ongoing(client: Client) -> dict[TopicPartition, Replicas]:
             case _:
                 raise not_kafkas(_NODE)
     return found
-
-
-def _ids(nodes: Iterable[int], separator: str = ",") -> str:
-    return separator.join(map(str, nodes))

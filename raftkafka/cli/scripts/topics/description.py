@@ -8,6 +8,7 @@ from __future__ import annotations
 from base64 import urlsafe_b64encode
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 
+from raftkafka.cli.output import joined
 from raftkafka.client.types import TopicPartition
 from raftkafka.model.api.cluster import PartitionMetadata, TopicMetadata
 from raftkafka.model.api.configs import ConfigSource, DescribedConfig
@@ -64,12 +65,12 @@ def topic_id_text(topic_id: bytes) -> str:
 def _partition(topic: str, each: PartitionMetadata, moving: OngoingReassignment | None) -> str:
     leader = "none" if each.leader_id == NO_NODE else str(each.leader_id)
     line = (
-        f"\tTopic: {topic}\tPartition: {each.partition}\tLeader: {leader}\tReplicas: {_ids(each.replica_nodes)}\t"
-        f"Isr: {_ids(each.isr_nodes)}"
+        f"\tTopic: {topic}\tPartition: {each.partition}\tLeader: {leader}\tReplicas: {joined(each.replica_nodes)}\t"
+        f"Isr: {joined(each.isr_nodes)}"
     )
     if moving is None:
         return line
-    adding, removing = _ids(moving.adding_replicas), _ids(moving.removing_replicas)
+    adding, removing = joined(moving.adding_replicas), joined(moving.removing_replicas)
     return f"{line}\tAdding Replicas: {adding}\tRemoving Replicas: {removing}"
 
 
@@ -93,7 +94,3 @@ def _replication_factor(each: PartitionMetadata, moving: OngoingReassignment | N
 def _min_isr(configs: Iterable[DescribedConfig]) -> int:
     values = [each.value for each in configs if each.name == "min.insync.replicas" and each.value is not None]
     return int(values[0]) if values else 1
-
-
-def _ids(nodes: Iterable[int]) -> str:
-    return ",".join(map(str, nodes))

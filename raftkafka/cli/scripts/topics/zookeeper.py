@@ -6,7 +6,7 @@ import sys
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, Final
 
-from raftkafka.cli.output import one_line
+from raftkafka.cli.output import joined, one_line
 from raftkafka.cli.scripts.options import Parsed, UsageError
 from raftkafka.cli.scripts.zookeeper.client import connected, decoded, encoded, not_kafkas, read_configs, write_configs
 from raftkafka.cli.scripts.zookeeper.cluster import TOPICS, Assignment, live_brokers, partitions_of, placed, racks
@@ -200,13 +200,13 @@ def _lines(client: Client, parsed: Parsed, topic: str, live: set[int]) -> list[s
             or (unavailable and leader not in live)
         ):
             moving = "".join(
-                f"\t{title}: {_ids(document[key][number])}"
+                f"\t{title}: {joined(document[key][number])}"
                 for title, key in (("Adding Replicas", "adding_replicas"), ("Removing Replicas", "removing_replicas"))
                 if document.get(key, {}).get(number)
             )
             lines.append(
                 f"\tTopic: {topic}\tPartition: {number}\tLeader: {'none' if leader < 0 else leader}\t"
-                f"Replicas: {_ids(partitions[number])}\tIsr: {_ids(isr)}{moving}{marked}"
+                f"Replicas: {joined(partitions[number])}\tIsr: {joined(isr)}{moving}{marked}"
             )
     return lines
 
@@ -221,7 +221,3 @@ def _state(client: Client, path: str) -> tuple[int, list[int]]:
     if not isinstance(leader, int) or not isinstance(isr, list):
         raise not_kafkas(path)
     return leader, isr
-
-
-def _ids(nodes: Sequence[int]) -> str:
-    return ",".join(map(str, nodes))
