@@ -108,7 +108,7 @@ async def _explained(
     await _check_coordinators(admin)
     listed = await admin.list_transactions(producer_ids=sorted({each.producer_id for each in found.values()}))
     names = {each.producer_id: each.transactional_id for each in listed}
-    descriptions = await _described(admin, names.values())
+    descriptions = await describe_known(admin, names.values())
     known = [
         OpenTransaction(
             topic_partition=place,
@@ -173,7 +173,7 @@ async def _check_coordinators(admin: Admin) -> None:
                 )
 
 
-async def _described(admin: Admin, names: Iterable[str]) -> dict[str, TransactionDescription]:
+async def describe_known(admin: Admin, names: Iterable[str]) -> dict[str, TransactionDescription]:
     """Describe transactional ids, omitting any that have expired."""
     found: dict[str, TransactionDescription] = {}
     for name in names:

@@ -8,7 +8,7 @@ from __future__ import annotations
 from typing import Annotated, Final
 
 from raftkafka.broker.turns import in_slices
-from raftkafka.client.admin.open_transactions import open_transactions
+from raftkafka.client.admin.open_transactions import describe_known, open_transactions
 from raftkafka.client.admin.transaction_ending import abort, abort_hanging
 from raftkafka.client.admin.transaction_types import TransactionDescription, TransactionListing
 from raftkafka.client.types import TopicPartition
@@ -97,13 +97,8 @@ async def list_transactions(call: Call[TransactionsQuery, None]) -> Transactions
     listed = await admin.list_transactions(states=sorted(OPEN_STATES) if query.open else ())
     found = [each for each in listed if wanted in each.transactional_id.lower()]
     page = found[query.offset : query.offset + query.limit]
-    described: dict[str, TransactionDescription] = {}
-    for each in [each for each in page if each.state in OPEN_STATES][:DESCRIBED_MAX]:
-        try:
-            described |= await admin.describe_transactions([each.transactional_id])
-        except ApiError as error:
-            if error.code is not ErrorCode.TRANSACTIONAL_ID_NOT_FOUND:
-                raise
+    open_ids = [each.transactional_id for each in page if each.state in OPEN_STATES]
+    described = await describe_known(admin, open_ids[:DESCRIBED_MAX])
     return Transactions(
         total=len(found),
         transactions=tuple([_summary(each, described.get(each.transactional_id)) for each in page]),
