@@ -14,8 +14,6 @@ from crc32c import crc32c
 
 from raftkafka.model.errors import StartupError
 from raftkafka.model.ids import (
-    NO_PRODUCER_ID,
-    NO_TIMESTAMP,
     Offset,
     PartitionIndex,
     TimestampMs,
@@ -25,7 +23,8 @@ from raftkafka.model.ids import (
 from raftkafka.model.settings.values import INT64_MAX
 from raftkafka.offline.kafka_batches import mapped
 from raftkafka.ports.disk import Disk
-from raftkafka.record.header import HEADER_BYTES, MAGIC, TRANSACTIONAL, BatchHeader, Buffer
+from raftkafka.record.assembling import blank_header
+from raftkafka.record.header import HEADER_BYTES, TRANSACTIONAL, BatchHeader, Buffer
 from raftkafka.record.rewrite import emptied
 from raftkafka.storage.config import LogConfig
 from raftkafka.storage.log import Log
@@ -108,7 +107,7 @@ class AdoptedLog:
         """Extend the log to `end` with empty batches."""
         await self._write()
         while (begin := self._log.log_end_offset) < end:
-            self._chunk += _empty_batch(begin, min(end - 1, begin + RELATIVE_MAX))
+            self._chunk += emptied(blank_header(begin, min(end - 1, begin + RELATIVE_MAX)))
             await self._write()
 
     def _begin_segment(self) -> None:
@@ -163,23 +162,3 @@ class AdoptedLog:
     def abandon(self) -> None:
         """Close the files of a log that is not going to be used."""
         self._log.close(to_be_deleted=True)
-
-
-def _empty_batch(first_offset: int, last_offset: int) -> bytearray:
-    """A batch that covers offsets but has no records, like one that compaction has emptied."""
-    header = BatchHeader(
-        base_offset=first_offset,
-        batch_length=0,
-        partition_leader_epoch=0,
-        magic=MAGIC,
-        crc=0,
-        attributes=0,
-        last_offset_delta=last_offset - first_offset,
-        base_timestamp=NO_TIMESTAMP,
-        max_timestamp=NO_TIMESTAMP,
-        producer_id=NO_PRODUCER_ID,
-        producer_epoch=-1,
-        base_sequence=-1,
-        records_count=0,
-    )
-    return emptied(header)
