@@ -9,7 +9,7 @@ import sys
 from typing import TYPE_CHECKING, Final, NoReturn
 
 from raftkafka.cli.output import printable
-from raftkafka.cli.scripts.consumer_groups.command import delete_each, print_error, reset_of, scope_of
+from raftkafka.cli.scripts.consumer_groups.command import GROUP_OPTIONS, delete_each, print_error, reset_of, scope_of
 from raftkafka.cli.scripts.entry import BOOTSTRAP_SERVER, COMMAND_CONFIG, start, tool
 from raftkafka.cli.scripts.options import Option, Parsed, UsageError
 
@@ -28,28 +28,17 @@ TOOL: Final = tool(
     "Shows and manages share groups and their start offsets.",
     BOOTSTRAP_SERVER,
     COMMAND_CONFIG,
-    Option("list", "Print the group ids."),
+    *GROUP_OPTIONS,
     Option("describe", "Show a group's start offsets and lag, members or state."),
-    Option("delete", "Delete empty groups and their offsets."),
     Option("reset-offsets", "Change an empty group's start offsets; needs --dry-run or --execute."),
     Option("delete-offsets", "Make an empty group forget a topic."),
     Option("group", "Select this group; may be repeated with --describe and --delete.", "group id"),
     Option("all-groups", "Select every share group."),
     Option("topic", "The topic; may be repeated. With --reset-offsets, name:0,1,2 selects partitions.", "topic"),
     Option("all-topics", "With --reset-offsets: every topic that the group has subscribed to."),
-    Option("members", "With --describe: show the members."),
     Option("offsets", "With --describe: show start offsets and lag (the default)."),
-    Option("state", "Show group states. With --list, a value filters by state.", "state", ""),
     Option("verbose", "With --describe: also show epochs."),
-    Option("dry-run", "Preview --reset-offsets without applying it."),
-    Option("execute", "Execute --reset-offsets."),
-    Option("export", "Print --reset-offsets as CSV."),
-    Option("to-offset", "Move to this offset.", "offset"),
-    Option("to-datetime", "Move to this time: YYYY-MM-DDTHH:mm:SS.sss.", "datetime"),
-    Option("to-earliest", "Move to the start of the log."),
-    Option("to-latest", "Move to the end of the log."),
     Option("to-current", "Keep the start offset, or use the end of the log if there is none."),
-    Option("from-file", "Move to the offsets in this CSV file.", "path"),
     Option("timeout", f"The timeout in milliseconds; default: {_PATIENCE_MS}.", "timeout (ms)"),
 )
 
