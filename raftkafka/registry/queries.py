@@ -31,7 +31,9 @@ def contexts(state: State, call: Call) -> list[str]:
         inside = _permitted(call, AclOperation.DESCRIBE, state.starting_with(f":{name}:"))
         return call.rights.may(AclOperation.DESCRIBE, f":{name}:") or any(inside)
 
-    return call.page(sliced_sort(list({".", *filter(is_visible, sliced(list(state.contexts)))})))
+    names = {".", *filter(is_visible, sliced(list(state.contexts)))}
+    prefix = call.query.get("contextPrefix", "")
+    return call.page(sliced_sort([each for each in sliced(names) if each.startswith(prefix)]))
 
 
 def subjects(state: State, call: Call) -> list[str]:
@@ -99,6 +101,12 @@ async def by_guid(state: State, call: Call) -> Json:
     return {key: value for key, value in answer.items() if key != "id"}
 
 
+def ids_of_guid(state: State, call: Call) -> Iterator[Json]:
+    guid = call.path["guid"].lower()
+    found = dict.fromkeys((context_of(each.subject), each.id) for each in _readable(state, call, guid, ("guid", guid)))
+    return ({"context": context.strip(":") or ".", "id": number} for context, number in found)
+
+
 def subjects_of_id(state: State, call: Call) -> list[str]:
     listed = _listed(call)
     return call.page(list(dict.fromkeys(each.subject for each in _with_id(state, call) if each.deleted in listed)))
@@ -115,7 +123,7 @@ async def formatted(state: State, call: Call, found: Version) -> Json:
     answer = found.to_json()
     if form := call.query.get("format", "").lower():
         whole = source(state, found.subject, found.schema, shown_to=call if form == "resolved" else None)
-        answer["schema"] = await call.ask(lambda parser: parser.formatted(whole, form)) or found.schema.text
+        answer["schema"] = await call.ask("formatted", whole, form) or found.schema.text
     if "qualified" in (call.query.get("referenceFormat"), call.query.get("reference_format")):
         for reference in answer.get("references", ()):
             reference["subject"] = qualified(reference["subject"], context_of(found.subject))

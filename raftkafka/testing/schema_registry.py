@@ -7,7 +7,6 @@ from asyncio.tasks import sleep
 from contextlib import AsyncExitStack
 from typing import Final, Self
 
-from raftkafka.broker.access.audit import visitor
 from raftkafka.broker.schemas.callers import Callers
 from raftkafka.broker.schemas.log import COMMIT_S, CONFIRM_S
 from raftkafka.client.admin.admin import Admin
@@ -16,10 +15,9 @@ from raftkafka.listeners.http.server import HttpServer
 from raftkafka.model.api.registry import SyncSchemas, SyncSchemasResponse
 from raftkafka.model.settings.values import Listener
 from raftkafka.registry import service
-from raftkafka.schemas.sandbox import Sandbox
 from raftkafka.testing.errors import ClusterError
 
-_LISTENER: Final = Listener(name="HTTP", host="127.0.0.1", port=0)
+_HOST: Final = "127.0.0.1"
 
 
 class SchemaRegistry:
@@ -29,14 +27,15 @@ class SchemaRegistry:
         ClusterError: on entry, if the topic `_schemas` cannot be read.
     """
 
-    def __init__(self, bootstrap: str) -> None:
+    def __init__(self, bootstrap: str, *, port: int = 0) -> None:
+        self._listener = Listener(name="HTTP", host=_HOST, port=port)
         self._bootstrap = bootstrap
         self._cleanup = AsyncExitStack()
         self._url: str | None = None
 
     @property
     def url(self) -> str:
-        """`http://127.0.0.1:PORT`, with a port that was free."""
+        """`http://127.0.0.1:PORT`, with the given port, or one that was free."""
         if self._url is None:
             raise ClusterError("the schema registry is not running")
         return self._url
@@ -46,9 +45,7 @@ class SchemaRegistry:
             raise ClusterError("the schema registry is already running")
         async with AsyncExitStack() as cleanup:
             nodes = await cleanup.enter_async_context(_Nodes(self._bootstrap, client_id="raftkafka-testing"))
-            sandbox = Sandbox()
-            cleanup.push_async_callback(sandbox.stop)
-            registry = service.RegistryService(nodes.sync, sandbox)
+            registry = service.RegistryService(nodes.sync)
             cleanup.push_async_callback(registry.stop)
             deadline = asyncio.get_running_loop().time() + service.TIMEOUT_S
             while not await asyncio.shield(registry.store.catch_up()):
@@ -57,11 +54,10 @@ class SchemaRegistry:
                     raise ClusterError(f"the schema registry cannot start on {self._bootstrap}: {why}")
                 await sleep(0.05)
             callers = Callers(registry=registry, authorizer=None, is_current=lambda: True)
-            app = RegistryApp(lambda user, address, request: callers.ask(visitor("HTTP", address, user), request))
-            server = HttpServer(listener=_LISTENER, app=app, limits=LIMITS)
+            server = HttpServer(listener=self._listener, app=RegistryApp(callers, "HTTP"), limits=LIMITS)
             await server.start()
             cleanup.push_async_callback(server.stop)
-            self._url = f"http://{_LISTENER.host}:{server.port}"
+            self._url = f"http://{_HOST}:{server.port}"
             self._cleanup = cleanup.pop_all()
         return self
 

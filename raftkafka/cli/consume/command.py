@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import sys
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -10,7 +11,7 @@ import click
 
 from raftkafka.cli.consume.times import Time
 from raftkafka.cli.options import CONNECT_TIMEOUT_MS_MAX, bootstrap_option, json_option, timeout_option
-from raftkafka.cli.schema_access import registry_of, registry_option
+from raftkafka.cli.schema_access import registry_of
 
 
 @click.command()
@@ -18,7 +19,6 @@ from raftkafka.cli.schema_access import registry_of, registry_option
 @click.option("--from-beginning", is_flag=True, help="Start at the earliest available record.")
 @click.option("--offset", metavar="N", type=click.IntRange(min=0), help="Start at this offset; needs --partition.")
 @click.option("--timestamp", "--since", type=Time(), help="Start at a time: 2h ago, ISO 8601 (UTC), or epoch ms.")
-@click.option("--until", type=Time(), help="Like --until-end, but end each partition at this time.")
 @click.option("--last", metavar="N", type=click.IntRange(1, 10**9), help="Start with the last N records.")
 @click.option("--partition", metavar="N", type=click.IntRange(min=0), help="Only this partition; default: all.")
 @click.option("--group", metavar="GROUP", help="Join this consumer group and resume from its committed offsets.")
@@ -46,7 +46,6 @@ from raftkafka.cli.schema_access import registry_of, registry_option
 )
 @click.option("--decode", is_flag=True, help="Print Avro and Protobuf as JSON, and mark aborted and open records.")
 @click.option("--output", type=click.Path(path_type=Path), help="Write to this file instead of stdout.")
-@registry_option
 @bootstrap_option
 @timeout_option
 @json_option
@@ -59,7 +58,6 @@ def consume(
     template: str | None,
     decode: bool,
     output: Path | None,
-    schema_registry_url: str | None,
     bootstrap_server: str,
     timeout_ms: int,
     json: bool,
@@ -71,40 +69,31 @@ def consume(
     reading resumes at the committed offsets, and --from-beginning applies only where there are none. Offsets of printed
     records are committed every 5 s and on exit.
     """
-    offset, timestamp, until, last = (given[name] for name in ("offset", "timestamp", "until", "last"))
-    starts = given["from_beginning"] + sum(each is not None for each in (offset, timestamp, last))
-    if starts > 1:
+    offset, timestamp, last, from_beginning = (
+        given[name] for name in ("offset", "timestamp", "last", "from_beginning")
+    )
+    if from_beginning + sum(each is not None for each in (offset, timestamp, last)) > 1:
         raise click.UsageError("choose one of --from-beginning, --offset, --timestamp and --last")
-    from_beginning = given["from_beginning"] = given["from_beginning"] or (until is not None and not starts)
-    if until is not None and until < (timestamp or 0):
-        raise click.BadParameter("is before the start", param_hint="--until")
-    if schema_registry_url is not None and not decode:
-        raise click.UsageError("--schema-registry-url needs --decode")
     if offset is not None and partition is None:
         raise click.BadParameter("an offset needs --partition", param_hint="--partition")
-    if group is not None and (
-        until_end or any(each is not None for each in (offset, timestamp, until, last, partition))
-    ):
+    if group is not None and (until_end or any(each is not None for each in (offset, timestamp, last, partition))):
         raise click.BadParameter(
             "the group chooses partitions and offsets; see `rk group reset-offsets`", param_hint="--group"
         )
     from raftkafka.cli.consume import formats
     from raftkafka.cli.consume.group import GroupReading
     from raftkafka.cli.consume.partitions import Reading
+    from raftkafka.cli.consume.transactions import Marking
     from raftkafka.cli.security import client_options
     from raftkafka.cli.session import run
     from raftkafka.client.consumer.consumer import Consumer
 
     try:
-        filled = None if template is None else formats.template(template)
+        form = formats.FORMS["json" if json else format] if template is None else formats.template(template)
     except ValueError as error:
         raise click.BadParameter(str(error), param_hint="--template") from None
-    form, kind = "json" if json else format, Consumer
-    if isolation_level == "read_uncommitted" and (decode or form == "json"):
-        from raftkafka.cli.consume.transactions import Marking, Noticing
-
-        kind = Marking if decode else Noticing
-    consumer = kind(
+    shows_marks = isolation_level == "read_uncommitted" and (decode or form is formats.json_line)
+    consumer = (Marking if shows_marks else Consumer)(
         bootstrap_server,
         client_id="rk-consume",
         # An explicit offset that is out of range must fail instead of being reset.
@@ -120,10 +109,9 @@ def consume(
     reading = (Reading if group is None else GroupReading)(
         consumer,
         only_partition=partition,
-        until_end=until_end or until is not None,
+        until_end=until_end,
         read_committed=isolation_level == "read_committed",
         form=form,
-        template=filled,
         waiting_for=(bootstrap_server, timeout_ms),
         **given,
     )
@@ -132,8 +120,8 @@ def consume(
         from raftkafka.cli.consume.decoded import decoded_lines
         from raftkafka.schemas.decoder import Decoder
 
-        async with registry_of(bootstrap_server, timeout_ms, schema_registry_url) as tools:
-            reading.decoded = decoded_lines(Decoder(*tools), consumer, form, filled)
+        async with registry_of(bootstrap_server, timeout_ms) as tools:
+            reading.decoded = partial(decoded_lines, Decoder(*tools), form)
             await reading.to(output)
 
     try:

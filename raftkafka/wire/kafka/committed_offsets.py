@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
 from dataclasses import replace
 from typing import Any, Final
 
@@ -28,9 +27,23 @@ from raftkafka.model.api.committed_offsets import (
 )
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.ids import NO_TOPIC_ID
+from raftkafka.model.refusals import refusal_of, refused_fetch_topic
 from raftkafka.model.slices import sliced, sliced_rows
 from raftkafka.wire.kafka.api import Api, TopicNames, With
-from raftkafka.wire.kafka.layout import BOOL, ERROR, INT32, INT64, NEVER, STRING, UUID, Field, Structure, array
+from raftkafka.wire.kafka.layout import (
+    BOOL,
+    ERROR,
+    INT32,
+    INT64,
+    NEVER,
+    STRING,
+    THROTTLE,
+    UUID,
+    Field,
+    Structure,
+    array,
+    rows,
+)
 
 BY_ID: Final = 10
 """The first version that identifies topics by id instead of by name."""
@@ -62,24 +75,6 @@ def _committed(asked: OffsetCommit, response: OffsetCommitResponse, names: Topic
     return With(response, topics=tuple([With(told, topic_id=topic.topic_id) for topic, told in sliced(pairs)]))
 
 
-def refused_offsets(topics: Iterable[OffsetCommitTopic], code: ErrorCode) -> tuple[OffsetCommitTopicResponse, ...]:
-    """The same error for every partition."""
-    return tuple(
-        [
-            OffsetCommitTopicResponse(
-                name=topic.name,
-                partitions=tuple(
-                    [
-                        OffsetCommitPartitionResponse(partition=each.partition, error_code=code)
-                        for each in sliced_rows(topic.partitions)
-                    ]
-                ),
-            )
-            for topic in sliced(topics)
-        ]
-    )
-
-
 OFFSET_COMMIT: Final = Api(
     # Kafka 4 has removed version 1. sarama 1.3x sends it by default, and reports no error if the commit fails.
     low=1,
@@ -92,43 +87,28 @@ OFFSET_COMMIT: Final = Api(
         Field("member_id", STRING),
         Field("group_instance_id", STRING, since=7, nullable=7),
         Field("retention_time_ms", INT64, since=2, until=4, default=-1),
-        Field(
+        rows(
             "topics",
-            array(
-                Structure(
-                    OffsetCommitTopic,
-                    Field("name", STRING, until=9, default=""),
-                    Field("topic_id", UUID, since=BY_ID, default=NO_TOPIC_ID),
-                    Field("partitions", array(_COMMITTED.kind)),
-                ).kind
-            ),
+            OffsetCommitTopic,
+            Field("name", STRING, until=9, default=""),
+            Field("topic_id", UUID, since=BY_ID, default=NO_TOPIC_ID),
+            Field("partitions", array(_COMMITTED.kind)),
         ),
     ),
     response=Structure(
         OffsetCommitResponse,
         Field("throttle_time_ms", INT32, since=3),
-        Field(
+        rows(
             "topics",
-            array(
-                Structure(
-                    OffsetCommitTopicResponse,
-                    Field("name", STRING, until=9),
-                    Field("topic_id", UUID, since=BY_ID),
-                    Field(
-                        "partitions",
-                        array(
-                            Structure(
-                                OffsetCommitPartitionResponse, Field("partition", INT32), Field("error_code", ERROR)
-                            ).kind
-                        ),
-                    ),
-                ).kind
-            ),
+            OffsetCommitTopicResponse,
+            Field("name", STRING, until=9),
+            Field("topic_id", UUID, since=BY_ID),
+            rows("partitions", OffsetCommitPartitionResponse, Field("partition", INT32), Field("error_code", ERROR)),
         ),
     ),
     asks=_commit,
     answers=_committed,
-    refuse=lambda asked, error: OffsetCommitResponse(topics=refused_offsets(asked.topics, error.code)),
+    refuse=refusal_of,
     errors=((ErrorCode.UNKNOWN_TOPIC_ID, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, 9),),
 )
 
@@ -169,7 +149,9 @@ def _by_id(asked: dict[str, Any], response: OffsetFetchGroupResponse, names: Top
     if response.error_code is ErrorCode.NONE:
         gone = [each for each in asked["topics"] or () if each["name"] is None]
         for each in sliced_rows(gone):
-            [failed] = _failed((OffsetFetchTopic(name="", partitions=each["partitions"]),), ErrorCode.UNKNOWN_TOPIC_ID)
+            failed = refused_fetch_topic(
+                OffsetFetchTopic(name="", partitions=each["partitions"]), ErrorCode.UNKNOWN_TOPIC_ID
+            )
             told.append(With(failed, topic_id=each["topic_id"]))
     return With(response, topics=tuple(told))
 
@@ -183,26 +165,9 @@ def _fetched(asked: dict[str, Any], response: OffsetFetchResponse, names: TopicN
         [group] = response.groups
         told |= {"topics": group.topics, "error_code": group.error_code}
         if version < 2 and group.error_code is not ErrorCode.NONE:
-            told["topics"] = _failed(asked["topics"] or (), group.error_code)
+            # Version 1 has only per-partition errors.
+            told["topics"] = [refused_fetch_topic(each, group.error_code) for each in sliced(asked["topics"] or ())]
     return told
-
-
-def _failed(topics: tuple[OffsetFetchTopic, ...], code: ErrorCode) -> tuple[OffsetFetchTopicResponse, ...]:
-    """Version 1 has only per-partition errors."""
-    return tuple(
-        [
-            OffsetFetchTopicResponse(
-                name=topic.name,
-                partitions=tuple(
-                    [
-                        OffsetFetchPartitionResponse(partition=each, error_code=code)
-                        for each in sliced_rows(topic.partitions)
-                    ]
-                ),
-            )
-            for topic in sliced(topics)
-        ]
-    )
 
 
 _TOPIC: Final = Structure(OffsetFetchTopic, Field("name", STRING), Field("partitions", array(INT32)))
@@ -228,27 +193,19 @@ OFFSET_FETCH: Final = Api(
         dict,
         Field("group_id", STRING, until=7),
         Field("topics", array(_TOPIC.kind), until=7, nullable=2),
-        Field(
+        rows(
             "groups",
-            array(
-                Structure(
-                    dict,
-                    Field("group_id", STRING),
-                    Field("member_id", STRING, since=9, nullable=9),
-                    Field("member_epoch", INT32, since=9, default=-1),
-                    Field(
-                        "topics",
-                        array(
-                            Structure(
-                                dict,
-                                Field("name", STRING, until=9),
-                                Field("topic_id", UUID, since=BY_ID),
-                                Field("partitions", array(INT32)),
-                            ).kind
-                        ),
-                        nullable=8,
-                    ),
-                ).kind
+            dict,
+            Field("group_id", STRING),
+            Field("member_id", STRING, since=9, nullable=9),
+            Field("member_epoch", INT32, since=9, default=-1),
+            rows(
+                "topics",
+                dict,
+                Field("name", STRING, until=9),
+                Field("topic_id", UUID, since=BY_ID),
+                Field("partitions", array(INT32)),
+                nullable=8,
             ),
             since=8,
         ),
@@ -259,16 +216,12 @@ OFFSET_FETCH: Final = Api(
         Field("throttle_time_ms", INT32, since=3),
         Field("topics", array(_TOPIC_OFFSETS.kind), until=7, default=()),
         Field("error_code", ERROR, since=2, until=7),
-        Field(
+        rows(
             "groups",
-            array(
-                Structure(
-                    OffsetFetchGroupResponse,
-                    Field("group_id", STRING),
-                    Field("topics", array(_TOPIC_OFFSETS.kind)),
-                    Field("error_code", ERROR),
-                ).kind
-            ),
+            OffsetFetchGroupResponse,
+            Field("group_id", STRING),
+            Field("topics", array(_TOPIC_OFFSETS.kind)),
+            Field("error_code", ERROR),
             since=8,
             default=(),
         ),
@@ -284,37 +237,17 @@ OFFSET_DELETE: Final = Api(
     request=Structure(
         OffsetDelete,
         Field("group_id", STRING),
-        Field(
-            "topics",
-            array(
-                Structure(
-                    OffsetDeleteTopic,
-                    Field("name", STRING),
-                    Field("partitions", array(INT32)),
-                ).kind
-            ),
-        ),
+        rows("topics", OffsetDeleteTopic, Field("name", STRING), Field("partitions", array(INT32))),
     ),
     response=Structure(
         OffsetDeleteResponse,
         Field("error_code", ERROR),
-        Field("throttle_time_ms", INT32),
-        Field(
+        THROTTLE,
+        rows(
             "topics",
-            array(
-                Structure(
-                    OffsetDeleteTopicResponse,
-                    Field("name", STRING),
-                    Field(
-                        "partitions",
-                        array(
-                            Structure(
-                                OffsetDeletePartitionResponse, Field("partition", INT32), Field("error_code", ERROR)
-                            ).kind
-                        ),
-                    ),
-                ).kind
-            ),
+            OffsetDeleteTopicResponse,
+            Field("name", STRING),
+            rows("partitions", OffsetDeletePartitionResponse, Field("partition", INT32), Field("error_code", ERROR)),
         ),
     ),
 )

@@ -30,14 +30,25 @@ from raftkafka.model.api.transactions import (
 )
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.features import EPOCH_PER_TRANSACTION
+from raftkafka.model.refusals import refusal_of
 from raftkafka.wire.kafka.api import Api, TopicNames
-from raftkafka.wire.kafka.committed_offsets import refused_offsets
-from raftkafka.wire.kafka.layout import BOOL, ERROR, INT16, INT32, INT64, STRING, Field, Structure, array
+from raftkafka.wire.kafka.layout import (
+    BOOL,
+    ERROR,
+    INT16,
+    INT32,
+    INT64,
+    STRING,
+    THROTTLE,
+    Field,
+    Structure,
+    array,
+    rows,
+)
 
 _FENCED: Final = ((ErrorCode.PRODUCER_FENCED, ErrorCode.INVALID_PRODUCER_EPOCH, 1),)
 """Older clients do not know the code."""
 VERSION_2_FROM: Final = 5
-_THROTTLE: Final = Field("throttle_time_ms", INT32)
 _PRODUCER: Final = (
     Field("transactional_id", STRING),
     Field("producer_id", INT64),
@@ -56,40 +67,19 @@ ADD_PARTITIONS_TO_TXN: Final = Api(
     request=Structure(
         AddPartitionsToTxn,
         *_PRODUCER,
-        Field("topics", array(Structure(TxnTopic, Field("name", STRING), Field("partitions", array(INT32))).kind)),
+        rows("topics", TxnTopic, Field("name", STRING), Field("partitions", array(INT32))),
     ),
     response=Structure(
         AddPartitionsToTxnResponse,
-        _THROTTLE,
-        Field(
+        THROTTLE,
+        rows(
             "topics",
-            array(
-                Structure(
-                    TxnTopicResult,
-                    Field("name", STRING),
-                    Field(
-                        "partitions",
-                        array(
-                            Structure(TxnPartitionResult, Field("partition", INT32), Field("error_code", ERROR)).kind
-                        ),
-                    ),
-                ).kind
-            ),
+            TxnTopicResult,
+            Field("name", STRING),
+            rows("partitions", TxnPartitionResult, Field("partition", INT32), Field("error_code", ERROR)),
         ),
     ),
-    refuse=lambda asked, error: AddPartitionsToTxnResponse(
-        topics=tuple(
-            [
-                TxnTopicResult(
-                    name=topic.name,
-                    partitions=tuple(
-                        [TxnPartitionResult(partition=each, error_code=error.code) for each in topic.partitions]
-                    ),
-                )
-                for topic in asked.topics
-            ]
-        )
-    ),
+    refuse=refusal_of,
     errors=_FENCED,
 )
 ADD_OFFSETS_TO_TXN: Final = Api(
@@ -97,7 +87,7 @@ ADD_OFFSETS_TO_TXN: Final = Api(
     high=4,
     flexible=3,
     request=Structure(AddOffsetsToTxn, *_PRODUCER, Field("group_id", STRING)),
-    response=Structure(AddOffsetsToTxnResponse, _THROTTLE, Field("error_code", ERROR)),
+    response=Structure(AddOffsetsToTxnResponse, THROTTLE, Field("error_code", ERROR)),
     errors=_FENCED,
 )
 _OFFSET: Final = Structure(
@@ -121,25 +111,15 @@ TXN_OFFSET_COMMIT: Final = Api(
         Field("generation_id", INT32, since=3, default=-1),
         Field("member_id", STRING, since=3, default=""),
         Field("group_instance_id", STRING, since=3, nullable=3),
-        Field(
-            "topics",
-            array(Structure(OffsetCommitTopic, Field("name", STRING), Field("partitions", array(_OFFSET.kind))).kind),
-        ),
+        rows("topics", OffsetCommitTopic, Field("name", STRING), Field("partitions", array(_OFFSET.kind))),
     ),
     response=Structure(
         TxnOffsetCommitResponse,
-        _THROTTLE,
-        Field(
-            "topics",
-            array(
-                Structure(
-                    OffsetCommitTopicResponse, Field("name", STRING), Field("partitions", array(_STORED.kind))
-                ).kind
-            ),
-        ),
+        THROTTLE,
+        rows("topics", OffsetCommitTopicResponse, Field("name", STRING), Field("partitions", array(_STORED.kind))),
     ),
     asks=_with_version,
-    refuse=lambda asked, error: TxnOffsetCommitResponse(topics=refused_offsets(asked.topics, error.code)),
+    refuse=refusal_of,
     errors=((ErrorCode.TRANSACTION_ABORTABLE, ErrorCode.INVALID_TXN_STATE, 3),),
 )
 END_TXN: Final = Api(
@@ -149,7 +129,7 @@ END_TXN: Final = Api(
     request=Structure(EndTxn, *_PRODUCER, Field("committed", BOOL)),
     response=Structure(
         EndTxnResponse,
-        _THROTTLE,
+        THROTTLE,
         Field("error_code", ERROR),
         Field("producer_id", INT64, since=5),
         Field("producer_epoch", INT16, since=5),

@@ -112,10 +112,10 @@ async def test_a_failing_url_gives_way_to_the_next(
     bad, good = servers
     bad.response = response
     with pytest.raises(RegistryError, match=f"^The registry at {bad.address} cannot be reached: ") as caught:
-        await http_transport(f"http://me:hunter2@{bad.address}", timeout_s=0.2)("GET", "/subjects", b"")
+        await http_transport(f"http://{bad.address}", user_info="me:hunter2", timeout_s=0.2)("GET", "/subjects", b"")
     assert "hunter2" not in str(caught.value)
     bad.requests.clear()
-    transport = http_transport(f"http://{bad.address}, http://me:p%77@{good.address}", timeout_s=3)
+    transport = http_transport(f"http://{bad.address},http://{good.address}", user_info="me:pw", timeout_s=3)
     assert [await transport("GET", "/subjects", b"") for _ in range(2)] == [(200, b"[]")] * 2
     assert len(bad.requests) == 1
     assert "Basic bWU6cHc=" in good.requests[0]
@@ -158,9 +158,11 @@ async def test_the_clusters_acls_apply(
     "url", ["registry:8081", "file:///a", "http://", "http://a:70000", "http://a?b", "http://me:hunter2@a", "http://a,"]
 )
 def test_a_wrong_url_gets_one_line(url: str) -> None:
-    with pytest.raises(ConfigurationError, match=r"^file:1: schema\.registry\.url: must ") as caught:
-        load(f"schema.registry.url={url}", source="file")
-    assert "hunter2" not in str(caught.value)
+    """Kafka and earlier releases ignore the key, so it must not stop the node."""
+    loaded = load(f"schema.registry.url={url}", source="file")
+    [note] = loaded.notes
+    assert note.startswith("file:1: 'schema.registry.url' is ignored")
+    assert ("must " in note, "hunter2" in note, loaded.settings.schema_registry_url) == (True, False, "")
 
 
 def test_a_missing_authority_file_gets_one_line(tmp_path: Path) -> None:
