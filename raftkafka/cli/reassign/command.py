@@ -9,8 +9,8 @@ from typing import TYPE_CHECKING
 import click
 
 from raftkafka.cli.admin import admin_of
-from raftkafka.cli.options import bootstrap_option, json_option, timeout_option
-from raftkafka.cli.output import as_json, line, table
+from raftkafka.cli.options import cluster_options
+from raftkafka.cli.output import as_json, joined, line, table
 
 if TYPE_CHECKING:
     from raftkafka.client.types import TopicPartition
@@ -28,9 +28,7 @@ def reassign() -> None:
 
 @reassign.command()
 @_FILE
-@bootstrap_option
-@timeout_option
-@json_option
+@cluster_options
 def execute(file: Path, bootstrap_server: str, timeout_ms: int, json: bool) -> None:
     """Start the moves in FILE, replacing running moves of the same partitions.
 
@@ -48,17 +46,15 @@ def execute(file: Path, bootstrap_server: str, timeout_ms: int, json: bool) -> N
 
     run(begin())
     if json:
-        as_json({"reassigning": [_named(partition) for partition in targets]})
+        as_json({"reassigning": [partition._asdict() for partition in targets]})
     else:
         for partition, replicas in targets.items():
-            line(f"Moving {partition} to {_ids(replicas)}.")
+            line(f"Moving {partition} to {joined(replicas)}.")
 
 
 @reassign.command()
 @_FILE
-@bootstrap_option
-@timeout_option
-@json_option
+@cluster_options
 def cancel(file: Path, bootstrap_server: str, timeout_ms: int, json: bool) -> None:
     """Cancel the running moves of the partitions in FILE.
 
@@ -77,7 +73,7 @@ def cancel(file: Path, bootstrap_server: str, timeout_ms: int, json: bool) -> No
 
     cancelled = run(take_back())
     if json:
-        as_json({"cancelled": [_named(partition) for partition in cancelled]})
+        as_json({"cancelled": [partition._asdict() for partition in cancelled]})
     elif not cancelled:
         line("None of these partitions is moving.")
     else:
@@ -89,9 +85,7 @@ def cancel(file: Path, bootstrap_server: str, timeout_ms: int, json: bool) -> No
 @click.option("--topic", "topics", metavar="TOPIC", multiple=True, required=True, help="May be repeated.")
 @click.option("--brokers", metavar="ID,...", required=True, help="The target brokers for the replicas.")
 @click.option("--disable-rack-aware", is_flag=True, help="Ignore racks.")
-@bootstrap_option
-@timeout_option
-@json_option
+@cluster_options
 def generate(
     topics: Sequence[str], brokers: str, disable_rack_aware: bool, bootstrap_server: str, timeout_ms: int, json: bool
 ) -> None:
@@ -126,9 +120,7 @@ def generate(
 
 @reassign.command()
 @_FILE
-@bootstrap_option
-@timeout_option
-@json_option
+@cluster_options
 def verify(file: Path, bootstrap_server: str, timeout_ms: int, json: bool) -> int:
     """Show the status of the moves in FILE.
 
@@ -150,7 +142,7 @@ def verify(file: Path, bootstrap_server: str, timeout_ms: int, json: bool) -> in
         as_json(
             {
                 "partitions": [
-                    {**_named(each), "state": state.value, "replicas": list(replicas)}
+                    {**each._asdict(), "state": state.value, "replicas": list(replicas)}
                     for each, (state, replicas) in states.items()
                 ]
             }
@@ -162,9 +154,7 @@ def verify(file: Path, bootstrap_server: str, timeout_ms: int, json: bool) -> in
 
 
 @reassign.command("list")
-@bootstrap_option
-@timeout_option
-@json_option
+@cluster_options
 def list_(bootstrap_server: str, timeout_ms: int, json: bool) -> None:
     """Show the moves that are under way."""
     from raftkafka.cli.session import run
@@ -179,7 +169,7 @@ def list_(bootstrap_server: str, timeout_ms: int, json: bool) -> None:
             {
                 "reassignments": [
                     {
-                        **_named(partition),
+                        **partition._asdict(),
                         "replicas": list(each.replicas),
                         "adding_replicas": list(each.adding_replicas),
                         "removing_replicas": list(each.removing_replicas),
@@ -195,9 +185,9 @@ def list_(bootstrap_server: str, timeout_ms: int, json: bool) -> None:
             (
                 partition.topic,
                 partition.partition,
-                _ids(each.replicas),
-                _ids(each.adding_replicas) or "-",
-                _ids(each.removing_replicas) or "-",
+                joined(each.replicas),
+                joined(each.adding_replicas) or "-",
+                joined(each.removing_replicas) or "-",
             )
             for partition, each in moving.items()
         ],
@@ -214,11 +204,3 @@ def _targets(file: Path) -> dict[TopicPartition, Sequence[int]]:
         return json_file.read(str(file), parse_moves)
     except RaftKafkaError as error:
         raise click.BadParameter(str(error), param_hint="FILE") from error
-
-
-def _ids(nodes: Sequence[int]) -> str:
-    return ",".join(map(str, nodes))
-
-
-def _named(partition: TopicPartition) -> dict[str, object]:
-    return {"topic": partition.topic, "partition": partition.partition}

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Final
 import click
 
 from raftkafka.cli.admin import admin_of
-from raftkafka.cli.options import bootstrap_option, json_option, timeout_option, topic_partition
+from raftkafka.cli.options import cluster_options, topic_partition
 from raftkafka.cli.output import as_json, line, say, table
 
 if TYPE_CHECKING:
@@ -37,9 +37,7 @@ def transaction() -> None:
     help="Only transactions in this state; may be repeated.",
 )
 @click.option("--open-for", metavar="DURATION", help="Only transactions open for longer than this, such as PT10M.")
-@bootstrap_option
-@timeout_option
-@json_option
+@cluster_options
 def list_(states: Sequence[str], open_for: str | None, bootstrap_server: str, timeout_ms: int, json: bool) -> None:
     """List transactional ids with the state of their transactions."""
     from raftkafka.cli.group.scope import duration_ms
@@ -75,9 +73,7 @@ def list_(states: Sequence[str], open_for: str | None, bootstrap_server: str, ti
 
 @transaction.command()
 @click.argument("ids", metavar="[TRANSACTIONAL-ID]...", nargs=-1)
-@bootstrap_option
-@timeout_option
-@json_option
+@cluster_options
 def describe(ids: Sequence[str], bootstrap_server: str, timeout_ms: int, json: bool) -> None:
     """Show the start time, timeout and partitions of transactions.
 
@@ -105,9 +101,7 @@ def describe(ids: Sequence[str], bootstrap_server: str, timeout_ms: int, json: b
 )
 @click.option("--start-offset", metavar="N", type=click.IntRange(min=0), help="Its first offset in that partition.")
 @_force_option
-@bootstrap_option
-@timeout_option
-@json_option
+@cluster_options
 def abort(
     name: str | None,
     partition: str | None,
@@ -123,7 +117,6 @@ def abort(
     coordinator knows, is named by --partition and --start-offset: see rk transaction find-hanging.
     """
     from raftkafka.cli.session import run
-    from raftkafka.cli.transaction import report
     from raftkafka.client.admin import transaction_ending
     from raftkafka.client.types import TopicPartition
 
@@ -143,7 +136,7 @@ def abort(
             say("--force has no effect with TRANSACTIONAL-ID")
         places = run(abort_by_id(name))
         if json:
-            as_json({"transactional_id": name, "aborted": [report.place(each) for each in places]})
+            as_json({"transactional_id": name, "aborted": [each._asdict() for each in places]})
         else:
             line(f"Aborted the transaction of {name} in {', '.join(map(str, places))}.")
         return
@@ -152,7 +145,7 @@ def abort(
     place = TopicPartition(*topic_partition(partition, "--partition"))
     run(abort_in(place, start_offset))
     if json:
-        as_json({"transactional_id": None, "aborted": [report.place(place)]})
+        as_json({"transactional_id": None, "aborted": [place._asdict()]})
     else:
         line(f"Aborted the transaction from offset {start_offset} of {place}.")
 
@@ -167,16 +160,13 @@ def abort(
     help="The transaction's first offset there.",
 )
 @_force_option
-@bootstrap_option
-@timeout_option
-@json_option
+@cluster_options
 def commit(partition: str, start_offset: int, force: bool, bootstrap_server: str, timeout_ms: int, json: bool) -> None:
     """Commit a hanging transaction in one partition.
 
     Use this if the producer's commit was acknowledged but did not reach the partition: see rk transaction find-hanging.
     """
     from raftkafka.cli.session import run
-    from raftkafka.cli.transaction import report
     from raftkafka.client.admin.transaction_ending import commit_hanging
     from raftkafka.client.types import TopicPartition
 
@@ -189,7 +179,7 @@ def commit(partition: str, start_offset: int, force: bool, bootstrap_server: str
 
     run(ask())
     if json:
-        as_json({"committed": [report.place(place)]})
+        as_json({"committed": [place._asdict()]})
     else:
         line(f"Committed the transaction from offset {start_offset} of {place}.")
 
@@ -203,9 +193,7 @@ def commit(partition: str, start_offset: int, force: bool, bootstrap_server: str
     show_default=True,
     help="Only transactions that have written nothing for this long; use at least transaction.max.timeout.ms.",
 )
-@bootstrap_option
-@timeout_option
-@json_option
+@cluster_options
 def find_hanging(topics: Sequence[str], open_for: str, bootstrap_server: str, timeout_ms: int, json: bool) -> None:
     """Find open transactions that no coordinator knows.
 
