@@ -12,7 +12,7 @@ from raftkafka.client.offsets import ROWS_MAX
 from raftkafka.client.types import TopicPartition
 from raftkafka.console.api.contents import Message
 from raftkafka.console.api.errors import bad_request, refused_by
-from raftkafka.console.api.routes import Call, Route
+from raftkafka.console.api.routes import Call, Routes
 from raftkafka.console.api.schema import Range, Says, Size
 from raftkafka.console.api.selection import (
     FieldCondition,
@@ -68,6 +68,12 @@ class Messages:
     undecoded: Annotated[int, Says("scanned messages that may match, but could not be decoded")]
 
 
+ROUTES: Final = Routes()
+
+
+@ROUTES.add(
+    "GET", "/topics/{topic}/messages", "Read and search messages; one request scans at most 10,000 messages or 20 MB"
+)
 async def browse_messages(call: Call[MessagesQuery, None]) -> Messages:
     context, query = call.context, call.query
     topic = await readable_topic(context, call.path["topic"])
@@ -187,15 +193,3 @@ async def _starts(
             found = await _in_pieces(lambda some: consumer.offsets_for_times(dict.fromkeys(some, number)), [*earliest])
             wanted = {each: latest[each] if place is None else place.offset for each, place in found.items()}
     return {each: min(max(place, earliest[each]), latest[each]) for each, place in wanted.items()}
-
-
-ROUTES: Final = (
-    Route(
-        method="GET",
-        path="/topics/{topic}/messages",
-        summary="Read and search messages; one request scans at most 10,000 messages or 20 MB",
-        handler=browse_messages,
-        query=MessagesQuery,
-        answer=Messages,
-    ),
-)

@@ -14,7 +14,7 @@ from raftkafka.client.consumer.marking import MarkingConsumer
 from raftkafka.client.types import TopicPartition
 from raftkafka.console.api.contents import Message, taken
 from raftkafka.console.api.errors import HttpError
-from raftkafka.console.api.routes import INT32_MAX, Call, EventStream, NoQuery, Route
+from raftkafka.console.api.routes import INT32_MAX, Call, EventStream, NoQuery, Routes
 from raftkafka.console.api.schema import Range, Says, Size
 from raftkafka.console.api.selection import (
     FieldCondition,
@@ -77,6 +77,10 @@ class Written:
     timestamp_ms: int
 
 
+ROUTES: Final = Routes()
+
+
+@ROUTES.add("GET", "/topics/{topic}/partitions/{partition}/messages/{offset}", "One whole message")
 async def get_message(call: Call[NoQuery, None]) -> Message:
     async with _reading(call) as (consumer, partition, record):
         (seen,) = await examine(call.context, consumer, Filter(), partition, [record], most=None)
@@ -84,6 +88,12 @@ async def get_message(call: Call[NoQuery, None]) -> Message:
     return seen.message
 
 
+@ROUTES.add(
+    "POST",
+    "/topics/{topic}/partitions/{partition}/messages/{offset}/resend",
+    "Write one message again, to the same or another topic",
+    status=HTTPStatus.CREATED,
+)
 async def resend_message(call: Call[NoQuery, Copy]) -> Written:
     """The node makes the copy, because the browser has only the start of a large message."""
     context, to = call.context, call.body
@@ -124,6 +134,12 @@ async def _reading(call: Call[Any, Any]) -> AsyncIterator[tuple[MarkingConsumer,
         yield consumer, partition, records[0]
 
 
+@ROUTES.add(
+    "GET",
+    "/topics/{topic}/follow",
+    "New messages as they come: `message`, `skipped` where there are too many, `undecoded`, and `decided`",
+    answer=EventStream,
+)
 async def follow_messages(call: Call[FollowQuery, None]) -> ASGIApp:
     context = call.context
     wanted = filter_of(call.query)
@@ -132,6 +148,7 @@ async def follow_messages(call: Call[FollowQuery, None]) -> ASGIApp:
     return call.stream(lambda: follow(context, topic, partitions, wanted))
 
 
+@ROUTES.add("POST", "/topics/{topic}/messages", "Produce one message", status=HTTPStatus.CREATED)
 async def produce_message(call: Call[NoQuery, NewMessage]) -> Written:
     context, new = call.context, call.body
     topic = call.path["topic"]
@@ -145,40 +162,3 @@ async def produce_message(call: Call[NoQuery, NewMessage]) -> Written:
     async with context.clients.writer() as producer:
         written = await producer.send(topic, value, key=key, partition=new.partition, headers=headers)
     return Written(partition=written.partition, offset=written.offset, timestamp_ms=written.timestamp_ms)
-
-
-ROUTES: Final = (
-    Route(
-        method="GET",
-        path="/topics/{topic}/partitions/{partition}/messages/{offset}",
-        summary="One whole message",
-        handler=get_message,
-        answer=Message,
-    ),
-    Route(
-        method="POST",
-        path="/topics/{topic}/partitions/{partition}/messages/{offset}/resend",
-        summary="Write one message again, to the same or another topic",
-        handler=resend_message,
-        body=Copy,
-        answer=Written,
-        status=HTTPStatus.CREATED,
-    ),
-    Route(
-        method="GET",
-        path="/topics/{topic}/follow",
-        summary="New messages as they come: `message`, `skipped` where there are too many, `undecoded`, and `decided`",
-        handler=follow_messages,
-        query=FollowQuery,
-        answer=EventStream,
-    ),
-    Route(
-        method="POST",
-        path="/topics/{topic}/messages",
-        summary="Produce one message",
-        handler=produce_message,
-        body=NewMessage,
-        answer=Written,
-        status=HTTPStatus.CREATED,
-    ),
-)

@@ -7,12 +7,11 @@ from __future__ import annotations
 
 from enum import Enum
 from functools import partial
-from http import HTTPStatus
 from typing import Annotated, Any, Final, Literal
 
 from raftkafka.broker.turns import in_slices
 from raftkafka.console.api.errors import refused_by
-from raftkafka.console.api.routes import Call, NoQuery, Nothing, Route
+from raftkafka.console.api.routes import Call, NoQuery, Nothing, Routes
 from raftkafka.console.api.schema import Says, Size
 from raftkafka.console.own_broker import see
 from raftkafka.model.api.scram import DescribedUser
@@ -68,6 +67,10 @@ class Password:
     password: Annotated[str, Size(1, 1_000)]
 
 
+ROUTES: Final = Routes()
+
+
+@ROUTES.add("GET", "/rights", "List access control entries")
 async def list_rights(call: Call[NoQuery, None]) -> Rights:
     if not call.context.node.has_acls:
         return Rights(enabled=False, rights=())
@@ -76,6 +79,7 @@ async def list_rights(call: Call[NoQuery, None]) -> Rights:
     return Rights(enabled=True, rights=await in_slices(lambda: tuple([_told(each) for each in sliced(acls)])))
 
 
+@ROUTES.add("POST", "/rights", "Add an entry that allows or denies an operation")
 async def add_right(call: Call[NoQuery, Right]) -> None:
     admin = await call.context.admin()
     acl = AclBinding(**_numbers(call.body))
@@ -83,6 +87,7 @@ async def add_right(call: Call[NoQuery, Right]) -> None:
     await see(partial(call.context.broker.has_acl, acl))
 
 
+@ROUTES.add("DELETE", "/rights", "Delete exactly this entry")
 async def remove_right(call: Call[NoQuery, Right]) -> None:
     admin = await call.context.admin()
     if not await admin.delete_acls([AclFilter(**_numbers(call.body))]):
@@ -94,6 +99,7 @@ async def remove_right(call: Call[NoQuery, Right]) -> None:
     await see(is_gone)
 
 
+@ROUTES.add("GET", "/users", "List users that have a password")
 async def list_users(call: Call[NoQuery, None]) -> Users:
     admin = await call.context.admin()
     users = await admin.describe_user_scram_credentials()
@@ -105,11 +111,13 @@ def _user(described: DescribedUser) -> User:
     return User(name=described.user, mechanisms=tuple(mechanisms))
 
 
+@ROUTES.add("POST", "/users", "Create a user or change a user's password")
 async def set_password(call: Call[NoQuery, Password]) -> None:
     admin = await call.context.admin()
     await admin.set_password(call.body.name, call.body.password)
 
 
+@ROUTES.add("DELETE", "/users/{user}", "Delete a user's password")
 async def delete_user(call: Call[NoQuery, Nothing]) -> None:
     admin = await call.context.admin()
     await admin.delete_user(call.path["user"])
@@ -142,53 +150,3 @@ def _numbers(right: Right) -> dict[str, Any]:
         "operation": AclOperation[right.operation],
         "permission_type": AclPermission[right.permission],
     }
-
-
-ROUTES: Final = (
-    Route(
-        method="GET",
-        path="/rights",
-        summary="List access control entries",
-        handler=list_rights,
-        answer=Rights,
-    ),
-    Route(
-        method="POST",
-        path="/rights",
-        summary="Add an entry that allows or denies an operation",
-        handler=add_right,
-        body=Right,
-        status=HTTPStatus.NO_CONTENT,
-    ),
-    Route(
-        method="DELETE",
-        path="/rights",
-        summary="Delete exactly this entry",
-        handler=remove_right,
-        body=Right,
-        status=HTTPStatus.NO_CONTENT,
-    ),
-    Route(
-        method="GET",
-        path="/users",
-        summary="List users that have a password",
-        handler=list_users,
-        answer=Users,
-    ),
-    Route(
-        method="POST",
-        path="/users",
-        summary="Create a user or change a user's password",
-        handler=set_password,
-        body=Password,
-        status=HTTPStatus.NO_CONTENT,
-    ),
-    Route(
-        method="DELETE",
-        path="/users/{user}",
-        summary="Delete a user's password",
-        handler=delete_user,
-        body=Nothing,
-        status=HTTPStatus.NO_CONTENT,
-    ),
-)
