@@ -53,15 +53,15 @@ _UNITS: Final = (
 )
 
 
+_DECLARED: Final[list[Metric]] = []
+
+
 def _row(name: str, kind: Literal["counter", "gauge", "histogram"], meaning: str, *labels: str) -> Metric:
-    return Metric(name=f"raftkafka_{name}", kind=kind, labels=labels, meaning=meaning)
+    metric = Metric(name=f"raftkafka_{name}", kind=kind, labels=labels, meaning=meaning)
+    _DECLARED.append(metric)
+    return metric
 
 
-CLOCK: Final = _row(
-    "clock_seconds",
-    "gauge",
-    "this node's wall clock, in seconds since the epoch; subtract its `timestamp()` to get the skew against Prometheus",
-)
 BUILD_INFO: Final = _row("build_info", "gauge", "always 1; the labels give the running version", "version")
 COMPILED_MISSING: Final = _row(
     "compiled_modules_missing",
@@ -70,6 +70,11 @@ COMPILED_MISSING: Final = _row(
     "reason",
 )
 NODE_INFO: Final = _row("node_info", "gauge", "always 1; the labels identify this node", "cluster_id", "node_id")
+CLOCK: Final = _row(
+    "clock_seconds",
+    "gauge",
+    "this node's wall clock, in seconds since the epoch; subtract its `timestamp()` to get the skew against Prometheus",
+)
 
 REQUEST_SECONDS: Final = _row(
     "request_duration_seconds",
@@ -119,18 +124,14 @@ RAFT_COMMIT_SECONDS: Final = _row(
     "raft_commit_seconds", "histogram", "time from a Raft proposal on this node to its result"
 )
 RAFT_SYNC_SECONDS: Final = _row("raft_sync_seconds", "histogram", "duration of a sync of the Raft journal to disk")
-RAFT_TERM: Final = _row("raft_term", "gauge", "Raft's current term")
-RAFT_IS_LEADER: Final = _row("raft_is_leader", "gauge", "1 on the Raft leader, which is also the controller")
-RAFT_LEADER_ID: Final = _row("raft_leader_id", "gauge", "node id of the Raft leader; -1 when none is known")
-RAFT_COMMIT_INDEX: Final = _row("raft_commit_index", "gauge", "last Raft index known to be committed")
-RAFT_APPLIED_INDEX: Final = _row("raft_applied_index", "gauge", "last Raft index applied to the metadata image")
-
-RAFT_LAST_INDEX: Final = _row("raft_last_index", "gauge", "Raft index of the newest entry in this node's log")
 RAFT_HAS_QUORUM: Final = _row(
     "raft_has_quorum",
     "gauge",
     "1 while this node is a Raft leader in contact with a majority, or is in contact with the leader",
 )
+RAFT_TERM: Final = _row("raft_term", "gauge", "Raft's current term")
+RAFT_IS_LEADER: Final = _row("raft_is_leader", "gauge", "1 on the Raft leader, which is also the controller")
+RAFT_LEADER_ID: Final = _row("raft_leader_id", "gauge", "node id of the Raft leader; -1 when none is known")
 RAFT_LEADER_SILENCE: Final = _row(
     "raft_leader_silence_seconds", "gauge", "time since the last message from the Raft leader; 0 on the leader"
 )
@@ -140,6 +141,10 @@ RAFT_BACKOFF: Final = _row(
     "largest time that this node adds to a timeout because it or a peer stalls repeatedly; 0 in a healthy cluster",
 )
 RAFT_LEADER_CHANGES: Final = _row("raft_leader_changes_total", "counter", "Raft leader changes seen by this node")
+RAFT_LAST_INDEX: Final = _row("raft_last_index", "gauge", "Raft index of the newest entry in this node's log")
+RAFT_COMMIT_INDEX: Final = _row("raft_commit_index", "gauge", "last Raft index known to be committed")
+RAFT_APPLIED_INDEX: Final = _row("raft_applied_index", "gauge", "last Raft index applied to the metadata image")
+
 RAFT_VOTERS: Final = _row("raft_voters", "gauge", "size of the current voter set, according to this node's log")
 RAFT_VOTER_HAS_VOTE: Final = _row(
     "raft_voter_has_vote",
@@ -159,6 +164,11 @@ CLUSTER_PARTITIONS: Final = _row("cluster_partitions", "gauge", "partitions of a
 CLUSTER_LEADERLESS: Final = _row(
     "cluster_partitions_without_leader", "gauge", "partitions without a leader; on the controller only"
 )
+CLUSTER_MOVED: Final = _row(
+    "cluster_partitions_off_preferred_leader",
+    "gauge",
+    "partitions whose leader is not the preferred (first) replica; on the controller only",
+)
 CLUSTER_RISKS: Final = _row(
     "cluster_risks",
     "gauge",
@@ -167,28 +177,6 @@ CLUSTER_RISKS: Final = _row(
     "kind",
     "severity",
 )
-CLUSTER_MOVED: Final = _row(
-    "cluster_partitions_off_preferred_leader",
-    "gauge",
-    "partitions whose leader is not the preferred (first) replica; on the controller only",
-)
-
-LOG_DIRECTORY_ONLINE: Final = _row(
-    "log_directory_online",
-    "gauge",
-    "1 while this log directory is usable; 0 if it is missing or has failed since the node started",
-    "directory",
-)
-LOG_DIRECTORY_SIZE: Final = _row(
-    "log_directory_size_bytes", "gauge", "size of the logs in this log directory", "directory"
-)
-LOG_DIRECTORY_FREE: Final = _row(
-    "log_directory_free_bytes", "gauge", "space available to the node on this log directory's file system", "directory"
-)
-LOG_DIRECTORY_CAPACITY: Final = _row(
-    "log_directory_capacity_bytes", "gauge", "size of this log directory's file system", "directory"
-)
-OFFLINE_LOG_DIRECTORIES: Final = _row("offline_log_directories", "gauge", "log directories that are not online")
 
 LEADER_ELECTIONS: Final = _row("leader_elections_total", "counter", "partition leaders chosen by this controller")
 ISR_SHRINKS: Final = _row("isr_shrinks_total", "counter", "replicas removed from an ISR by this leader")
@@ -213,6 +201,24 @@ FETCH_PACING_SECONDS: Final = _row(
 )
 
 FENCED: Final = _row("broker_fenced", "gauge", "1 while this broker is fenced and cannot lead partitions")
+
+LOG_DIRECTORY_ONLINE: Final = _row(
+    "log_directory_online",
+    "gauge",
+    "1 while this log directory is usable; 0 if it is missing or has failed since the node started",
+    "directory",
+)
+LOG_DIRECTORY_SIZE: Final = _row(
+    "log_directory_size_bytes", "gauge", "size of the logs in this log directory", "directory"
+)
+LOG_DIRECTORY_FREE: Final = _row(
+    "log_directory_free_bytes", "gauge", "space available to the node on this log directory's file system", "directory"
+)
+LOG_DIRECTORY_CAPACITY: Final = _row(
+    "log_directory_capacity_bytes", "gauge", "size of this log directory's file system", "directory"
+)
+OFFLINE_LOG_DIRECTORIES: Final = _row("offline_log_directories", "gauge", "log directories that are not online")
+
 PARTITIONS: Final = _row("partitions", "gauge", "replicas on this node")
 LEADER_PARTITIONS: Final = _row("leader_partitions", "gauge", "partitions that this node leads")
 UNDER_REPLICATED: Final = _row(
@@ -234,12 +240,12 @@ UNEXPORTED: Final = _row(
 )
 
 GROUPS: Final = _row("groups", "gauge", "groups that this node coordinates, share groups included", "state")
+GROUP_MEMBERS: Final = _row("group_members", "gauge", "members of all groups that this node coordinates")
 GROUPS_LOADING: Final = _row(
     "group_partitions_loading",
     "gauge",
     "partitions of `__consumer_offsets` that this node is loading as their new coordinator",
 )
-GROUP_MEMBERS: Final = _row("group_members", "gauge", "members of all groups that this node coordinates")
 GROUP_REBALANCES: Final = _row("group_rebalances_total", "counter", "group rebalances completed by this coordinator")
 OFFSET_COMMITS: Final = _row(
     "offset_commits_total", "counter", "offsets committed through this node, counted once per partition"
@@ -399,23 +405,13 @@ ZOOKEEPER_SESSIONS: Final = _row("zookeeper_sessions", "gauge", "ZooKeeper sessi
 ZOOKEEPER_NODES: Final = _row("zookeeper_nodes", "gauge", "stored znodes, including those that raftkafka creates")
 ZOOKEEPER_EPHEMERALS: Final = _row("zookeeper_ephemeral_nodes", "gauge", "ephemeral znodes")
 ZOOKEEPER_BYTES: Final = _row("zookeeper_tree_bytes", "gauge", "size of the stored znodes; the limit is 64 MiB")
+
 SPANS_EXPORTED: Final = _row("trace_spans_exported_total", "counter", "spans accepted by the trace collector")
 SPANS_DROPPED: Final = _row(
     "trace_spans_dropped_total",
     "counter",
     "spans dropped because the export failed or the export queue was full",
     "reason",
-)
-OF_ZOOKEEPER: Final = (
-    ZOOKEEPER_REQUEST_SECONDS,
-    ZOOKEEPER_REQUEST_ERRORS,
-    ZOOKEEPER_EXPIRED,
-    ZOOKEEPER_OUTSTANDING,
-    ZOOKEEPER_WATCHES,
-    ZOOKEEPER_SESSIONS,
-    ZOOKEEPER_NODES,
-    ZOOKEEPER_EPHEMERALS,
-    ZOOKEEPER_BYTES,
 )
 
 OF_PARTITIONS: Final = (
@@ -451,103 +447,5 @@ OF_PARTITIONS: Final = (
     _row("partition_bytes_out_total", "counter", "bytes served to consumers and followers", "topic", "partition"),
 )
 
-METRICS: Final = (
-    BUILD_INFO,
-    COMPILED_MISSING,
-    NODE_INFO,
-    CLOCK,
-    REQUEST_SECONDS,
-    REQUEST_ERRORS,
-    WAITING_REQUESTS,
-    CONNECTIONS,
-    CONNECTIONS_OPENED,
-    KAFKA_CONNECTIONS,
-    KAFKA_REQUESTS,
-    MALFORMED_FRAMES,
-    LOGIN_FAILURES,
-    CERTIFICATE_EXPIRY,
-    LOG_SYNC_SECONDS,
-    LOG_SYNCED_FILES,
-    LOOP_DELAY_SECONDS,
-    BACKGROUND_FAILURES,
-    RAFT_COMMIT_SECONDS,
-    RAFT_SYNC_SECONDS,
-    RAFT_HAS_QUORUM,
-    RAFT_TERM,
-    RAFT_IS_LEADER,
-    RAFT_LEADER_ID,
-    RAFT_LEADER_SILENCE,
-    RAFT_BACKOFF,
-    RAFT_LEADER_CHANGES,
-    RAFT_LAST_INDEX,
-    RAFT_COMMIT_INDEX,
-    RAFT_APPLIED_INDEX,
-    RAFT_VOTERS,
-    RAFT_VOTER_HAS_VOTE,
-    RAFT_OBSERVERS,
-    RAFT_PEER_CONNECTED,
-    RAFT_PEER_BEHIND,
-    CLUSTER_BROKERS,
-    CLUSTER_TOPICS,
-    CLUSTER_PARTITIONS,
-    CLUSTER_LEADERLESS,
-    CLUSTER_MOVED,
-    CLUSTER_RISKS,
-    LEADER_ELECTIONS,
-    ISR_SHRINKS,
-    ISR_EXPANDS,
-    QUOTA_THROTTLES,
-    QUOTA_THROTTLE_SECONDS,
-    FETCH_MEMORY,
-    FETCH_MEMORY_MAX,
-    FETCH_MEMORY_WAITING,
-    FETCH_MEMORY_WAITS,
-    FETCH_PACED,
-    FETCH_PACING_SECONDS,
-    FENCED,
-    LOG_DIRECTORY_ONLINE,
-    LOG_DIRECTORY_SIZE,
-    LOG_DIRECTORY_FREE,
-    LOG_DIRECTORY_CAPACITY,
-    OFFLINE_LOG_DIRECTORIES,
-    PARTITIONS,
-    LEADER_PARTITIONS,
-    UNDER_REPLICATED,
-    UNDER_MIN_ISR,
-    LEADERLESS,
-    OFFLINE_REPLICAS,
-    UNEXPORTED,
-    GROUPS,
-    GROUP_MEMBERS,
-    GROUPS_LOADING,
-    GROUP_REBALANCES,
-    OFFSET_COMMITS,
-    GROUP_OFFSETS_UNEXPORTED,
-    COMMITTED_OFFSET,
-    GROUP_LAG,
-    SHARE_SESSIONS,
-    SHARE_PARTITIONS,
-    SHARE_OUTCOMES,
-    DEAD_LETTERS,
-    BLOCKED_LETTERS,
-    LOST_RECORDS,
-    OLDEST_WAITING,
-    SHARE_OFFSETS_UNEXPORTED,
-    *OF_SHARE_PARTITIONS,
-    OPEN_TRANSACTIONS,
-    OLDEST_TRANSACTION,
-    HANGING_TRANSACTIONS,
-    TRANSACTIONS_ENDED,
-    LINK_STATE,
-    LINK_TOPICS,
-    LINK_SILENCE,
-    LINK_PROBLEMS,
-    LINK_LAG,
-    LINK_UNKNOWN_LAGS,
-    LINK_TOPIC_LAG,
-    LINK_TOPICS_UNEXPORTED,
-    *OF_ZOOKEEPER,
-    SPANS_EXPORTED,
-    SPANS_DROPPED,
-    *OF_PARTITIONS,
-)
+METRICS: Final = tuple(_DECLARED)
+"""All metrics, in the order of this file, which is the order of a scrape."""
