@@ -40,25 +40,6 @@ MIRRORS_WITH_SERIES_MAX: Final = 2000
 Sample = tuple[tuple[str, ...], float]
 """The label values, in the order of the table, and the sample value."""
 
-_READERS: Final = {
-    "raftkafka_partition_is_leader": attrgetter("is_leader"),
-    "raftkafka_partition_log_start_offset": attrgetter("log_start_offset"),
-    "raftkafka_partition_high_watermark": attrgetter("high_watermark"),
-    "raftkafka_partition_log_end_offset": attrgetter("log_end_offset"),
-    "raftkafka_partition_size_bytes": attrgetter("size_bytes"),
-    "raftkafka_partition_replicas": attrgetter("replicas"),
-    "raftkafka_partition_isr_size": attrgetter("isr_size"),
-    "raftkafka_partition_under_replicated": attrgetter("is_under_replicated"),
-    "raftkafka_partition_under_min_isr": attrgetter("is_under_min_isr"),
-    "raftkafka_partition_bytes_in_total": attrgetter("bytes_in"),
-    "raftkafka_partition_records_in_total": attrgetter("records_in"),
-    "raftkafka_partition_bytes_out_total": attrgetter("bytes_out"),
-    "raftkafka_share_group_start_offset": attrgetter("start_offset"),
-    "raftkafka_share_group_next_offset": attrgetter("next_offset"),
-    "raftkafka_share_group_unfinished_records": attrgetter("unfinished"),
-    "raftkafka_share_group_archiving_records": attrgetter("letters_due"),
-    "raftkafka_share_group_lag_records": attrgetter("lag"),
-}
 _OUTCOMES: Final = ("accepted", "rejected", "released", "timed_out", "abandoned", "exhausted")
 _LOSSES: Final = ("given_up", "expired", "compacted")
 
@@ -197,8 +178,8 @@ def _shares(shares: ShareStatistics) -> Iterator[str]:
     yield family(table.OLDEST_WAITING, [((group,), seconds) for group, seconds in shares.oldest_waiting_s])
     yield value(table.SHARE_OFFSETS_UNEXPORTED, shares.omitted_offsets)
     labelled = [(_of_group(each), each) for each in shares.offsets]
-    for metric in table.OF_SHARE_PARTITIONS:
-        name, read = metric.name, _READERS[metric.name]
+    for field, metric in table.OF_SHARE_PARTITIONS.items():
+        name, read = metric.name, attrgetter(field)
         yield _head(metric) + "".join(
             [f"{name}{labels} {number}\n" for labels, each in labelled if (number := read(each)) is not None]
         )
@@ -275,8 +256,8 @@ def _traces(traces: TraceStatistics | None) -> Iterator[str]:
 def _partition_series(partitions: tuple[PartitionStatistics, ...]) -> Iterator[str]:
     # Topic names are `[A-Za-z0-9._-]+`, so no label value here needs escaping.
     labels = [f'{{topic="{partition.topic}",partition="{partition.partition}"}}' for partition in partitions]
-    for metric in table.OF_PARTITIONS:
-        name, read = metric.name, _READERS[metric.name]
+    for field, metric in table.OF_PARTITIONS.items():
+        name, read = metric.name, attrgetter(field)
         samples = [f"{name}{label} {read(each):d}\n" for label, each in zip(labels, partitions, strict=True)]
         yield _head(metric) + "".join(samples)
 

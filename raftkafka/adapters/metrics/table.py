@@ -10,13 +10,15 @@ from typing import Final, Literal
 
 from raftkafka.model.frozen import frozen
 
+Kind = Literal["counter", "gauge", "histogram"]
+
 
 @frozen
 class Metric:
     """`name` is complete, as on the wire (histograms without `_bucket`, `_sum`, `_count`)."""
 
     name: str
-    kind: Literal["counter", "gauge", "histogram"]
+    kind: Kind
     labels: tuple[str, ...]
     meaning: str
 
@@ -56,7 +58,7 @@ _UNITS: Final = (
 _DECLARED: Final[list[Metric]] = []
 
 
-def _row(name: str, kind: Literal["counter", "gauge", "histogram"], meaning: str, *labels: str) -> Metric:
+def _row(name: str, kind: Kind, meaning: str, *labels: str) -> Metric:
     metric = Metric(name=f"raftkafka_{name}", kind=kind, labels=labels, meaning=meaning)
     _DECLARED.append(metric)
     return metric
@@ -307,21 +309,29 @@ SHARE_OFFSETS_UNEXPORTED: Final = _row(
     "gauge",
     "start offsets that are not exported because the limit of 2000 is reached, or the group id exceeds 255 characters",
 )
-OF_SHARE_PARTITIONS: Final = tuple(
-    [
-        _row(f"share_group_{name}", "gauge", meaning, "group", "topic", "partition")
-        for name, meaning in (
-            ("start_offset", "the offset below which a share group has finished all records; on its coordinator only"),
-            ("next_offset", "the first offset that was not delivered when the group's state was last stored"),
-            ("unfinished_records", "records below the next offset that are neither accepted nor given up"),
-            ("archiving_records", "unfinished records that have failed and wait for their dead letters"),
-            (
-                "lag_records",
-                "records in the log that the group has not finished; only if the coordinator has a replica",
-            ),
-        )
-    ]
-)
+OF_SHARE_PARTITIONS: Final = {
+    field: _row(f"share_group_{name}", "gauge", meaning, "group", "topic", "partition")
+    for field, name, meaning in (
+        (
+            "start_offset",
+            "start_offset",
+            "the offset below which a share group has finished all records; on its coordinator only",
+        ),
+        (
+            "next_offset",
+            "next_offset",
+            "the first offset that was not delivered when the group's state was last stored",
+        ),
+        ("unfinished", "unfinished_records", "records below the next offset that are neither accepted nor given up"),
+        ("letters_due", "archiving_records", "unfinished records that have failed and wait for their dead letters"),
+        (
+            "lag",
+            "lag_records",
+            "records in the log that the group has not finished; only if the coordinator has a replica",
+        ),
+    )
+}
+"""By the field of `ShareOffsetStatistics` that each shows."""
 
 OPEN_TRANSACTIONS: Final = _row("open_transactions", "gauge", "open transactions that this node coordinates")
 OLDEST_TRANSACTION: Final = _row(
@@ -414,38 +424,30 @@ SPANS_DROPPED: Final = _row(
     "reason",
 )
 
-OF_PARTITIONS: Final = (
-    _row("partition_is_leader", "gauge", "1 if this node leads the partition", "topic", "partition"),
-    _row("partition_log_start_offset", "gauge", "first retained offset", "topic", "partition"),
-    _row("partition_high_watermark", "gauge", "offset below which consumers may read", "topic", "partition"),
-    _row("partition_log_end_offset", "gauge", "offset that the next record gets", "topic", "partition"),
-    _row("partition_size_bytes", "gauge", "size of the segments on disk", "topic", "partition"),
-    _row("partition_replicas", "gauge", "replicas assigned", "topic", "partition"),
-    _row("partition_isr_size", "gauge", "in-sync replicas, as seen by this node", "topic", "partition"),
-    _row(
-        "partition_under_replicated",
+_PARTITION_ROWS: Final[tuple[tuple[str, str, Kind, str], ...]] = (
+    ("is_leader", "is_leader", "gauge", "1 if this node leads the partition"),
+    ("log_start_offset", "log_start_offset", "gauge", "first retained offset"),
+    ("high_watermark", "high_watermark", "gauge", "offset below which consumers may read"),
+    ("log_end_offset", "log_end_offset", "gauge", "offset that the next record gets"),
+    ("size_bytes", "size_bytes", "gauge", "size of the segments on disk"),
+    ("replicas", "replicas", "gauge", "replicas assigned"),
+    ("isr_size", "isr_size", "gauge", "in-sync replicas, as seen by this node"),
+    (
+        "is_under_replicated",
+        "under_replicated",
         "gauge",
         "1 on the leader while the ISR is smaller than the replica set",
-        "topic",
-        "partition",
     ),
-    _row("partition_under_min_isr", "gauge", "1 on the leader while acks=all is refused", "topic", "partition"),
-    _row(
-        "partition_bytes_in_total",
-        "counter",
-        "bytes appended to this replica since the node started",
-        "topic",
-        "partition",
-    ),
-    _row(
-        "partition_records_in_total",
-        "counter",
-        "records appended to this replica since the node started",
-        "topic",
-        "partition",
-    ),
-    _row("partition_bytes_out_total", "counter", "bytes served to consumers and followers", "topic", "partition"),
+    ("is_under_min_isr", "under_min_isr", "gauge", "1 on the leader while acks=all is refused"),
+    ("bytes_in", "bytes_in_total", "counter", "bytes appended to this replica since the node started"),
+    ("records_in", "records_in_total", "counter", "records appended to this replica since the node started"),
+    ("bytes_out", "bytes_out_total", "counter", "bytes served to consumers and followers"),
 )
+OF_PARTITIONS: Final = {
+    field: _row(f"partition_{name}", kind, meaning, "topic", "partition")
+    for field, name, kind, meaning in _PARTITION_ROWS
+}
+"""By the field of `PartitionStatistics` that each shows."""
 
 METRICS: Final = tuple(_DECLARED)
 """All metrics, in the order of this file, which is the order of a scrape."""
