@@ -9,48 +9,8 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any, Final
 
-from raftkafka.metadata.commands import (
-    AddAcl,
-    AddPartitions,
-    AllocateProducerIdBlock,
-    AlterBrokerConfigs,
-    AlterClientQuotas,
-    AlterGroupConfigs,
-    AlterTopicConfigs,
-    BeginControlledShutdown,
-    ChangeKafkaNodes,
-    ChangePartition,
-    Command,
-    CreateMirroredTopic,
-    CreateTopic,
-    DeleteTopic,
-    ElectUncleanLeader,
-    FenceBroker,
-    ForgetBroker,
-    ForgetInherited,
-    InitializeCluster,
-    LeaveOffice,
-    LoseReplica,
-    NameMachine,
-    NoteCopiedRights,
-    NoteOrigin,
-    NoteTime,
-    ReassignPartition,
-    RecoverReplica,
-    RegisterBroker,
-    RemoveAcl,
-    RemoveLink,
-    SetDefaults,
-    SetFeatureLevel,
-    SetIpRate,
-    SetLink,
-    SetMirror,
-    SetScramCredential,
-    SetUpkeep,
-    SkipProducerIds,
-    TakeOffice,
-    UnfenceBroker,
-)
+from raftkafka.metadata.command_types import TYPES
+from raftkafka.metadata.commands import ChangeKafkaNodes, ChangePartition, Command, NoteTime, RegisterBroker
 from raftkafka.metadata.znodes.commands import (
     ChangeZnodes,
     CreateZkSession,
@@ -191,7 +151,6 @@ def _shape_of(command: type[Any], **by_hand: Field) -> Shape[Any]:
 class _RegisterBroker:
     """The feature levels come last, one field each."""
 
-    of = RegisterBroker
     _shape: Final = _shape_of(RegisterBroker, directories=array(BYTES))
 
     def encode(self, command: RegisterBroker) -> list[object]:
@@ -204,7 +163,6 @@ class _RegisterBroker:
 
 
 class _ChangeZnodes:
-    of = ChangeZnodes
     encode = staticmethod(pack_change)
 
     def decode(self, fields: Any) -> ChangeZnodes:
@@ -213,8 +171,6 @@ class _ChangeZnodes:
 
 class _ChangeKafkaNodes:
     """The fields of its ChangeZnodes come first."""
-
-    of = ChangeKafkaNodes
 
     def encode(self, command: ChangeKafkaNodes) -> list[object]:
         effects = [_packed(effect) for effect in command.effects]
@@ -246,51 +202,17 @@ def _flat_isr() -> Field:
 VERSION: Final = 1
 """The version of every command so far."""
 
-COMMANDS: Final[Mapping[int, Any]] = {
-    1: _shape_of(InitializeCluster),
-    2: _RegisterBroker(),
-    3: _shape_of(FenceBroker),
-    4: _shape_of(UnfenceBroker),
-    5: _shape_of(BeginControlledShutdown),
-    6: _shape_of(CreateTopic),
-    7: _shape_of(DeleteTopic),
-    8: _shape_of(ChangePartition, isr=_flat_isr()),
-    9: _shape_of(LoseReplica),
-    10: _shape_of(SetDefaults),
-    11: _shape_of(ReassignPartition),
-    12: _shape_of(AddPartitions),
-    13: _shape_of(ElectUncleanLeader),
-    14: _shape_of(RecoverReplica),
-    20: _shape_of(AllocateProducerIdBlock),
-    21: _shape_of(SetFeatureLevel),
-    22: _shape_of(TakeOffice),
-    23: _shape_of(LeaveOffice),
-    24: _shape_of(ForgetBroker),
-    25: _shape_of(NameMachine),
-    26: _shape_of(SetUpkeep),
-    30: _shape_of(AlterTopicConfigs),
-    31: _shape_of(AlterBrokerConfigs),
-    32: _shape_of(AlterClientQuotas),
-    33: _shape_of(NoteTime),
-    34: _shape_of(AddAcl),
-    35: _shape_of(RemoveAcl),
-    36: _shape_of(SetScramCredential),
-    37: _shape_of(SetIpRate),
-    38: _shape_of(AlterGroupConfigs),
-    40: _shape_of(CreateZkSession, session_id=field_of(SessionId)),
-    41: _shape_of(MoveZkSession, session_id=field_of(SessionId)),
-    42: _shape_of(EndZkSession, session_id=field_of(SessionId)),
-    43: _ChangeZnodes(),
-    44: _ChangeKafkaNodes(),
-    50: _shape_of(SetLink),
-    51: _shape_of(RemoveLink),
-    52: _shape_of(CreateMirroredTopic),
-    53: _shape_of(SetMirror),
-    54: _shape_of(NoteCopiedRights),
-    55: _shape_of(SkipProducerIds),
-    56: _shape_of(NoteOrigin),
-    57: _shape_of(ForgetInherited),
+_BY_HAND: Final[Mapping[type, Any]] = {
+    RegisterBroker: _RegisterBroker(),
+    ChangePartition: _shape_of(ChangePartition, isr=_flat_isr()),
+    CreateZkSession: _shape_of(CreateZkSession, session_id=field_of(SessionId)),
+    MoveZkSession: _shape_of(MoveZkSession, session_id=field_of(SessionId)),
+    EndZkSession: _shape_of(EndZkSession, session_id=field_of(SessionId)),
+    ChangeZnodes: _ChangeZnodes(),
+    ChangeKafkaNodes: _ChangeKafkaNodes(),
 }
+
+COMMANDS: Final[Mapping[int, Any]] = {number: _BY_HAND.get(of) or _shape_of(of) for number, of in TYPES.items()}
 """The codec of each type of command."""
 
-_NUMBERS: Final = {codec.of: (number, codec) for number, codec in COMMANDS.items()}
+_NUMBERS: Final = {of: (number, COMMANDS[number]) for number, of in TYPES.items()}

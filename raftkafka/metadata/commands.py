@@ -5,15 +5,15 @@ fenced broker leaves its ISRs) identically on every node, so entries stay small 
 consequences. Every command carries a guard, the broker epoch or partition epoch at the time of the decision, so that a
 stale command yields an error.
 
-`command_codec` encodes them. A command added after the first feature level declares its level in `since_level`; nodes
-below that level do not know it.
+`command_codec` encodes them, each with the number that its decorator gives it.
 """
 
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Annotated, ClassVar
+from typing import Annotated
 
+from raftkafka.metadata.command_types import command_type
 from raftkafka.metadata.links import Link, Mirror
 from raftkafka.metadata.upkeep import Upkeep
 from raftkafka.metadata.znodes.commands import (
@@ -24,7 +24,6 @@ from raftkafka.model.api.broker_lifecycle import HeldLogs, IsrMember, ListenerEn
 from raftkafka.model.api.quotas import QuotaSubject
 from raftkafka.model.features import SUPPORTED, FeatureRange
 from raftkafka.model.fields import LAST_UNLESS_DEFAULT, Size
-from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import (
     NO_BROKER_EPOCH,
     BrokerEpoch,
@@ -40,7 +39,7 @@ from raftkafka.model.ids import (
 from raftkafka.model.rights import AclBinding, ScramCredential
 
 
-@frozen
+@command_type(1)
 class InitializeCluster:
     """The first controller sets the cluster id. Refused if the cluster already has a different one."""
 
@@ -48,7 +47,7 @@ class InitializeCluster:
     feature_level: int
 
 
-@frozen
+@command_type(2)
 class RegisterBroker:
     """Registers a started broker as fenced, with this entry's index as its broker epoch. At most one per node and
     entry.
@@ -71,7 +70,7 @@ class RegisterBroker:
     """The feature levels that this incarnation supports. Refused unless they include the current level."""
 
 
-@frozen
+@command_type(3)
 class FenceBroker:
     """Removes a broker from all leaderships and ISRs. Its replicas may remain eligible.
 
@@ -83,7 +82,7 @@ class FenceBroker:
     silent: bool = True
 
 
-@frozen
+@command_type(4)
 class UnfenceBroker:
     """A broker has caught up with the metadata log: it takes the leaderless partitions that it may lead."""
 
@@ -91,7 +90,7 @@ class UnfenceBroker:
     epoch: BrokerEpoch
 
 
-@frozen
+@command_type(5)
 class BeginControlledShutdown:
     """A broker wants to stop: as when it is fenced, its leaderships move, but it goes on serving as a follower."""
 
@@ -99,38 +98,32 @@ class BeginControlledShutdown:
     epoch: BrokerEpoch
 
 
-@frozen
+@command_type(24, since_level=5)
 class ForgetBroker:
     """Removes a registration, with the broker's dynamic configs. Refused while the broker holds a replica."""
-
-    since_level: ClassVar[int] = 5
 
     node_id: NodeId
     epoch: BrokerEpoch
 
 
-@frozen
+@command_type(25, since_level=5)
 class NameMachine:
     """Records the `broker.machine` of a registration."""
-
-    since_level: ClassVar[int] = 5
 
     node_id: NodeId
     epoch: BrokerEpoch
     machine: str
 
 
-@frozen
+@command_type(26, since_level=5)
 class SetUpkeep:
     """Replaces the controller's goals. Refused unless `replaces` are the current ones."""
-
-    since_level: ClassVar[int] = 5
 
     replaces: Upkeep
     upkeep: Upkeep
 
 
-@frozen
+@command_type(6)
 class CreateTopic:
     """`partitions[i]` are the replicas of partition i, the preferred leader first. All active ones form the first ISR."""
 
@@ -140,12 +133,12 @@ class CreateTopic:
     configs: Mapping[str, str]
 
 
-@frozen
+@command_type(7)
 class DeleteTopic:
     topic_id: TopicId
 
 
-@frozen
+@command_type(8)
 class ChangePartition:
     """Compare-and-set of one partition: refused unless `partition_epoch` is current.
 
@@ -160,11 +153,9 @@ class ChangePartition:
     leader: NodeId | None = None
 
 
-@frozen
+@command_type(14, since_level=2)
 class RecoverReplica:
     """The log on `node_id`, the last that had all committed records, was lost and has returned: it may lead."""
-
-    since_level: ClassVar[int] = 2
 
     node_id: NodeId
     topic_id: TopicId
@@ -172,7 +163,7 @@ class RecoverReplica:
     partition_epoch: PartitionEpoch
 
 
-@frozen
+@command_type(9)
 class LoseReplica:
     """The replica on `node_id` is offline although its broker is healthy, and leaves the ISR. A damaged replica also
     loses its eligibility, unless it is the last eligible one, and its reported progress is discarded.
@@ -185,7 +176,7 @@ class LoseReplica:
     damaged: bool = True
 
 
-@frozen
+@command_type(10)
 class SetDefaults:
     """Sets the topic defaults. Each new controller commits its own settings.
 
@@ -197,7 +188,7 @@ class SetDefaults:
     unclean_leader_election: bool
 
 
-@frozen
+@command_type(30)
 class AlterTopicConfigs:
     """Atomically sets or removes (None) configs of a topic."""
 
@@ -205,7 +196,7 @@ class AlterTopicConfigs:
     configs: Mapping[str, str | None]
 
 
-@frozen
+@command_type(31)
 class AlterBrokerConfigs:
     """Atomically sets or removes dynamic configs of a registered broker, or the cluster-wide defaults
     (`image.ALL_BROKERS`).
@@ -215,17 +206,15 @@ class AlterBrokerConfigs:
     configs: Mapping[str, str | None]
 
 
-@frozen
+@command_type(38, since_level=6)
 class AlterGroupConfigs:
     """Atomically sets or removes (None) configs of a group, which need not exist."""
-
-    since_level: ClassVar[int] = 6
 
     group_id: str
     configs: Mapping[str, str | None]
 
 
-@frozen
+@command_type(32)
 class AlterClientQuotas:
     """Atomically sets or removes (None) quotas of an entity (`image.QuotaEntity`)."""
 
@@ -234,42 +223,34 @@ class AlterClientQuotas:
     quotas: Mapping[str, float | None]
 
 
-@frozen
+@command_type(34, since_level=3)
 class AddAcl:
-    since_level: ClassVar[int] = 3
-
     acl: AclBinding
 
 
-@frozen
+@command_type(35, since_level=3)
 class RemoveAcl:
-    since_level: ClassVar[int] = 3
-
     acl: AclBinding
 
 
-@frozen
+@command_type(36, since_level=3)
 class SetScramCredential:
     """A user's credential for one mechanism is set or removed (None). `mechanism` is a `ScramMechanism`."""
-
-    since_level: ClassVar[int] = 3
 
     user: str
     mechanism: int
     credential: ScramCredential | None = None
 
 
-@frozen
+@command_type(37, since_level=3)
 class SetIpRate:
     """Sets or removes (None) the limit on connections per second from an address. The empty address is the default."""
-
-    since_level: ClassVar[int] = 3
 
     address: str
     rate: float | None = None
 
 
-@frozen
+@command_type(20)
 class AllocateProducerIdBlock:
     """Assigns `count` producer ids from `start` to this broker (KIP-730). Refused unless `start` is the next free id."""
 
@@ -279,7 +260,7 @@ class AllocateProducerIdBlock:
     count: int
 
 
-@frozen
+@command_type(11)
 class ReassignPartition:
     """Sets the target replicas, preferred leader first; None cancels the reassignment in progress. Refused unless
     `partition_epoch` is current.
@@ -291,7 +272,7 @@ class ReassignPartition:
     replicas: tuple[NodeId, ...] | None
 
 
-@frozen
+@command_type(12)
 class AddPartitions:
     """The topic grows: `partitions[i]` are the replicas of partition `first` + i. Refused unless it has `first` partitions."""
 
@@ -300,7 +281,7 @@ class AddPartitions:
     partitions: tuple[tuple[NodeId, ...], ...]
 
 
-@frozen
+@command_type(13)
 class ElectUncleanLeader:
     """Elects an active replica for a leaderless partition at an operator's request, even if records are lost. Refused
     unless `partition_epoch` is current.
@@ -311,54 +292,44 @@ class ElectUncleanLeader:
     partition_epoch: PartitionEpoch
 
 
-@frozen
+@command_type(50, since_level=8)
 class SetLink:
     """Stores a link. Refused unless its epoch follows the current one, or is 0 for a new link."""
-
-    since_level: ClassVar[int] = 8
 
     link: Link
 
 
-@frozen
+@command_type(51, since_level=8)
 class RemoveLink:
     """Refused while the link has a topic that is not promoted. From level 11 on, a link that has handed over topics leaves
     its copied rights as inherited ones.
     """
 
-    since_level: ClassVar[int] = 8
-
     name: str
 
 
-@frozen
+@command_type(52, since_level=8)
 class CreateMirroredTopic:
     """Creates a topic that is closed to clients' writes from the start."""
-
-    since_level: ClassVar[int] = 8
 
     topic: CreateTopic
     mirror: Mirror
 
 
-@frozen
+@command_type(53, since_level=8)
 class SetMirror:
     """Replaces the mark of a topic. Refused unless its epoch follows the current one, and unless the partitions have
     these `leader_epochs`, if any are given.
     """
-
-    since_level: ClassVar[int] = 8
 
     topic_id: TopicId
     mirror: Mirror
     leader_epochs: tuple[LeaderEpoch, ...] = ()
 
 
-@frozen
+@command_type(54, since_level=8)
 class NoteCopiedRights:
     """Records that these ACLs and quotas belong to a link, or no longer do. It does not change them."""
-
-    since_level: ClassVar[int] = 8
 
     link: str
     are_copied: bool
@@ -366,11 +337,9 @@ class NoteCopiedRights:
     quotas: tuple[QuotaSubject, ...] = ()
 
 
-@frozen
+@command_type(56, since_level=11)
 class NoteOrigin:
     """Records that these ACLs and quotas belong to a link, and are or are about to be as its source has them."""
-
-    since_level: ClassVar[int] = 11
 
     link: str
     acls: tuple[AclBinding, ...] = ()
@@ -379,27 +348,23 @@ class NoteOrigin:
     """When the source was founded, if it tells."""
 
 
-@frozen
+@command_type(57, since_level=11)
 class ForgetInherited:
     """These ACLs and quotas no longer count as inherited from that cluster. It does not change them."""
-
-    since_level: ClassVar[int] = 11
 
     cluster_id: str
     acls: tuple[AclBinding, ...] = ()
     quotas: tuple[QuotaSubject, ...] = ()
 
 
-@frozen
+@command_type(55, since_level=8)
 class SkipProducerIds:
     """No producer id below this one is allocated any more."""
-
-    since_level: ClassVar[int] = 8
 
     below: ProducerId
 
 
-@frozen
+@command_type(21)
 class SetFeatureLevel:
     """Raises the feature level. Refused unless `replaces` is the current level and all brokers support the new one."""
 
@@ -407,7 +372,7 @@ class SetFeatureLevel:
     replaces: int
 
 
-@frozen
+@command_type(22)
 class TakeOffice:
     """Records the new controller, only for readers of /controller. `epoch` is its Raft term, or a higher number if it
     restarts within the term. Refused unless the epoch is new.
@@ -417,14 +382,14 @@ class TakeOffice:
     epoch: Size
 
 
-@frozen
+@command_type(23)
 class LeaveOffice:
     """A ZooKeeper client has requested a controller election. Refused unless `epoch` is current."""
 
     epoch: Size
 
 
-@frozen
+@command_type(44)
 class ChangeKafkaNodes:
     """A ZooKeeper operation on Kafka's znodes, with the metadata commands (effects) that it implies.
 
@@ -444,7 +409,7 @@ class ChangeKafkaNodes:
     rendered_at: int = -1
 
 
-@frozen
+@command_type(33)
 class NoteTime:
     """When this entry was proposed, in milliseconds since the epoch, UTC. It dates the commands that follow.
 

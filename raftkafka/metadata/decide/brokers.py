@@ -18,6 +18,7 @@ from raftkafka.metadata.commands import (
     SetDefaults,
     TakeOffice,
     UnfenceBroker,
+    level_of,
 )
 from raftkafka.metadata.decide import Decision
 from raftkafka.metadata.election import may_recover
@@ -125,7 +126,7 @@ def _recoveries(image: Image, request: BrokerRegistration) -> Iterator[RecoverRe
 
 def _recoverable(image: Image, node_id: NodeId) -> Iterator[tuple[TopicIdPartition, PartitionState]]:
     """A scan, O(partitions)."""
-    if image.feature_level >= RecoverReplica.since_level:
+    if image.feature_level >= level_of(RecoverReplica):
         for key, partition in sliced(image.partitions()):
             if may_recover(partition, node_id):
                 yield key, partition

@@ -12,7 +12,7 @@ from itertools import chain
 from typing import Final
 
 from raftkafka.metadata.applying.configs import altered, why_not_for_broker, why_not_for_topic
-from raftkafka.metadata.commands import AlterBrokerConfigs, AlterGroupConfigs, AlterTopicConfigs
+from raftkafka.metadata.commands import AlterBrokerConfigs, AlterGroupConfigs, AlterTopicConfigs, level_of
 from raftkafka.metadata.decide import Decision
 from raftkafka.metadata.group_configs import GROUP_CONFIGS, GROUPS_MAX, why_not_for_group, why_too_large
 from raftkafka.metadata.image import ALL_BROKERS, Image, Topic
@@ -151,7 +151,7 @@ def _for_broker(image: Image, resource: AlterConfigsResource) -> AlterBrokerConf
 
 def _for_group(image: Image, resource: AlterConfigsResource, settings: GroupSettings) -> AlterGroupConfigs:
     group_id = group_of(resource.resource_name)
-    if image.feature_level < (needed := AlterGroupConfigs.since_level):
+    if image.feature_level < (needed := level_of(AlterGroupConfigs)):
         text = f"Group configs need feature level {needed}, and the cluster has {image.feature_level}"
         raise ApiError(ErrorCode.UNSUPPORTED_VERSION, f"{text}: run rk cluster upgrade {needed}.")
     before = image.group_configs.get(group_id, {})

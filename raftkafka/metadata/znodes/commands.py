@@ -9,8 +9,8 @@ from __future__ import annotations
 from dataclasses import field
 from typing import Any, Final
 
+from raftkafka.metadata.command_types import command_type
 from raftkafka.model.fields import SessionId
-from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import NO_NODE, NodeId, RaftIndex
 from raftkafka.model.slices import sliced
 from raftkafka.model.zookeeper.acl import Acl, Identity
@@ -24,7 +24,7 @@ ZooKeeper's `jute.maxbuffer` (0xfffff bytes per request).
 """
 
 
-@frozen
+@command_type(40)
 class CreateZkSession:
     """A client has connected to the broker `node_id`; `password` are 16 random bytes, `timeout_ms` has been negotiated."""
 
@@ -34,7 +34,7 @@ class CreateZkSession:
     node_id: NodeId
 
 
-@frozen
+@command_type(41)
 class MoveZkSession:
     """A client has connected again, perhaps to another broker. Refused unless it knows the password."""
 
@@ -44,7 +44,7 @@ class MoveZkSession:
     node_id: NodeId
 
 
-@frozen
+@command_type(42)
 class EndZkSession:
     """Removes a closed or expired session and its ephemeral nodes. Refused unless `attached` is still its latest
     attachment, so a client that reconnected in time keeps its session.
@@ -54,7 +54,7 @@ class EndZkSession:
     attached: RaftIndex
 
 
-@frozen
+@command_type(43)
 class ChangeZnodes:
     """An operation from a session on the broker `node_id`, which numbered it `cxid` and verified its `identities`. With
     NO_SESSION, it comes from the cluster itself, which may change any node.
