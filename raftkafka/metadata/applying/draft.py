@@ -39,13 +39,9 @@ class Draft:
         self.configured_defaults = base.configured_defaults
         self.broker_configs = base.broker_configs
         self.group_configs = base.group_configs
-        self._group_configs: dict[str, Mapping[str, str]] | None = None
         self.client_quotas = base.client_quotas
         self.acls = base.acls
         self._acls: AclTable | None = None
-        self._client_quotas: dict[QuotaEntity, Mapping[str, float]] | None = None
-        self._credentials: dict[CredentialKey, ScramCredential] | None = None
-        self._ip_rates: dict[str, float] | None = None
         self.credentials = base.credentials
         self.ip_rates = base.ip_rates
         self.upkeep = base.upkeep
@@ -53,13 +49,13 @@ class Draft:
         self.copied_rights = base.copied_rights
         self.inherited_rights = base.inherited_rights
         self.origins = base.origins
-        self._origins: dict[Right, str] | None = None
         self.time_ms = base.time_ms
         self.controller_epoch = base.controller_epoch
         self.command: Command | None = None
         """The command being applied."""
         self.events: dict[tuple[NodeId, LeaderEpoch, tuple[NodeId, ...]], Event] = {}
         self._znodes: TreeDraft | None = None
+        self._copies: dict[str, dict[object, object]] = {}
         self.brokers = base.brokers
         self.topics = base.topics
         self.topic_ids = base.topic_ids
@@ -191,17 +187,11 @@ class Draft:
 
     def configure_group(self, group_id: str, configs: Mapping[str, str]) -> None:
         """Replace the configs of a group; an empty mapping removes the entry."""
-        if self._group_configs is None:
-            self._group_configs = _copy(self.group_configs)
-            self.group_configs = MappingProxyType(self._group_configs)
-        _put_last(self._group_configs, group_id, MappingProxyType(dict(configs)) if configs else None)
+        self._put_last("group_configs", group_id, MappingProxyType(dict(configs)) if configs else None)
 
     def set_client_quotas(self, entity: QuotaEntity, quotas: Mapping[str, float]) -> None:
         """Replace the quotas of an entity; an empty mapping removes the entry."""
-        if self._client_quotas is None:
-            self._client_quotas = _copy(self.client_quotas)
-            self.client_quotas = MappingProxyType(self._client_quotas)
-        _put_last(self._client_quotas, entity, MappingProxyType(dict(quotas)) if quotas else None)
+        self._put_last("client_quotas", entity, MappingProxyType(dict(quotas)) if quotas else None)
         self.set_origin(client_subject(*entity), None)
 
     def change_acl(self, acl: AclBinding, *, there: bool) -> None:
@@ -218,25 +208,16 @@ class Draft:
         """Note where a right was copied from, or forget that with None."""
         if self.origins.get(right) == cluster_id:
             return
-        if self._origins is None:
-            self._origins = _copy(self.origins)
-            self.origins = MappingProxyType(self._origins)
-        _put_last(self._origins, right, cluster_id)
+        self._put_last("origins", right, cluster_id)
 
     def set_credential(self, key: CredentialKey, credential: ScramCredential | None) -> None:
         """Set the credential, or remove it with None."""
-        if self._credentials is None:
-            self._credentials = _copy(self.credentials)
-            self.credentials = MappingProxyType(self._credentials)
-        _put_last(self._credentials, key, credential)
+        self._put_last("credentials", key, credential)
         self._touched_users.add(key.user)
 
     def set_ip_rate(self, address: str, rate: float | None) -> None:
         """Set the rate, or remove it with None."""
-        if self._ip_rates is None:
-            self._ip_rates = _copy(self.ip_rates)
-            self.ip_rates = MappingProxyType(self._ip_rates)
-        _put_last(self._ip_rates, address, rate)
+        self._put_last("ip_rates", address, rate)
         self.set_origin(address_subject(address), None)
 
     def freeze(self) -> tuple[Image, Changes]:
@@ -335,6 +316,16 @@ class Draft:
             if came or went:
                 self.znodes.count_children("/brokers/ids", self.index, created=came)
 
+    def _put_last(self, name: str, key: object, value: object) -> None:
+        """Change the map `name`; None removes the key. The order shows in snapshots, so it is the same in every release."""
+        own = self._copies.get(name)
+        if own is None:
+            own = self._copies[name] = _copy(getattr(self, name))
+            setattr(self, name, MappingProxyType(own))
+        own.pop(key, None)
+        if value is not None:
+            own[key] = value
+
     def _own_brokers(self) -> dict[NodeId, Broker]:
         if self._brokers is None:
             self.brokers = self._brokers = dict(self.brokers)
@@ -359,10 +350,3 @@ class Draft:
 def _copy(mapping: Mapping[_K, _V]) -> dict[_K, _V]:
     """`dict` would look up every key of a proxy again, which takes twenty times as long."""
     return mapping.copy() if isinstance(mapping, MappingProxyType) else dict(mapping)
-
-
-def _put_last(mapping: dict[_K, _V], key: _K, value: _V | None) -> None:
-    """None removes the key. The order shows in snapshots, so it is the same in every release."""
-    mapping.pop(key, None)
-    if value is not None:
-        mapping[key] = value
