@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from functools import partial
 from typing import Final
 
 from raftkafka.model.zookeeper import ops
@@ -24,7 +25,8 @@ def create_code(request: Create) -> OpCode:
     return OpCode.CREATE_CONTAINER if request.mode.container else OpCode.CREATE2
 
 
-def _read_create_as(reader: Reader, *, with_stat: bool, with_ttl: bool) -> Create:
+def _read_create(reader: Reader, *, with_stat: bool, with_ttl: bool) -> Create:
+    """ZooKeeper takes the node type from the mode, in createContainer too."""
     path, data, acl, flags = reader.path(), reader.buffer(), read_acl(reader), reader.int32()
     ttl_ms = reader.int64() if with_ttl else ops.NO_TTL
     mode = _MODES.get(flags)
@@ -33,116 +35,63 @@ def _read_create_as(reader: Reader, *, with_stat: bool, with_ttl: bool) -> Creat
     return Create(path=path, data=data, acl=acl, mode=mode, ttl_ms=ttl_ms, with_stat=with_stat)
 
 
-def read_create(reader: Reader) -> Create:
-    return _read_create_as(reader, with_stat=False, with_ttl=False)
-
-
-def read_create2(reader: Reader) -> Create:
-    """create2 and createContainer: in both, ZooKeeper takes the node type from the mode."""
-    return _read_create_as(reader, with_stat=True, with_ttl=False)
-
-
-def read_create_ttl(reader: Reader) -> Create:
-    return _read_create_as(reader, with_stat=True, with_ttl=True)
-
-
-def write_create(request: Create) -> bytes:
+def _write_create(request: Create) -> bytes:
     body = string(request.path) + buffer(request.data) + write_acl(request.acl) + INT32.pack(request.mode)
     return body + INT64.pack(request.ttl_ms) if create_code(request) is OpCode.CREATE_TTL else body
 
 
-def read_create_result(reader: Reader) -> CreateResult:
-    return CreateResult(path=reader.string())
-
-
-def read_create2_result(reader: Reader) -> CreateResult:
-    return CreateResult(path=reader.string(), stat=read_stat(reader))
-
-
-def write_create_result(result: CreateResult) -> bytes:
+def _write_create_result(result: CreateResult) -> bytes:
     return string(result.path) if result.stat is None else string(result.path) + write_stat(result.stat)
 
 
-def read_delete(reader: Reader) -> Delete:
-    return Delete(path=reader.path(), version=reader.int32())
-
-
-def read_check(reader: Reader) -> Check:
-    return Check(path=reader.string(), version=reader.int32())
-
-
-def write_path_and_version(request: Delete | Check) -> bytes:
+def _write_path_and_version(request: Delete | Check) -> bytes:
     return string(request.path) + INT32.pack(request.version)
-
-
-def read_set_data(reader: Reader) -> SetData:
-    return SetData(path=reader.string(), data=reader.buffer(), version=reader.int32())
-
-
-def write_set_data(request: SetData) -> bytes:
-    return string(request.path) + buffer(request.data) + INT32.pack(request.version)
-
-
-def read_set_data_result(reader: Reader) -> ops.SetDataResult:
-    return ops.SetDataResult(stat=read_stat(reader))
-
-
-def write_set_data_result(result: ops.SetDataResult) -> bytes:
-    return write_stat(result.stat)
-
-
-def _read_set_acl(reader: Reader) -> SetAcl:
-    return SetAcl(path=reader.string(), acl=read_acl(reader), version=reader.int32())
-
-
-def _write_set_acl(request: SetAcl) -> bytes:
-    return string(request.path) + write_acl(request.acl) + INT32.pack(request.version)
 
 
 ROWS: Final = (
     Row(
         code=OpCode.CREATE,
         request=Create,
-        read_request=read_create,
-        write_request=write_create,
+        read_request=partial(_read_create, with_stat=False, with_ttl=False),
+        write_request=_write_create,
         answer=CreateResult,
-        read_answer=read_create_result,
+        read_answer=lambda reader: CreateResult(path=reader.string()),
         write_answer=lambda result: string(result.path),
     ),
     *(
         Row(
             code=code,
             request=Create,
-            read_request=read_create_ttl if code is OpCode.CREATE_TTL else read_create2,
-            write_request=write_create,
+            read_request=partial(_read_create, with_stat=True, with_ttl=code is OpCode.CREATE_TTL),
+            write_request=_write_create,
             answer=CreateResult,
-            read_answer=read_create2_result,
-            write_answer=write_create_result,
+            read_answer=lambda reader: CreateResult(path=reader.string(), stat=read_stat(reader)),
+            write_answer=_write_create_result,
         )
         for code in (OpCode.CREATE2, OpCode.CREATE_CONTAINER, OpCode.CREATE_TTL)
     ),
     Row(
         code=OpCode.DELETE,
         request=Delete,
-        read_request=read_delete,
-        write_request=write_path_and_version,
+        read_request=lambda reader: Delete(path=reader.path(), version=reader.int32()),
+        write_request=_write_path_and_version,
         answer=ops.DeleteResult,
         read_answer=lambda _: ops.DeleteResult(),
     ),
     Row(
         code=OpCode.SET_DATA,
         request=SetData,
-        read_request=read_set_data,
-        write_request=write_set_data,
+        read_request=lambda reader: SetData(path=reader.string(), data=reader.buffer(), version=reader.int32()),
+        write_request=lambda request: string(request.path) + buffer(request.data) + INT32.pack(request.version),
         answer=ops.SetDataResult,
-        read_answer=read_set_data_result,
-        write_answer=write_set_data_result,
+        read_answer=lambda reader: ops.SetDataResult(stat=read_stat(reader)),
+        write_answer=lambda result: write_stat(result.stat),
     ),
     Row(
         code=OpCode.SET_ACL,
         request=SetAcl,
-        read_request=_read_set_acl,
-        write_request=_write_set_acl,
+        read_request=lambda reader: SetAcl(path=reader.string(), acl=read_acl(reader), version=reader.int32()),
+        write_request=lambda request: string(request.path) + write_acl(request.acl) + INT32.pack(request.version),
         answer=ops.SetAclResult,
         read_answer=lambda reader: ops.SetAclResult(stat=read_stat(reader)),
         write_answer=lambda result: write_stat(result.stat),
@@ -150,8 +99,8 @@ ROWS: Final = (
     Row(
         code=OpCode.CHECK,
         request=Check,
-        read_request=read_check,
-        write_request=write_path_and_version,
+        read_request=lambda reader: Check(path=reader.string(), version=reader.int32()),
+        write_request=_write_path_and_version,
         answer=ops.CheckResult,
         read_answer=lambda _: ops.CheckResult(),
     ),

@@ -9,38 +9,14 @@ from typing import Any, Final
 
 from raftkafka.model.zookeeper import requests
 from raftkafka.model.zookeeper.requests import Exists, GetChildren, GetChildrenResult, GetData, GetDataResult
-from raftkafka.wire.zookeeper.jute import INT32, Reader, boolean, buffer, string, strings
+from raftkafka.wire.zookeeper.jute import INT32, boolean, buffer, string, strings
 from raftkafka.wire.zookeeper.op_codes import OpCode
 from raftkafka.wire.zookeeper.records import read_acl, read_stat, write_acl, write_stat
 from raftkafka.wire.zookeeper.rows import Row
 
 
-def read_get_data(reader: Reader) -> GetData:
-    return GetData(path=reader.path(), watch=reader.boolean())
-
-
-def read_get_children(reader: Reader) -> GetChildren:
-    return GetChildren(path=reader.path(), watch=reader.boolean())
-
-
-def write_path_and_watch(request: Exists | GetData | GetChildren) -> bytes:
+def _write_path_and_watch(request: Exists | GetData | GetChildren) -> bytes:
     return string(request.path) + boolean(request.watch)
-
-
-def read_get_data_result(reader: Reader) -> GetDataResult:
-    return GetDataResult(data=reader.buffer(), stat=read_stat(reader))
-
-
-def write_get_data_result(result: GetDataResult) -> bytes:
-    return buffer(result.data) + write_stat(result.stat)
-
-
-def read_get_children_result(reader: Reader) -> GetChildrenResult:
-    return GetChildrenResult(children=reader.strings())
-
-
-def write_get_children_result(result: GetChildrenResult) -> bytes:
-    return strings(result.children)
 
 
 def _write_get_children2_result(result: GetChildrenResult) -> bytes:
@@ -57,7 +33,7 @@ ROWS: Final = (
         code=OpCode.EXISTS,
         request=Exists,
         read_request=lambda reader: Exists(path=reader.path(), watch=reader.boolean()),
-        write_request=write_path_and_watch,
+        write_request=_write_path_and_watch,
         answer=requests.ExistsResult,
         read_answer=lambda reader: requests.ExistsResult(stat=read_stat(reader)),
         write_answer=lambda result: write_stat(result.stat),
@@ -65,26 +41,26 @@ ROWS: Final = (
     Row(
         code=OpCode.GET_DATA,
         request=GetData,
-        read_request=read_get_data,
-        write_request=write_path_and_watch,
+        read_request=lambda reader: GetData(path=reader.path(), watch=reader.boolean()),
+        write_request=_write_path_and_watch,
         answer=GetDataResult,
-        read_answer=read_get_data_result,
-        write_answer=write_get_data_result,
+        read_answer=lambda reader: GetDataResult(data=reader.buffer(), stat=read_stat(reader)),
+        write_answer=lambda result: buffer(result.data) + write_stat(result.stat),
     ),
     Row(
         code=OpCode.GET_CHILDREN,
         request=GetChildren,
-        read_request=read_get_children,
-        write_request=write_path_and_watch,
+        read_request=lambda reader: GetChildren(path=reader.path(), watch=reader.boolean()),
+        write_request=_write_path_and_watch,
         answer=GetChildrenResult,
-        read_answer=read_get_children_result,
-        write_answer=write_get_children_result,
+        read_answer=lambda reader: GetChildrenResult(children=reader.strings()),
+        write_answer=lambda result: strings(result.children),
     ),
     Row(
         code=OpCode.GET_CHILDREN2,
         request=GetChildren,
         read_request=lambda reader: GetChildren(path=reader.path(), watch=reader.boolean(), with_stat=True),
-        write_request=write_path_and_watch,
+        write_request=_write_path_and_watch,
         answer=GetChildrenResult,
         read_answer=lambda reader: GetChildrenResult(children=reader.strings(), stat=read_stat(reader)),
         write_answer=_write_get_children2_result,
