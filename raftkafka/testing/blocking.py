@@ -12,22 +12,33 @@ import os
 from collections.abc import Callable, Coroutine, Iterable, Mapping
 from concurrent.futures import Future
 from contextlib import suppress
+from functools import wraps
 from pathlib import Path
 from threading import Thread
 from types import TracebackType
-from typing import Any, Protocol, Self, TypeVar
+from typing import Any, Concatenate, ParamSpec, Protocol, Self, TypeVar
 
-from raftkafka.client import ConsumerRecord, TopicPartition
-from raftkafka.testing.cluster import WAIT_S, Cluster
+from raftkafka.testing.cluster import Cluster
 from raftkafka.testing.collector import collecting_elsewhere
 from raftkafka.testing.errors import ClusterError
-from raftkafka.testing.faults.names import ErrorName
-from raftkafka.testing.faults.plan import Fault
 from raftkafka.testing.forks import ForkSafeLoop
 from raftkafka.testing.reported import REPORTED
-from raftkafka.testing.share_records import SharedRecord
 
+_P = ParamSpec("_P")
 _T = TypeVar("_T")
+
+
+def _blocking(
+    method: Callable[Concatenate[Cluster, _P], Coroutine[Any, Any, _T]],
+) -> Callable[Concatenate[BlockingCluster, _P], _T]:
+    """A method of `Cluster` as a plain call, with its signature and its docstring."""
+
+    @wraps(method, assigned=("__name__", "__doc__", "__annotations__"))
+    def call(self: BlockingCluster, /, *args: _P.args, **kwargs: _P.kwargs) -> _T:
+        __tracebackhide__ = True
+        return self._call(method(self._cluster, *args, **kwargs))
+
+    return call
 
 
 class BlockingCluster:
@@ -98,83 +109,32 @@ class BlockingCluster:
     def schema_registry_url(self) -> str:
         return self._cluster.schema_registry_url
 
-    def records(
-        self, topic: str, *, at_least: int = 0, uncommitted: bool = False, timeout: float = WAIT_S
-    ) -> list[ConsumerRecord]:
-        return self._call(self._cluster.records(topic, at_least=at_least, uncommitted=uncommitted, timeout=timeout))
-
-    def committed(self, group: str) -> dict[TopicPartition, int]:
-        return self._call(self._cluster.committed(group))
-
-    def share_records(self, topic: str, group: str, *, uncommitted: bool = False) -> list[SharedRecord]:
-        return self._call(self._cluster.share_records(topic, group, uncommitted=uncommitted))
-
-    def wait_until_consumed(self, topic: str, group: str, *, timeout: float = WAIT_S) -> None:
-        self._call(self._cluster.wait_until_consumed(topic, group, timeout=timeout))
-
     def story(self, since: float = 0) -> str:
         async def on_the_loop() -> str:
             return self._cluster.story(since)
 
         return self._cluster.story(since) if self._ended.done() else self._call(on_the_loop())
 
-    def leader(self, topic: str, partition: int = 0) -> int:
-        return self._call(self._cluster.leader(topic, partition))
-
     def logs(self) -> Mapping[int, str]:
         return self._cluster.logs()
 
-    def create_topic(self, name: str, partitions: int = 1, *, configs: Mapping[str, str] | None = None) -> str:
-        return self._call(self._cluster.create_topic(name, partitions, configs=configs))
-
-    def configure_group(self, group: str, configs: Mapping[str, str]) -> None:
-        self._call(self._cluster.configure_group(group, configs))
-
-    def fail(
-        self,
-        api: str | int,
-        error: ErrorName,
-        times: int | None = 1,
-        *,
-        topic: str | None = None,
-        client_id: str | None = None,
-    ) -> Fault:
-        return self._call(self._cluster.fail(api, error, times, topic=topic, client_id=client_id))
-
-    def delay(
-        self,
-        api: str | int,
-        ms: float,
-        times: int | None = None,
-        *,
-        topic: str | None = None,
-        client_id: str | None = None,
-    ) -> Fault:
-        return self._call(self._cluster.delay(api, ms, times, topic=topic, client_id=client_id))
-
-    def hold(self, topic: str) -> Fault:
-        return self._call(self._cluster.hold(topic))
-
-    def release(self, topic: str) -> None:
-        self._call(self._cluster.release(topic))
-
-    def kill(self, node_id: int) -> None:
-        self._call(self._cluster.kill(node_id))
-
-    def stop(self, node_id: int) -> None:
-        self._call(self._cluster.stop(node_id))
-
-    def restart(self, node_id: int) -> None:
-        self._call(self._cluster.restart(node_id))
-
-    def partition(self, one: int, other: int) -> None:
-        self._call(self._cluster.partition(one, other))
-
-    def heal(self) -> None:
-        self._call(self._cluster.heal())
-
-    def advance(self, seconds: float) -> None:
-        self._call(self._cluster.advance(seconds))
+    records = _blocking(Cluster.records)
+    committed = _blocking(Cluster.committed)
+    share_records = _blocking(Cluster.share_records)
+    wait_until_consumed = _blocking(Cluster.wait_until_consumed)
+    leader = _blocking(Cluster.leader)
+    create_topic = _blocking(Cluster.create_topic)
+    configure_group = _blocking(Cluster.configure_group)
+    fail = _blocking(Cluster.fail)
+    delay = _blocking(Cluster.delay)
+    hold = _blocking(Cluster.hold)
+    release = _blocking(Cluster.release)
+    kill = _blocking(Cluster.kill)
+    stop = _blocking(Cluster.stop)
+    restart = _blocking(Cluster.restart)
+    partition = _blocking(Cluster.partition)
+    heal = _blocking(Cluster.heal)
+    advance = _blocking(Cluster.advance)
 
     def _recover(self) -> None:
         if not self._cluster._forks.in_child:
