@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import mmap
 import os
-from collections.abc import Container, Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from typing import Any, Final
@@ -191,7 +191,7 @@ class Dump:
     def _show_batch(self, content: memoryview, seen: Seen) -> None:
         records: list[Record] = []
         problem = seen.problem
-        values = _of_batch(seen, valid=problem is None)
+        values = batch_fields(seen, valid=problem is None)
         if self.deep and problem is None:
             try:
                 records = decode_records(content, seen.position)
@@ -203,20 +203,21 @@ class Dump:
         if self.json:
             as_json({**values, "records": shown} if self.deep else values)
             return
-        self._entry({name: _java(value) for name, value in values.items()})
+        line(java_text(values))
         for record in shown:
-            line("| " + " ".join(f"{name}: {_java(value)}" for name, value in record.items()))
+            line(f"| {java_text(record)}")
 
     def _record(self, record: Record, header: BatchHeader) -> dict[str, Any]:
-        told = _of_record(record, header)
+        told = record_fields(record, header)
         if header.is_control:
-            binary = {"key": None, "payload": None}
-            return told | binary | marker(record) if self.json else _without(told, binary) | marker(record)
+            return told | ({"key": None, "payload": None} if self.json else {}) | marker(record)
+        told["key"] = None if record.key is None else record.key.decode(errors="replace")
+        told["payload"] = None if record.value is None else record.value.decode(errors="replace")
         topic = os.path.basename(os.path.dirname(os.path.abspath(self.path))).rpartition("-")[0]
         return told | state_texts(record) if topic == TRANSACTIONS_TOPIC else told
 
 
-def _of_batch(seen: Seen, *, valid: bool) -> dict[str, Any]:
+def batch_fields(seen: Seen, *, valid: bool) -> dict[str, Any]:
     """Uses the field names of Kafka's DumpLogSegments."""
     header = seen.header
     numbered = header.producer_id >= 0 and header.base_sequence >= 0
@@ -241,7 +242,7 @@ def _of_batch(seen: Seen, *, valid: bool) -> dict[str, Any]:
     }
 
 
-def _of_record(record: Record, header: BatchHeader) -> dict[str, Any]:
+def record_fields(record: Record, header: BatchHeader) -> dict[str, Any]:
     numbered = header.base_sequence >= 0
     return {
         "offset": record.offset,
@@ -250,17 +251,11 @@ def _of_record(record: Record, header: BatchHeader) -> dict[str, Any]:
         "valueSize": -1 if record.value is None else len(record.value),
         "sequence": (header.base_sequence + record.offset - header.base_offset) & INT32_MAX if numbered else -1,
         "headerKeys": [name for name, _ in record.headers],
-        "key": None if record.key is None else record.key.decode(errors="replace"),
-        "payload": None if record.value is None else record.value.decode(errors="replace"),
     }
 
 
 def _time(header: BatchHeader) -> str:
     return "LogAppendTime" if header.has_log_append_time else "CreateTime"
-
-
-def _without(told: dict[str, Any], names: Container[str]) -> dict[str, Any]:
-    return {name: value for name, value in told.items() if name not in names}
 
 
 def text_of(row: Mapping[str, Any]) -> str:
@@ -270,6 +265,11 @@ def text_of(row: Mapping[str, Any]) -> str:
         offset = row[optional]
         row = {**row, optional: "OptionalLong.empty" if offset is None else f"OptionalLong[{offset}]"}
     return " ".join([f"{name}: {value}" for name, value in row.items()])
+
+
+def java_text(fields: Mapping[str, Any]) -> str:
+    """The fields of a batch or a record as Kafka's tool prints them."""
+    return " ".join([f"{name}: {_java(value)}" for name, value in fields.items()])
 
 
 def _java(value: object) -> object:

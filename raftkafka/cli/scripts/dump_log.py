@@ -47,7 +47,6 @@ TOOL: Final = tool(
     Option("skip-record-metadata", "With --print-data-log: only keys and values."),
     *(Option(name, "Not supported: use --print-data-log to see the raw records.") for name in _DECODERS),
 )
-_INT32_MAX: Final = (1 << 31) - 1
 
 
 def run() -> NoReturn:
@@ -135,7 +134,7 @@ def _check_index(path: str, *, tells_sound: bool) -> None:
 
 
 def _dump_log(path: str, parsed: Parsed) -> None:
-    from raftkafka.cli.log.segments import base_offset_of, content_of
+    from raftkafka.cli.log.segments import base_offset_of, content_of, java_text, record_fields
     from raftkafka.storage.segment import inspection
 
     base_offset = base_offset_of(path)
@@ -154,10 +153,10 @@ def _dump_log(path: str, parsed: Parsed) -> None:
                     f"Found {len(content) - each.position} invalid bytes at the end of {os.path.basename(path)}\n"
                 )
                 break
-            sys.stdout.write(batch_line(each) + "\n")
+            sys.stdout.write(_batch_line(each) + "\n")
             if each.problem is None and (with_data or parsed.has("deep-iteration")):
                 for record in _records(content, each):
-                    parts = [] if bare else [record_line(record, each.header)]
+                    parts = [] if bare else [java_text(record_fields(record, each.header))]
                     if with_data or each.header.is_control:
                         parts += _data(record, each.header, decodes=decodes)
                     sys.stdout.write(f"| {' '.join(parts)}\n")
@@ -175,35 +174,17 @@ def _records(content: memoryview, seen: Seen) -> list[Record]:
         return []
 
 
-def batch_line(seen: Seen) -> str:
+def _batch_line(seen: Seen) -> str:
+    from raftkafka.cli.log.segments import batch_fields, java_text
     from raftkafka.record.compression import CODECS
     from raftkafka.record.rewrite import delete_horizon_ms
 
-    header = seen.header
-    numbered = header.producer_id >= 0 and header.base_sequence >= 0
-    last_sequence = (header.base_sequence + header.last_offset_delta) & _INT32_MAX if numbered else -1
-    horizon_ms = delete_horizon_ms(header)
-    codec = next((name for name, code in CODECS.items() if code == header.compression), "unknown")
-    return (
-        f"baseOffset: {header.base_offset} lastOffset: {header.last_offset} count: {header.records_count} "
-        f"baseSequence: {header.base_sequence} lastSequence: {last_sequence} producerId: {header.producer_id} "
-        f"producerEpoch: {header.producer_epoch} partitionLeaderEpoch: {header.partition_leader_epoch} "
-        f"isTransactional: {_java(header.is_transactional)} isControl: {_java(header.is_control)} "
-        f"deleteHorizonMs: {'OptionalLong.empty' if horizon_ms is None else f'OptionalLong[{horizon_ms}]'} "
-        f"position: {seen.position} {_time(header)}: {header.max_timestamp} size: {header.batch_size} "
-        f"magic: {header.magic} compresscodec: {codec} crc: {header.crc} isvalid: {_java(seen.problem is None)}"
-    )
-
-
-def record_line(record: Record, header: BatchHeader) -> str:
-    numbered = header.base_sequence >= 0
-    sequence = (header.base_sequence + record.offset - header.base_offset) & _INT32_MAX if numbered else -1
-    return (
-        f"offset: {record.offset} {_time(header)}: {record.timestamp_ms} "
-        f"keySize: {-1 if record.key is None else len(record.key)} "
-        f"valueSize: {-1 if record.value is None else len(record.value)} "
-        f"sequence: {sequence} headerKeys: [{','.join(name for name, _ in record.headers)}]"
-    )
+    fields = batch_fields(seen, valid=seen.problem is None)
+    if seen.header.compression not in CODECS.values():
+        fields["compresscodec"] = "unknown"
+    horizon_ms = delete_horizon_ms(seen.header)
+    horizon = "OptionalLong.empty" if horizon_ms is None else f"OptionalLong[{horizon_ms}]"
+    return java_text(fields).replace(" position: ", f" deleteHorizonMs: {horizon} position: ")
 
 
 def _data(record: Record, header: BatchHeader, *, decodes: bool) -> list[str]:
@@ -216,11 +197,3 @@ def _data(record: Record, header: BatchHeader, *, decodes: bool) -> list[str]:
         return [f"{name}: {text}" for name, text in state_texts(record).items()]
     given = {"key": record.key, "payload": record.value}
     return [f"{name}: {text.decode(errors='replace')}" for name, text in given.items() if text is not None]
-
-
-def _time(header: BatchHeader) -> str:
-    return "LogAppendTime" if header.has_log_append_time else "CreateTime"
-
-
-def _java(value: bool) -> str:
-    return "true" if value else "false"
