@@ -14,6 +14,7 @@ from typing import Any, Final
 
 from raftkafka.metadata import election, ip_rates, quotas, rights
 from raftkafka.metadata.applying import assignments, configs, departures, mirroring
+from raftkafka.metadata.applying.assignments import put
 from raftkafka.metadata.applying.draft import Draft
 from raftkafka.metadata.changes import Changes
 from raftkafka.metadata.commands import (
@@ -214,7 +215,7 @@ def _unfence(draft: Draft, _: RaftIndex, command: UnfenceBroker) -> ErrorCode:
         rules = Rules.of(topic.configs, draft.defaults)
         for partition in sliced(draft.partitions(topic_id)):
             if partition.leader == NO_NODE and command.node_id in partition.replicas:
-                _set(draft, topic, partition, election.elected(partition, rules, draft.active))
+                put(draft, topic_id, partition, election.elected(partition, rules, draft.active))
     return ErrorCode.NONE
 
 
@@ -318,9 +319,8 @@ def _change_partition(draft: Draft, _: RaftIndex, command: ChangePartition) -> E
         return ErrorCode.INELIGIBLE_REPLICA
     if leader != NO_NODE and leader not in isr:
         return ErrorCode.INVALID_REQUEST
-    topic = draft.topics[command.topic_id]
-    rules = Rules.of(topic.configs, draft.defaults)
-    _set(draft, topic, partition, election.changed(partition, rules, isr=isr, leader=leader))
+    rules = draft.rules(command.topic_id)
+    put(draft, command.topic_id, partition, election.changed(partition, rules, isr=isr, leader=leader))
     return ErrorCode.NONE
 
 
@@ -331,10 +331,9 @@ def _lose_replica(draft: Draft, _: RaftIndex, command: LoseReplica) -> ErrorCode
     partition = draft.partition(command.topic_id, command.partition)
     if partition is None:
         return ErrorCode.UNKNOWN_TOPIC_ID
-    topic = draft.topics[command.topic_id]
-    rules = Rules.of(topic.configs, draft.defaults)
+    rules = draft.rules(command.topic_id)
     leave = election.replica_lost if command.damaged else election.out_of_reach
-    _set(draft, topic, partition, leave(partition, command.node_id, rules, draft.active))
+    put(draft, command.topic_id, partition, leave(partition, command.node_id, rules, draft.active))
     return ErrorCode.NONE
 
 
@@ -348,9 +347,8 @@ def _recover_replica(draft: Draft, _: RaftIndex, command: RecoverReplica) -> Err
         return ErrorCode.INVALID_UPDATE_VERSION
     if not election.may_recover(partition, command.node_id):
         return ErrorCode.INELIGIBLE_REPLICA
-    topic = draft.topics[command.topic_id]
-    rules = Rules.of(topic.configs, draft.defaults)
-    _set(draft, topic, partition, election.recovered(partition, command.node_id, rules, draft.active))
+    rules = draft.rules(command.topic_id)
+    put(draft, command.topic_id, partition, election.recovered(partition, command.node_id, rules, draft.active))
     return ErrorCode.NONE
 
 
@@ -407,10 +405,10 @@ def _withdraw(draft: Draft, node_id: NodeId, log_of: Callable[[TopicIdPartition]
         for partition in sliced(draft.partitions(topic_id)):
             if log_of is None:
                 if node_id in partition.isr:
-                    _set(draft, topic, partition, leaving.without(partition))
+                    put(draft, topic_id, partition, leaving.without(partition))
             elif node_id in partition.replicas:
                 log = log_of(TopicIdPartition(topic_id, partition.index))
-                _set(draft, topic, partition, election.without(partition, node_id, log, rules, draft.active))
+                put(draft, topic_id, partition, election.without(partition, node_id, log, rules, draft.active))
 
 
 def _change_kafka_nodes(draft: Draft, index: RaftIndex, command: ChangeKafkaNodes) -> ErrorCode:
@@ -440,10 +438,6 @@ def _change_kafka_nodes(draft: Draft, index: RaftIndex, command: ChangeKafkaNode
         refused = znodes.as_zookeepers(_applied(draft, index, effect))
     znodes.answer(draft, command.change, refused, at)
     return ErrorCode.NONE
-
-
-def _set(draft: Draft, topic: Topic, before: PartitionState, after: PartitionState) -> None:
-    assignments.put(draft, topic.topic_id, before, after)
 
 
 _APPLIERS: Final[Mapping[type[Command], Callable[[Draft, RaftIndex, Any], ErrorCode]]] = {

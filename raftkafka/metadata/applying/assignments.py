@@ -75,7 +75,7 @@ def reassign(draft: Draft, _: RaftIndex, command: ReassignPartition) -> ErrorCod
         return ErrorCode.UNKNOWN_TOPIC_ID
     if command.partition_epoch != partition.partition_epoch:
         return ErrorCode.INVALID_UPDATE_VERSION
-    rules = _rules(draft, command.topic_id)
+    rules = draft.rules(command.topic_id)
     if command.replicas is None:
         if not reassignment.in_progress(partition):
             return ErrorCode.NO_REASSIGNMENT_IN_PROGRESS
@@ -104,7 +104,7 @@ def add_partitions(draft: Draft, _: RaftIndex, command: AddPartitions) -> ErrorC
         error = why_not_assigned(draft, replicas)
         if error is not ErrorCode.NONE:
             return error
-    rules = _rules(draft, command.topic_id)
+    rules = draft.rules(command.topic_id)
     draft.add_partitions(
         command.topic_id,
         [
@@ -123,13 +123,9 @@ def elect_unclean(draft: Draft, _: RaftIndex, command: ElectUncleanLeader) -> Er
         return ErrorCode.INVALID_UPDATE_VERSION
     if partition.leader != NO_NODE:
         return ErrorCode.ELECTION_NOT_NEEDED
-    rules = replace(_rules(draft, command.topic_id), unclean=True, by_hand=True)
+    rules = replace(draft.rules(command.topic_id), unclean=True, by_hand=True)
     after = election.elected(partition, rules, draft.active)
     if after is partition:
         return ErrorCode.ELIGIBLE_LEADERS_NOT_AVAILABLE
     put(draft, command.topic_id, partition, after)
     return ErrorCode.NONE
-
-
-def _rules(draft: Draft, topic_id: TopicId) -> Rules:
-    return Rules.of(draft.topics[topic_id].configs, draft.defaults)

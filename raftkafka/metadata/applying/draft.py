@@ -13,6 +13,7 @@ from typing import TypeVar
 
 from raftkafka.metadata.changes import Changes
 from raftkafka.metadata.commands import Command
+from raftkafka.metadata.election import Rules
 from raftkafka.metadata.history import room_for
 from raftkafka.metadata.image import Broker, Event, Growth, Image, PartitionState, QuotaEntity, Stamp, Topic
 from raftkafka.metadata.links import Mirror, Right, address_subject, client_subject
@@ -86,6 +87,10 @@ class Draft:
             return None
         partitions = self.partitions(topic_id)
         return partitions[index] if 0 <= index < len(partitions) else None
+
+    def rules(self, topic_id: TopicId) -> Rules:
+        """The election rules of an existing topic."""
+        return Rules.of(self.topics[topic_id].configs, self.defaults)
 
     def set_broker(self, broker: Broker) -> None:
         self._own_brokers()[broker.node_id] = broker
