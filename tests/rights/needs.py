@@ -71,7 +71,7 @@ def may_know(rights, action, secret):
     """Whether the response to `action` may contain a secret of the scene."""
     may = rights.may
     if action in LISTS_ACLS and may("DESCRIBE"):
-        return secret[0] in ("topic", "group", "transaction", "user")
+        return secret[0] in ("topic", "group", "transaction", "user", "subject")
     match secret:
         case "topic" | "topic id", topic if action == "DeleteTopics" and rights.may_delete(topic):
             return True  # also where DESCRIBE is denied
@@ -138,6 +138,9 @@ def may_change(rights, scene, fact, before, after):
             return may("READ", "GROUP", group)
         case "share start", _, topic if rights.may_delete(topic):
             return True  # it follows the log start offset
+        case "share start", group, topic if (before, after) == (None, 0) and topic not in scene.topics:
+            # Joining is enough: a group reads a topic that is created after its subscription from the start.
+            return may("READ", "GROUP", group) and may("DESCRIBE", "TOPIC", topic)
         case "offset" | "share start", group, topic:
             is_deleted = after is None and (may("DELETE", "GROUP", group) or rights.may_delete(topic))
             return is_deleted or (may("READ", "GROUP", group) and may("READ", "TOPIC", topic))

@@ -45,7 +45,7 @@ from raftkafka.model.api.configs import (
 )
 from raftkafka.model.api.consumer_groups import ConsumerGroupDescribe, ConsumerGroupHeartbeat
 from raftkafka.model.api.delegation_tokens import DescribeDelegationToken
-from raftkafka.model.api.delete_records import DeleteRecords, DeleteRecordsPartitionResponse
+from raftkafka.model.api.delete_records import DeleteRecords
 from raftkafka.model.api.elections import ElectLeaders
 from raftkafka.model.api.envelope import Envelope
 from raftkafka.model.api.features import UpdateFeatures
@@ -152,7 +152,7 @@ RULES: Final[Mapping[type[Request], Rule]] = {
     Fetch: topics.check_fetch,
     ListOffsets: topic_rows(_O.DESCRIBE, ListOffsetsPartitionResponse),
     OffsetForLeaderEpoch: _check_epochs,
-    DeleteRecords: topic_rows(_O.DELETE, DeleteRecordsPartitionResponse),
+    DeleteRecords: topics.check_delete_records,
     InitProducerId: topics.check_init_producer_id,
     # Transactions
     AddPartitionsToTxn: transactions.check_add_partitions,

@@ -14,6 +14,7 @@ from raftkafka.broker.requests.partial_refusals import Proceed, after
 from raftkafka.broker.requests.pending import Outcome
 from raftkafka.model.api import Request, Response
 from raftkafka.model.api.cluster import Metadata, MetadataResponse, TopicMetadata
+from raftkafka.model.api.delete_records import DeleteRecords, DeleteRecordsPartitionResponse, DeleteRecordsResponse
 from raftkafka.model.api.history import DescribePartitionHistory, DescribePartitionHistoryResponse
 from raftkafka.model.api.produce import Produce, ProducePartitionResponse, ProduceResponse
 from raftkafka.model.api.producers import InitProducerId, InitProducerIdResponse
@@ -138,3 +139,19 @@ def check_metadata(access: Access, request: Metadata, proceed: Proceed) -> Outco
 def check_history(access: Access, request: DescribePartitionHistory, proceed: Proceed) -> Outcome:
     code = access.why_not(AclOperation.DESCRIBE, _TOPIC, request.topic)
     return proceed(request) if code is _NONE else DescribePartitionHistoryResponse(error_code=code)
+
+
+_delete_rows: Final = topic_rows(AclOperation.DELETE, DeleteRecordsPartitionResponse)
+
+
+def check_delete_records(access: Access, request: DeleteRecords, proceed: Proceed) -> Outcome:
+    """An error's message may name the topic, which a user who has only its id and is denied DESCRIBE must not learn."""
+
+    def told(row: DeleteRecordsPartitionResponse) -> DeleteRecordsPartitionResponse:
+        name = row.error_message and access.topic_name(row.topic_id)
+        return replace(row, error_message=None) if name and not access.may(AclOperation.DESCRIBE, _TOPIC, name) else row
+
+    def without_names(response: DeleteRecordsResponse) -> Response:
+        return replace(response, partitions=tuple(map(told, sliced_rows(response.partitions))))
+
+    return after(_delete_rows(access, request, proceed), without_names)
