@@ -13,6 +13,8 @@ from benchmarks.stalls.rows.http import call
 from benchmarks.stalls.scene import USER, Scene
 from raftkafka.model.api.acls import CreateAcls
 from raftkafka.model.api.registry import AskRegistry, SyncSchemas
+from raftkafka.model.api.topics import CreateTopics, NewTopic
+from raftkafka.model.errors import ErrorCode
 from raftkafka.model.rights import AclBinding, AclOperation, AclResourceType, PatternType
 from raftkafka.model.topics import SCHEMAS_TOPIC
 
@@ -23,10 +25,14 @@ def _schema(name: str, fields: int = 10) -> str:
 
 
 async def _writing(scene: Scene) -> SyncSchemas:
-    """The request that stores version 1 of `size` subjects. Setting the config creates the topic."""
+    """The request that stores version 1 of `size` subjects."""
+    # Only on this node: other rows register brokers that must stay empty.
+    topic = NewTopic(name=SCHEMAS_TOPIC, assignments=((0, (1,)),), configs=(("cleanup.policy", "compact"),))
+    await scene.operator.ask(CreateTopics(topics=(topic,)), allowed=[ErrorCode.TOPIC_ALREADY_EXISTS])
     whole = {"resource_type": AclResourceType.TOPIC, "pattern_type": PatternType.PREFIXED}
     right = AclBinding(**whole, resource_name=SCHEMAS_TOPIC, principal=f"User:{USER}", operation=AclOperation.ALL)
     await scene.operator.ask(CreateAcls(creations=(right,)))
+    # Unlike SyncSchemas, this waits until the log is open.
     await scene.operator.ask(AskRegistry(method="PUT", target="/config", body=b'{"compatibility":"BACKWARD"}'))
     end = await scene.operator.ask(SyncSchemas())
     changes = []
