@@ -13,7 +13,7 @@ from types import MappingProxyType
 from typing import Any, Final
 
 from raftkafka.metadata import election, ip_rates, quotas, rights
-from raftkafka.metadata.applying import assignments, configs, departures, mirroring
+from raftkafka.metadata.applying import assignments, configs, departures, mirroring, tiers
 from raftkafka.metadata.applying.assignments import put
 from raftkafka.metadata.applying.draft import Draft
 from raftkafka.metadata.changes import Changes
@@ -26,6 +26,7 @@ from raftkafka.metadata.commands import (
     AlterGroupConfigs,
     AlterTopicConfigs,
     BeginControlledShutdown,
+    ChangeHead,
     ChangeKafkaNodes,
     ChangePartition,
     Command,
@@ -48,6 +49,7 @@ from raftkafka.metadata.commands import (
     RegisterBroker,
     RemoveAcl,
     RemoveLink,
+    SetClaim,
     SetDefaults,
     SetFeatureLevel,
     SetIpRate,
@@ -477,6 +479,8 @@ _APPLIERS: Final[Mapping[type[Command], Callable[[Draft, RaftIndex, Any], ErrorC
     NoteOrigin: mirroring.note_origin,
     ForgetInherited: mirroring.forget_inherited,
     SkipProducerIds: mirroring.skip_producer_ids,
+    ChangeHead: tiers.change_head,
+    SetClaim: tiers.set_claim,
     TakeOffice: kafka_znodes.take_office,
     LeaveOffice: kafka_znodes.leave_office,
     ChangeKafkaNodes: _change_kafka_nodes,

@@ -37,6 +37,7 @@ from raftkafka.model.ids import (
     TopicId,
 )
 from raftkafka.model.rights import AclBinding, ScramCredential
+from raftkafka.model.tiers import Claim, HeadChange
 
 
 @command_type(1)
@@ -364,6 +365,21 @@ class SkipProducerIds:
     below: ProducerId
 
 
+@command_type(58, since_level=12)
+class ChangeHead:
+    """Commits an upload of a tiered partition's leader, or a deletion of its oldest records."""
+
+    change: HeadChange
+
+
+@command_type(59, since_level=12)
+class SetClaim:
+    """Replaces the claim on the object store, if its token is still `replaces`."""
+
+    claim: Claim
+    replaces: str
+
+
 @command_type(21)
 class SetFeatureLevel:
     """Raises the feature level. Refused unless `replaces` is the current level and all brokers support the new one."""
@@ -456,6 +472,8 @@ Command = (
     | NoteOrigin
     | ForgetInherited
     | SkipProducerIds
+    | ChangeHead
+    | SetClaim
     | TakeOffice
     | LeaveOffice
     | ChangeKafkaNodes

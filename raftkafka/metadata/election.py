@@ -261,4 +261,5 @@ def _made(
         elr=elr,
         last_known_leader=leader if leader != NO_NODE else partition.last_known_leader,
         emptied=tuple([each for each in partition.emptied if each not in isr]) if partition.emptied else (),
+        head=partition.head,
     )

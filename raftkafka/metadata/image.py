@@ -43,6 +43,7 @@ from raftkafka.model.ids import (
     TopicIdPartition,
 )
 from raftkafka.model.rights import AclBinding, CredentialKey, ScramCredential
+from raftkafka.model.tiers import NO_CLAIM, NO_HEAD, Claim, Head
 
 ALL_BROKERS: Final = NO_NODE
 """The key of the cluster-wide dynamic configs."""
@@ -191,6 +192,8 @@ class PartitionState:
     emptied: tuple[NodeId, ...] = ()
     history: tuple[Event, ...] = field(default=(), compare=False)
     """The latest events, oldest first (see `history`). Informational: no decision depends on them."""
+    head: Head = NO_HEAD
+    """What the object store has of it."""
 
     @property
     def preferred_leader(self) -> NodeId:
@@ -277,6 +280,7 @@ class Image(_Derived):
     """What deleted links had copied when they handed over topics, by the id of their source."""
     origins: Mapping[Right, str] = field(default_factory=lambda: _NO_ORIGINS)
     """Where a right was copied from (`links.origin_of`). The entry goes when the right is changed or removed."""
+    claim: Claim = NO_CLAIM
 
     @staticmethod
     def empty() -> Image:

@@ -3,9 +3,9 @@
 Layer 1, pure. The round trip is exact. `[version, cluster id, feature level, defaults, configured defaults, broker
 configs, client quotas, time, [broker...], next producer id, controller epoch, znodes, [topic...]]` in CBOR; a version
 that is not known stops the node, as an unknown command does. `[[acl...], [credential...]]`, the upkeep, the group
-configs, the links and the origins of rights follow, up to the last of them that is not empty. A broker
-ends with its machine if it has named one, and a topic with its mirror if it has one. The feature levels that allow these
-keep older nodes out.
+configs, the links, the origins of rights and the claim follow, up to the last of them that is not empty. A broker ends
+with its machine if it has named one, a topic with its mirror, and a partition with its head. The feature levels that
+allow these keep older nodes out.
 
 A link is `[link, [acl...], [quota entity...]]`, and ends with `[topic name...]` if it remembers any. The origins are
 `[[[cluster id, [acl...], [quota entity...]]...], [[cluster id, acl or null, quota entity or null]...]]`: what was inherited
@@ -35,14 +35,17 @@ from raftkafka.model.features import FeatureRange
 from raftkafka.model.ids import PartitionIndex
 from raftkafka.model.rights import AclBinding, CredentialKey, ScramCredential
 from raftkafka.model.shape import Shape, field_of
+from raftkafka.model.tiers import NO_CLAIM, NO_HEAD, Claim, Head
 
 VERSION: Final = 1
 SNAPSHOT_BYTES_MAX: Final = 256 << 20
 _FIELDS: Final = 13
-"""Without the rights, the upkeep, the group configs, the links and the origins."""
+"""Without the rights, the upkeep, the group configs, the links, the origins and the claim."""
 _UPKEEP: Final = Shape(Upkeep, any_number=True)
 _LINK: Final = Shape(Link, any_number=True)
 _MIRROR: Final = Shape(Mirror, any_number=True)
+_HEAD: Final = Shape(Head)
+_CLAIM: Final = Shape(Claim)
 _SUBJECT: Final = field_of(QuotaSubject)
 _ACL_FIELDS: Final = (
     "resource_type",
@@ -65,12 +68,14 @@ def encode(image: Image) -> bytes:
 
 def pieces(image: Image) -> Iterator[bytes]:
     """The bytes of `encode` in pieces, so that the caller can yield to the event loop in between."""
-    with_origins = bool(image.inherited_rights or image.origins)
+    with_claim = image.claim != NO_CLAIM
+    with_origins = with_claim or bool(image.inherited_rights or image.origins)
     with_links = with_origins or bool(image.links)
     with_groups = with_links or bool(image.group_configs)
     with_upkeep = with_groups or image.upkeep != NO_UPKEEP
     with_rights = with_upkeep or bool(image.acls or image.credentials or image.ip_rates)
-    yield _array_header(_FIELDS + with_rights + with_upkeep + with_groups + with_links + with_origins) + b"".join(
+    further = with_rights + with_upkeep + with_groups + with_links + with_origins + with_claim
+    yield _array_header(_FIELDS + further) + b"".join(
         map(
             cbor.encode,
             (
@@ -127,6 +132,8 @@ def pieces(image: Image) -> Iterator[bytes]:
         for cluster_id, inherited in image.inherited_rights.items():
             yield from _copied_pieces(cluster_id, inherited)
         yield from _rows(len(image.origins), (_packed_origin(*each) for each in image.origins.items()))
+    if with_claim:
+        yield cbor.encode(_CLAIM.encode(image.claim))
 
 
 def _copied_pieces(owner: object, copied: CopiedRights) -> Iterator[bytes]:
@@ -182,7 +189,7 @@ def decode(data: bytes | memoryview) -> Image:
         fields = stream.length()
         if fields and (version := stream.item()) != VERSION:
             raise UnknownCommandError(f"metadata snapshot version {version} is unknown here: upgrade this node")
-        if fields > _FIELDS + 5:
+        if fields > _FIELDS + 6:
             raise UnknownCommandError("the metadata snapshot has parts of a later feature level: upgrade this node")
         if fields < _FIELDS:
             raise ValueError(f"it has {fields} fields")
@@ -198,6 +205,8 @@ def decode(data: bytes | memoryview) -> Image:
             image = _with_links(image, stream)
         if fields > _FIELDS + 4:
             image = _with_origins(image, stream)
+        if fields > _FIELDS + 5:
+            image = replace(image, claim=_CLAIM.decode(stream.item()))
         image.topic_index()
     except (ProtocolError, ValueError, TypeError, LookupError, AttributeError) as error:
         raise CorruptionError(f"a metadata snapshot of {len(data)} bytes is malformed: {error}") from error
@@ -336,12 +345,14 @@ def _packed_partition(partition: PartitionState) -> tuple[object, ...]:
         partition.last_known_leader,
         partition.emptied,
         partition.history,
+        *([_HEAD.encode(partition.head)] if partition.head is not NO_HEAD else []),
     )
 
 
 def _partition(index: int, *fields: Any) -> PartitionState:
     replicas, isr, leader, leader_epoch, partition_epoch, adding, removing, elr, *rest = fields
-    last_known_leader, emptied, history = rest
+    last_known_leader, emptied, history, *tiered = rest
+    [head] = map(_HEAD.decode, tiered) if tiered else [NO_HEAD]
     return PartitionState(
         index=PartitionIndex(index),
         replicas=tuple(replicas),
@@ -355,6 +366,7 @@ def _partition(index: int, *fields: Any) -> PartitionState:
         last_known_leader=last_known_leader,
         emptied=tuple(emptied),
         history=tuple([_event(each) for each in history]),
+        head=head,
     )
 
 

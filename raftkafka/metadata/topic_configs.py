@@ -9,11 +9,12 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Mapping
+from dataclasses import replace
 from typing import Final, TypeVar
 
 from raftkafka.model.api.configs import ConfigType
 from raftkafka.model.errors import ApiError, ErrorCode
-from raftkafka.model.features import SHARE_GROUPS
+from raftkafka.model.features import SHARE_GROUPS, TIERING
 from raftkafka.model.frozen import frozen
 
 _INT_MAX: Final = 2**31 - 1
@@ -186,6 +187,16 @@ _REPLICA_LIST: Final = TopicConfig(
     meaning="replicas whose replication is throttled, as partition:broker,...; `*` for all",
 )
 
+_TIERING: Final = {
+    "local.retention.bytes": _long(-2, default=-2, meaning="bytes of a tiered partition that stay on the disks"),
+    "local.retention.ms": _long(-2, default=-2, meaning="age at which an uploaded segment leaves the disks"),
+    "remote.copy.lag.bytes": _long(-1, default=-1, meaning="newer bytes after which a segment is uploaded"),
+    "remote.copy.lag.ms": _long(-1, meaning="age at which a segment is uploaded"),
+    "remote.log.copy.disable": _choice(*_BOOLEAN, default="false", meaning="pause uploads and local retention"),
+    "remote.log.delete.on.disable": _choice(*_BOOLEAN, default="false", meaning="allow switching tiering off"),
+    "remote.storage.enable": _choice(*_BOOLEAN, default="false", meaning="upload closed segments to the object store"),
+}
+
 TOPIC_CONFIGS: Final[Mapping[str, TopicConfig]] = {
     "cleanup.policy": TopicConfig(
         kind=ConfigType.LIST, check=_cleanup_policy, broker_keys=("log.cleanup.policy",), default="delete"
@@ -232,6 +243,7 @@ TOPIC_CONFIGS: Final[Mapping[str, TopicConfig]] = {
     "segment.jitter.ms": _long(0, "log.roll.jitter.ms", "log.roll.jitter.hours"),
     "segment.ms": _long(1, "log.roll.ms", "log.roll.hours"),
     "unclean.leader.election.enable": _choice(*_BOOLEAN, broker_keys=("unclean.leader.election.enable",)),
+    **{key: replace(each, since_level=TIERING) for key, each in _TIERING.items()},
 }
 
 
@@ -249,16 +261,9 @@ WITHOUT_EFFECT: Final[Mapping[str, TopicConfig]] = {
     "compression.gzip.level": TopicConfig(kind=ConfigType.INT, check=_integer(-1, 9), default="1"),
     "compression.lz4.level": TopicConfig(kind=ConfigType.INT, check=_integer(1, 17), default="9"),
     "compression.zstd.level": TopicConfig(kind=ConfigType.INT, check=_integer(-131_072, 22), default="3"),
-    "local.retention.bytes": _long(-2, default=-2),
-    "local.retention.ms": _long(-2, default=-2),
     "max.decompressed.message.bytes": _only("2147483639", "the limit is fixed", kind=ConfigType.INT),
     "message.downconversion.enable": _choice(*_BOOLEAN),
     "message.format.version": TopicConfig(kind=ConfigType.STRING, check=_version),
-    "remote.copy.lag.bytes": _long(-1, default=-1),
-    "remote.copy.lag.ms": _long(-1),
-    "remote.log.copy.disable": _choice(*_BOOLEAN, default="false"),
-    "remote.log.delete.on.disable": _choice(*_BOOLEAN, default="false"),
-    "remote.storage.enable": _only("false", "there is no tiered storage"),
 }
 """Kafka configs that are accepted but not stored, unless their value requires an unsupported feature.
 

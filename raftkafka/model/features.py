@@ -29,7 +29,7 @@ class FeatureRange:
         return f"{self.lowest} to {self.highest}"
 
 
-SUPPORTED: Final = FeatureRange(lowest=1, highest=11)
+SUPPORTED: Final = FeatureRange(lowest=1, highest=12)
 """The levels of this version. A new command raises `highest` and names the level in `since_level`."""
 
 TRANSACTION_VERSION: Final = "transaction.version"
@@ -67,6 +67,9 @@ LINK_MEMORY: Final = 11
 """The first level at which the metadata has the origins of copied rights, the topics that a link has handed over, and
 the doubts about missed tombstones. An older node could not read them.
 """
+
+TIERING: Final = 12
+"""The first level with tiered storage. An older node would take the local start of a log for its earliest offset."""
 
 
 class KafkaFeature(NamedTuple):

@@ -34,6 +34,7 @@ NODES_ONLY = {
     "BrokerRegistration",
     "BrokerHeartbeat",
     "SetMachine",
+    "AlterTiers",
     "ExchangeShareState",
     "CallShareMembers",
     "DescribeMirrors",

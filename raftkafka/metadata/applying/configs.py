@@ -10,7 +10,7 @@ from collections.abc import Mapping
 from typing import Final
 
 from raftkafka.metadata import election
-from raftkafka.metadata.applying import assignments
+from raftkafka.metadata.applying import assignments, tiers
 from raftkafka.metadata.applying.draft import Draft
 from raftkafka.metadata.commands import AlterBrokerConfigs, AlterGroupConfigs, AlterTopicConfigs, SetDefaults
 from raftkafka.metadata.election import MIN_INSYNC_CONFIG, UNCLEAN_CONFIG, Rules
@@ -75,6 +75,8 @@ def alter_topic(draft: Draft, _: RaftIndex, command: AlterTopicConfigs) -> Error
         return ErrorCode.INVALID_CONFIG
     if after != topic.configs:
         _review(draft, draft.configure_topic(command.topic_id, after))
+    if tiers.is_tiered(topic.configs) and not tiers.is_tiered(after):
+        tiers.drop_heads(draft, command.topic_id)
     return ErrorCode.NONE
 
 

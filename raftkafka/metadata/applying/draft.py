@@ -50,6 +50,7 @@ class Draft:
         self.copied_rights = base.copied_rights
         self.inherited_rights = base.inherited_rights
         self.origins = base.origins
+        self.claim = base.claim
         self.time_ms = base.time_ms
         self.controller_epoch = base.controller_epoch
         self.command: Command | None = None
@@ -254,6 +255,7 @@ class Draft:
             or self.copied_rights is not self._base.copied_rights
             or self.inherited_rights is not self._base.inherited_rights
             or self.origins is not self._base.origins,
+            claim=self.claim != self._base.claim,
             producer_ids=self.next_producer_id != self._base.next_producer_id,
             controller=self.controller_epoch != self._base.controller_epoch,
             cluster=(self.cluster_id, self.feature_level, self.defaults, self.configured_defaults)
@@ -302,6 +304,7 @@ class Draft:
             copied_rights=self.copied_rights,
             inherited_rights=self.inherited_rights,
             origins=self.origins,
+            claim=self.claim,
         )
 
     def _count_children(self) -> None:

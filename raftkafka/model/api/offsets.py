@@ -24,12 +24,16 @@ from raftkafka.model.ids import (
 LATEST: Final = TimestampMs(-1)
 EARLIEST: Final = TimestampMs(-2)
 MAX_TIMESTAMP: Final = TimestampMs(-3)
+EARLIEST_LOCAL: Final = TimestampMs(-4)
+LATEST_TIERED: Final = TimestampMs(-5)
+EARLIEST_NOT_TIERED: Final = TimestampMs(-6)
 
 
 @frozen
 class ListOffsetsPartition:
     """The offset to look up in one partition. `timestamp` is a time in milliseconds, LATEST (the high watermark),
-    EARLIEST (the log start) or MAX_TIMESTAMP (KIP-734).
+    EARLIEST (the log start) or MAX_TIMESTAMP (KIP-734). With tiered storage, -4 is the first offset on the leader's disk,
+    -5 the last one in the store, and -6 the one after it.
     """
 
     topic_id: TopicId

@@ -78,6 +78,12 @@ class LogSettings:
     retention_ms: int = 168 * 3_600_000  # log.retention.ms / .minutes / .hours; -1 = no limit
     retention_bytes: int = -1  # log.retention.bytes
     retention_check_interval_ms: int = 300_000  # log.retention.check.interval.ms
+    local_retention_ms: int = -2  # log.local.retention.ms; -2: as retention_ms
+    local_retention_bytes: int = -2  # log.local.retention.bytes; -2: as retention_bytes
+    remote_copy_lag_ms: int = 0  # log.remote.copy.lag.ms; -1: the local retention
+    remote_copy_lag_bytes: int = -1  # log.remote.copy.lag.bytes; -1: the local retention
+    remote_copy_bytes_per_s: int = INT64_MAX  # remote.log.manager.copy.max.bytes.per.second
+    remote_fetch_bytes_per_s: int = INT64_MAX  # remote.log.manager.fetch.max.bytes.per.second
     cleanup_policy: str = "delete"  # log.cleanup.policy
     cleaner_backoff_ms: int = 15_000  # log.cleaner.backoff.ms
     cleaner_dedupe_buffer_bytes: int = 128 << 20  # log.cleaner.dedupe.buffer.size
@@ -318,6 +324,22 @@ class TracingSettings:
 
 
 @frozen
+class ObjectStoreSettings:
+    """The object store, and how tiered storage uses it."""
+
+    url: str = ""  # object.store.url (ours); empty: none
+    cache_bytes: int = 256 << 20  # object.store.cache.bytes (ours)
+    delete_delay_ms: int = 86_400_000  # object.store.delete.delay.ms (ours)
+    task_interval_ms: int = 30_000  # remote.log.manager.task.interval.ms
+    fetch_max_wait_ms: int = 500  # remote.fetch.max.wait.ms
+    list_offsets_timeout_ms: int = 30_000  # remote.list.offsets.request.timeout.ms
+
+    @property
+    def is_enabled(self) -> bool:
+        return bool(self.url)
+
+
+@frozen
 class Settings:
     """The complete configuration of a node."""
 
@@ -364,6 +386,7 @@ class Settings:
     zookeeper: ZooKeeperSettings = ZooKeeperSettings()
     tracing: TracingSettings = TracingSettings()
     authorizer: AuthorizerSettings = AuthorizerSettings()
+    object_store: ObjectStoreSettings = ObjectStoreSettings()
     dropped_guards: tuple[str, ...] = field(default=(), compare=False)
     """A sentence for each demand of the file that release 0.2.0 enforced, and that has no effect now."""
     wider_access: tuple[str, ...] = field(default=(), compare=False)

@@ -6,7 +6,7 @@ Layer 0. Where several keys set one field, the one that comes first in the table
 
 from typing import Final
 
-from raftkafka.model.settings.keys import cluster, coordinators, logs, network, node
+from raftkafka.model.settings.keys import cluster, coordinators, logs, network, node, tiering
 
-KEYS: Final = (*node.KEYS, *logs.KEYS, *coordinators.KEYS, *cluster.KEYS, *network.KEYS)
+KEYS: Final = (*node.KEYS, *logs.KEYS, *coordinators.KEYS, *cluster.KEYS, *network.KEYS, *tiering.KEYS)
 BY_NAME: Final = {key.name: key for key in KEYS}
