@@ -89,6 +89,11 @@ class AbortedTransactions:
         """The rows whose markers lie in [start, end)."""
         return self._rows[self._place(start) * ROW.size : self._place(end) * ROW.size]
 
+    def overlapping(self, start: int, end: int) -> bytes:
+        """The rows of `between`, encoded."""
+        later = [ROW.pack(*each) for each in self.between(end - 1, end) if each.last_offset >= end]
+        return b"".join([self.encode(start, end), *later])
+
     def rows_from(self, start: int, most: int) -> list[Aborted]:
         """The first rows whose markers are at or after `start`."""
         first = self._place(start)

@@ -53,6 +53,9 @@ class AppendState:
 
     # How far the log has come
     log_start_offset: Offset
+    tier_start: Offset
+    """The start of the partition's head, as `tier_end` is its end. Clients see it unless the log begins after that end."""
+    tier_end: Offset
     log_end_offset: Offset
     flushed_offset: Offset
     replicated_offset: int

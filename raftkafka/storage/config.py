@@ -6,11 +6,12 @@ Layer 2.
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import field
+from dataclasses import field, replace
 from typing import Final
 
 from raftkafka.model.frozen import frozen
 from raftkafka.model.settings.values import INT64_MAX, LogSettings
+from raftkafka.model.tiers import TIERED_CONFIG
 from raftkafka.record.compression import target_of
 from raftkafka.record.header import HEADER_BYTES
 from raftkafka.storage.segment.index import TIME_ENTRY_BYTES
@@ -47,6 +48,13 @@ class LogConfig:
     preallocate_bytes: int = 16 << 20
     is_mirror: bool = False
     """A link writes the log. Its start follows the source's, whose segments may end at other offsets."""
+    is_tiered: bool = False
+    """Retention then covers both tiers and is the leader's task. Each replica applies the local retention."""
+    uploads: bool = False
+    local_retention_ms: int = -1
+    local_retention_bytes: int = -1
+    copy_lag_ms: int = 0
+    copy_lag_bytes: int = -1
 
     # Derived values, stored as attributes because every append reads them.
 
@@ -79,7 +87,7 @@ def log_config(settings: LogSettings, topic: Mapping[str, str] | None = None) ->
     segment_bytes = int(own.get("segment.bytes", settings.segment_bytes))
     interval_bytes = int(own.get("index.interval.bytes", settings.index_interval_bytes))
     index_bytes = int(own.get("segment.index.bytes", settings.index_size_max_bytes))
-    return LogConfig(
+    config = LogConfig(
         segment_bytes=segment_bytes,
         segment_ms=int(own.get("segment.ms", settings.segment_ms)),
         segment_jitter_ms=int(own.get("segment.jitter.ms", settings.segment_jitter_ms)),
@@ -102,6 +110,27 @@ def log_config(settings: LogSettings, topic: Mapping[str, str] | None = None) ->
         min_compaction_lag_ms=int(own.get("min.compaction.lag.ms", settings.cleaner_min_compaction_lag_ms)),
         max_compaction_lag_ms=int(own.get("max.compaction.lag.ms", settings.cleaner_max_compaction_lag_ms)),
         cleanup_policy=own.get("cleanup.policy", settings.cleanup_policy),
+    )
+    return _tiered(config, settings, own) if own.get(TIERED_CONFIG) == "true" else config
+
+
+def _tiered(config: LogConfig, settings: LogSettings, own: Mapping[str, str]) -> LogConfig:
+    def value(key: str, default: int, follows: int, other: int) -> int:
+        given = int(own.get(key, default))
+        return other if given == follows else given
+
+    local_ms = value("local.retention.ms", settings.local_retention_ms, -2, config.retention_ms)
+    local_bytes = value("local.retention.bytes", settings.local_retention_bytes, -2, config.retention_bytes)
+    return replace(
+        config,
+        is_tiered=True,
+        uploads=own.get("remote.log.copy.disable") != "true",
+        local_retention_ms=local_ms,
+        local_retention_bytes=local_bytes,
+        copy_lag_ms=value("remote.copy.lag.ms", settings.remote_copy_lag_ms, -1, local_ms),
+        copy_lag_bytes=value("remote.copy.lag.bytes", settings.remote_copy_lag_bytes, -1, local_bytes),
+        # A broker's default policy may change after the topic was tiered.
+        cleanup_policy="delete" if config.deletes else "",
     )
 
 

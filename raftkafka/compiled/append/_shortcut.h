@@ -241,7 +241,7 @@ static PyObject *append_rows(Frame *frame, uint8_t *response)
 
             read_row(cursor, &index, &records);
             to = put_success(to, version, index, state->log_end_offset, state->stamps_append_time ? frame->now_ms : -1,
-                             state->log_start_offset);
+                             state->log_start_offset <= state->tier_end ? state->tier_start : state->log_start_offset);
             if (!append_row(frame, row, position))
                 return NULL;
         }

@@ -26,7 +26,7 @@
     NUMBER(T, after_max_ms) NUMBER(T, codec) \
     OBJECT(T, segment) OBJECT(T, producers) \
     NUMBER(T, log_start_offset) NUMBER(T, log_end_offset) NUMBER(T, flushed_offset) NUMBER(T, replicated_offset) \
-    NUMBER(T, high_watermark) FLAG(T, counts_flushed) \
+    NUMBER(T, tier_start) NUMBER(T, tier_end) NUMBER(T, high_watermark) FLAG(T, counts_flushed) \
     FLAG(T, wants_sync) OBJECT(T, followers) OBJECT(T, consumers) \
     OBJECT(T, unsynced) OBJECT(T, uncommitted) OBJECT(T, waits) OBJECT(T, journal_key) OBJECT(T, journaling) \
     NUMBER(T, bytes_in) NUMBER(T, records_in)

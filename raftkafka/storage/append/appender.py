@@ -86,6 +86,7 @@ class Appender(AppendState):
         self.can_commit = self.counts_flushed = False
         self.corruption, self.corrupt_from = recovered.corruption, recovered.corrupt_from
         self.log_start_offset = self.high_watermark = recovered.log_start_offset
+        self.tier_start = self.tier_end = Offset(0)
         self.log_end_offset = Offset(segments.active.next_offset)
         self.flushed_offset = recovered.flushed_offset
         self.syncing_offset = self.flushed_offset

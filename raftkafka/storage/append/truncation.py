@@ -17,9 +17,9 @@ from raftkafka.storage.append.appender import Appender
 from raftkafka.storage.cleanup.compaction import Compactor
 from raftkafka.storage.epoch_file import EpochFile
 from raftkafka.storage.producers import replay as producer_replay
-from raftkafka.storage.producers.state import ProducerState
+from raftkafka.storage.producers.state import ProducerState, encode
 from raftkafka.storage.read import lookup
-from raftkafka.storage.read.log_reads import LogReads
+from raftkafka.storage.read.log_reads import LogChangedError, LogReads
 from raftkafka.storage.recovery.recover import drop_recovery_limit, save_recovery_limit
 from raftkafka.storage.segment.segments import Segments
 
@@ -72,13 +72,25 @@ class LogTruncation:
         Raises:
             CorruptionError, StorageError: as `LogReads.read`.
         """
+        if not self.is_ready_to_truncate(offset) and (table := await self._table_at(offset, in_slices)) is not None:
+            self._prepared = offset, table
+
+    async def snapshot_at(self, offset: Offset, in_slices: producer_replay.InSlices) -> bytes:
+        """The producers below `offset`, encoded. Raises LogChangedError, or as `LogReads.read`."""
+        if not self._reads.is_closed and (content := self._producers.snapshot_at(offset)) is not None:
+            return content
+        if (table := await self._table_at(offset, in_slices)) is None:
+            raise LogChangedError
+        return encode(table)
+
+    async def _table_at(self, offset: Offset, in_slices: producer_replay.InSlices) -> ProducerTable | None:
         changes = self._reads.changes
 
         def is_stale() -> bool:
             return self._reads.is_closed or changes != self._reads.changes
 
-        if is_stale() or self.is_ready_to_truncate(offset):
-            return
+        if is_stale():
+            return None
         try:
             table = await in_slices(partial(self._producers.newest_table, offset, may_pause=True))
             if not is_stale():
@@ -89,8 +101,7 @@ class LogTruncation:
             # If the log changed during a read, the error does not indicate a disk failure.
             if not is_stale():
                 raise
-        if not is_stale():
-            self._prepared = offset, table
+        return None if is_stale() else table
 
     def truncate_to(self, offset: Offset) -> None:
         """Remove everything from `offset` on; the log end becomes `offset`, or the start of the batch it lies in.
@@ -163,8 +174,11 @@ class LogTruncation:
             drop_recovery_limit(self._disk, self._directory)
             self._has_recovery_limit = False
 
-    def truncate_fully_and_start_at(self, offset: Offset) -> None:
-        """Remove all records; the log then starts and ends at `offset` (a follower behind the leader's log start)."""
+    def truncate_fully_and_start_at(self, offset: Offset, producers: ProducerTable | None = None) -> None:
+        """Remove all records; the log then starts and ends at `offset` (a follower behind the leader's log start).
+
+        `producers` are those of the records below, if the object store has them.
+        """
         self._compactor.stop()
         self._reads.forget()
         self._prepared = None
@@ -173,9 +187,11 @@ class LogTruncation:
             self._limit_recovery(min(offset, self._segments.first.base_offset))
             self._segments.void_all()
             self._state.limit_durable(min(offset, self._state.log_start_offset))  # the next step may fail
+            if producers is not None:
+                self._producers.save(producers)
             self._epoch_file.clear()
             self._half_cut = True
-            self._producers.clear(offset)
+            self._producers.clear(offset, producers)
             self._segments.begin_anew(offset)
             self._disk.sync_dir(self._directory)
             self._state.log_start_offset = offset

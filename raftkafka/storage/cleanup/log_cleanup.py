@@ -5,12 +5,15 @@ Layer 2. Invariant: the log start never goes back (I13).
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from contextlib import suppress
+from itertools import islice
+from typing import Final
 
 from raftkafka.model.errors import ApiError, DiskFullError
 from raftkafka.model.ids import Offset, TimestampMs
 from raftkafka.storage.append.appender import Appender
-from raftkafka.storage.cleanup import retention
+from raftkafka.storage.cleanup import retention, tiered
 from raftkafka.storage.cleanup.cleanable import Cleanable
 from raftkafka.storage.cleanup.cleaning_reader import Workers
 from raftkafka.storage.cleanup.compaction import Cleaned, Compactor
@@ -19,6 +22,8 @@ from raftkafka.storage.producers.state import ProducerState
 from raftkafka.storage.read import lookup
 from raftkafka.storage.read.log_reads import LogChangedError, LogReads
 from raftkafka.storage.segment.segments import Segments
+
+VERIFIED_AT_ONCE: Final = 8
 
 
 class LogCleanup:
@@ -113,14 +118,19 @@ class LogCleanup:
         self.is_retention_put_off = self._compactor.is_running
         if self.is_retention_put_off:
             return 0
-        count = retention.removable(
-            segments,
-            config,
-            now_ms=now_ms,
-            high_watermark=high_watermark,
-            log_start_offset=self._state.log_start_offset,
-            most=most,
-        )
+        if config.is_tiered:
+            count, is_idle = tiered.removable(segments, self._state, now_ms=now_ms, most=most)
+            if is_idle:
+                self.close_active(at_least=1)
+        else:
+            count = retention.removable(
+                segments,
+                config,
+                now_ms=now_ms,
+                high_watermark=high_watermark,
+                log_start_offset=self._state.log_start_offset,
+                most=most,
+            )
         if count == len(segments):
             count -= 1
             # Retention must work on a full disk. Closed segments can be deleted even if the roll fails.
@@ -144,6 +154,48 @@ class LogCleanup:
             self._producers.drop_below(segments.first.base_offset)
             self._producers.aborted.drop_below(segments.first.base_offset)
         return count
+
+    # A tiered log
+
+    def close_active(self, *, at_least: int) -> None:
+        """Roll the active segment if it has so many bytes, and the disk has space. Raises StorageError."""
+        if self._segments.active.size >= max(1, at_least):
+            with suppress(DiskFullError):
+                self._segments.roll()
+                self._producers.take_snapshot(self._segments)
+
+    def unsent(self, *, stable: Offset, now_ms: TimestampMs) -> Iterator[tiered.Closed]:
+        return tiered.unsent(self._segments, self._state, stable=stable, now_ms=now_ms)
+
+    def unsent_bytes(self) -> int:
+        return tiered.unsent_bytes(self._segments, self._state)
+
+    def uploaded(self, *, at_least: int) -> tuple[Offset, int]:
+        """The end and the size of the oldest uploaded segments that have so many bytes, or else of all."""
+        end, size, limit = self._state.log_start_offset, 0, min(self._state.tier_end, self._state.high_watermark)
+        for segment in self._segments:
+            if size >= at_least or segment.next_offset > limit:
+                break
+            end, size = Offset(segment.next_offset), size + segment.size
+        return end, size
+
+    def retained_from(self, start: Offset, *, now_ms: TimestampMs, high_watermark: Offset) -> Offset:
+        """Where retention lets the log begin if the store has nothing after `start`. Raises as `LogReads.read`."""
+        segments, config = self._segments, self._state.config
+        passed = sum([each.next_offset <= start for each in segments])
+        count = retention.removable(
+            segments,
+            config,
+            now_ms=now_ms,
+            high_watermark=high_watermark,
+            log_start_offset=start,
+            most=passed + VERIFIED_AT_ONCE,
+        )
+        for segment in islice(segments, passed, max(passed, count)):
+            if retention.is_expired(segment, config, now_ms) and not lookup.newest_is_true(segment):
+                break
+            start = Offset(segment.next_offset)
+        return start
 
     def expire_producers(self, *, now_ms: TimestampMs, expiration_ms: int) -> int:
         """Remove the idempotent producers that have been idle for `expiration_ms`. Return their number."""

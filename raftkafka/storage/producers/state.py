@@ -281,10 +281,23 @@ class ProducerState:
                 return table
         return self.table.checkpoint(0, upto) or ProducerTable(0)
 
-    def clear(self, end: int) -> None:
-        """Reset the state for an empty log that starts at `end`."""
+    def snapshot_at(self, offset: int) -> bytes | None:
+        """The content of the snapshot at this offset, if there is a whole one."""
+        content = self._disk.read_file(self._path(offset)) if offset in self._offsets else b""
+        return None if rows(content) is None else content
+
+    def save(self, table: ProducerTable) -> None:
+        """Durably write the snapshot with which an empty log is about to start."""
+        self._remove([table.end])
+        self._disk.write_atomic(self._path(table.end), encode(table))
+
+    def clear(self, end: int, saved: ProducerTable | None = None) -> None:
+        """Reset the state for an empty log that starts at `end`, with no producers or with those that `save` was given."""
         self.drop_above(-1)
         self.table.clear(end)
+        if saved is not None:
+            self._offsets = [end]
+            self.table.restore(saved)
         self.aborted.truncate(0)
 
 

@@ -43,7 +43,7 @@ class HeavySearchError(Exception):
 
     def finish(self) -> Finished:
         """Search the batch. This uses nothing but a copy of its bytes, so it may run in a thread."""
-        return {self.args: _search(*self.args, is_light=False)}
+        return {self.args: search_batch(*self.args, is_light=False)}
 
 
 @contextmanager
@@ -305,7 +305,9 @@ def _find_in(segment: Segment, position: int, batch: StoredBatch, start: int, si
     """The first of `records_from` with a timestamp >= `since_ms`, or else the first newest. No record is decoded."""
     content = _content(segment, position, batch)
     wanted, finished = (content, start - batch.base_offset, since_ms), _FINISHED.get()
-    found = finished[wanted] if finished and wanted in finished else _search(*wanted, is_light=finished is not None)
+    found = (
+        finished[wanted] if finished and wanted in finished else search_batch(*wanted, is_light=finished is not None)
+    )
     if found is None:
         time_ms, offset = batch.max_timestamp, min(max(batch.base_offset, start), batch.last_offset)
     elif found[1] < 0:
@@ -315,7 +317,7 @@ def _find_in(segment: Segment, position: int, batch: StoredBatch, start: int, si
     return (TimestampMs(time_ms), Offset(offset), LeaderEpoch(batch.leader_epoch)) if offset >= start else None
 
 
-def _search(content: bytes, from_delta: int, since_ms: int, *, is_light: bool) -> _InBatch:
+def search_batch(content: bytes, from_delta: int, since_ms: int, *, is_light: bool) -> _InBatch:
     """`find_time` for a whole batch; None if it cannot be decoded. If `is_light`, may raise HeavySearchError."""
     try:
         header = read_header(content)

@@ -14,6 +14,7 @@ from raftkafka.model.errors import CorruptionError, StorageError
 from raftkafka.model.ids import Offset
 from raftkafka.ports.disk import Disk, RunRead
 from raftkafka.record.header import HEADER_BYTES
+from raftkafka.replica.aborted import AbortedTransactions
 from raftkafka.storage.batches import BATCH_BYTES_MAX
 from raftkafka.storage.read.runs import DAMAGED
 from raftkafka.storage.segment.segment import Segment
@@ -37,6 +38,8 @@ class ReadResult:
     """Whether the last batch is the last of its segment. One read never spans two segments."""
     unfit_bytes: int = 0
     """If there are no records because the first batch exceeds the limit: the size of that batch."""
+    aborted: AbortedTransactions | None = None
+    """For records from the object store, the aborted transactions there. The log has those of its own records."""
 
 
 class Hints:

@@ -74,7 +74,11 @@ if IS_COMPILED:
     from raftkafka.compiled.io._runs import sound_run
 
 
+def run_in(chunk: Bytes, rules: bytes) -> Run:
+    return (sound_run if IS_COMPILED and COMPILED.get() else sound_run_in_python)(chunk, rules)
+
+
 def verified(chunk: Bytes, rules: bytes) -> RunRead:
     """The run at the start of `chunk`, and its bytes."""
-    run = (sound_run if IS_COMPILED and COMPILED.get() else sound_run_in_python)(chunk, rules)
+    run = run_in(chunk, rules)
     return run, bytes(chunk[: run[0]])
