@@ -121,6 +121,16 @@ class TaskKind(StrEnum):
     LINK_FETCHER = "link fetcher", Unit.LINK
     LINK_COPY = "copy of a partition", Unit.PARTITION
 
+    # Tiered storage
+    TIER_PROBE = "probe of the object store", Unit.TASK, _RESTARTS
+    TIER_ROUNDS = "rounds of tiered partitions", Unit.TASK, _RESTARTS
+    TIER_UPLOAD = "uploads", Unit.TASK, _RESTARTS
+    TIER_COMMITS = "commits of uploads", Unit.TASK, _RESTARTS
+    TIER_DOWNLOAD = "download", Unit.REQUEST
+    TIER_PRESSURE = "relief of full disks", Unit.TASK, _RESTARTS
+    TIER_CLAIM = "claim on the object store", Unit.TASK, _RESTARTS
+    TIER_SWEEP = "sweep of the object store", Unit.TASK, _RESTARTS
+
     # The schema registry
     SCHEMA_FOLLOWER = "follower of the schemas", Unit.TASK, _RESTARTS
     SCHEMA_READS = "reads of the schemas", Unit.REQUEST, _RESTARTS

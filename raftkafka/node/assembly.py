@@ -58,8 +58,10 @@ from raftkafka.node.rejoining import Rejoining
 from raftkafka.node.upgrade_guard import check_upgrade
 from raftkafka.ports.clock import Clock
 from raftkafka.ports.disk import Disk
+from raftkafka.ports.object_store import ObjectStore
 
 if TYPE_CHECKING:
+    from raftkafka.broker.tiering.tiering import Tiering
     from raftkafka.listeners.http.server import HttpServer
     from raftkafka.node.parts.registry import RegistryPart
 
@@ -86,6 +88,7 @@ class Parts:
     groups: GroupCoordinator
     shares: Shares
     copiers: Copiers
+    tiering: Tiering | None
     transactions: TransactionCoordinator
     servers: tuple[BrokerServer, ...]
     http: HttpServer | None
@@ -109,6 +112,7 @@ def assemble(
     ready: Callable[[], tuple[bool, str]],
     features: FeatureRange = SUPPORTED,
     interceptor: Interceptor | None = None,
+    object_store: ObjectStore | None = None,
 ) -> Parts:
     """Build a node on the running loop.
 
@@ -136,6 +140,7 @@ def assemble(
         busy_poll=busy_poll(settings.network.busy_poll_us),
         budgets=build_budgets(settings),
         on_fatal=on_fatal,
+        object_store=object_store,
     )
     # Before the log directories, too: certificates that cannot be read are reported before any file is touched.
     security = build_security(given)
@@ -212,6 +217,7 @@ def _expose(
         groups=services.groups,
         shares=services.shares,
         copiers=services.copiers,
+        tiering=broker.tiering,
         transactions=services.transactions,
         servers=servers,
         http=http_port(

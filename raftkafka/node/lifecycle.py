@@ -35,6 +35,7 @@ from raftkafka.node.parts.interceptor import Interceptor
 from raftkafka.node.upgrade_guard import check_cluster
 from raftkafka.ports.clock import Clock
 from raftkafka.ports.disk import Disk
+from raftkafka.ports.object_store import ObjectStore
 
 _log = logging.getLogger("raftkafka.node")
 
@@ -55,10 +56,12 @@ class Node:
         random: Random | None = None,
         features: FeatureRange = SUPPORTED,
         interceptor: Interceptor | None = None,
+        object_store: ObjectStore | None = None,
     ) -> None:
         self.settings = settings
         self._features = features
         self._interceptor = interceptor
+        self._object_store = object_store
         self._disk = disk if disk is not None else OsDisk()
         self._clock = clock if clock is not None else SystemClock()
         self._random = random if random is not None else Random(secrets.randbits(64))
@@ -148,6 +151,7 @@ class Node:
             ready=self.rejoined,
             features=self._features,
             interceptor=self._interceptor,
+            object_store=self._object_store,
         )
         self._parts = parts
         try:
@@ -170,6 +174,8 @@ class Node:
         parts.reconciler.start()
         parts.registration.start(_advertised(self.settings, [server.port for server in parts.servers]))
         parts.housekeeping.start()
+        if parts.tiering is not None:
+            parts.tiering.start()
         parts.loop_delay.start()
         code = compiled_status()
         level = logging.WARNING if code.deserves_warning(uses_tls=bool(self.settings.tls)) else logging.INFO
@@ -240,6 +246,8 @@ class Node:
         parts.fetchers.stop()
         await parts.isr.stop()
         await parts.reconciler.stop()
+        if parts.tiering is not None:
+            await parts.tiering.stop()
         await parts.controller.stop()
         await parts.peers.close()
         await parts.consensus.stop()

@@ -90,6 +90,7 @@ from raftkafka.model.api.share_groups import (
     ShareGroupHeartbeat,
 )
 from raftkafka.model.api.share_state import DescribeSharePartitions, ExchangeShareState
+from raftkafka.model.api.tiers import AlterTiers
 from raftkafka.model.api.topics import CreateTopics, DeleteTopics
 from raftkafka.model.api.transactions import (
     AddOffsetsToTxn,
@@ -244,6 +245,7 @@ RULES: Final[Mapping[type[Request], Rule]] = {
     CallShareMembers: unrestricted,
     DescribeMirrors: unrestricted,
     CopyOffsets: unrestricted,
+    AlterTiers: unrestricted,
     SetMachine: unrestricted,
     AlterZkSession: unrestricted,
     ChangeZnodes: unrestricted,

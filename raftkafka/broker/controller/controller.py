@@ -45,6 +45,7 @@ from raftkafka.metadata.decide import (
     producers,
     quotas,
     reassignments,
+    tiers,
     topics,
     upkeep,
     users,
@@ -78,6 +79,7 @@ from raftkafka.model.api.quorum import (
 from raftkafka.model.api.quotas import AlterClientQuotas
 from raftkafka.model.api.reassignments import AlterPartitionReassignments, ListPartitionReassignments
 from raftkafka.model.api.scram import AlterUserScramCredentials
+from raftkafka.model.api.tiers import AlterTiers
 from raftkafka.model.api.topics import CreateTopics, DeleteTopics
 from raftkafka.model.api.upkeep import AlterUpkeep, DescribeUpkeep, SetMachine, UnregisterBroker
 from raftkafka.model.api.znodes import AlterZkSession, ChangeZnodes, TouchZkSessions
@@ -138,6 +140,9 @@ class Controller:
     ) -> None:
         self.guard = guard
         self.links = links
+        self.submit = queue.submit
+        self.why_not_owner: Callable[[], str | None] = lambda: "the controller has no object.store.url"
+        """Replaced on a node with an object store."""
         self.disks = disks or DiskWatch(store=store, peers=peers)
         self._settings = settings
         self._consensus = consensus
@@ -297,6 +302,8 @@ class Controller:
                 return elections.decide_elect_leaders(image, request)
             case UnregisterBroker():
                 return upkeep.decide_unregister(image, request.broker_id, voters=self._upkeep.mover.voters())
+            case AlterTiers():
+                return tiers.decide_alter_tiers(image, request, why_not_owner=self.why_not_owner())
             case SetMachine():
                 return upkeep.decide_set_machine(image, request)
             case _:

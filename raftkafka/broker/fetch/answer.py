@@ -94,8 +94,8 @@ class FetchAnswer:
         self.offsets += read.next_offset - read.first_offset
         self.size_bytes += size
         if self._committed:
-            return respond(partition, wanted, records, aborted_in(partition, wanted.fetch_offset, read.next_offset))
-        return respond(partition, wanted, records)
+            return respond(partition, wanted, False, records, aborted_in(partition, wanted.fetch_offset, read))
+        return respond(partition, wanted, self._replica, records)
 
     def _end_of(self, partition: Partition) -> Offset:
         if self._replica:
@@ -151,9 +151,9 @@ class FetchAnswer:
             if not row.is_subscribed:
                 # Its role may have changed since the attempt.
                 self._checks.check(row, self._replica, self._rack_id)
-            return respond(row.partition, row.asked, b"")
+            return respond(row.partition, row.asked, self._replica)
         except ApiError as error:
-            return self._checks.refusal(row.asked, error.code)
+            return self._checks.refusal(row.asked, error.code, self._replica)
 
     async def answer_deferred(self) -> FetchResponse:
         """Let threads read and verify the deferred records, so that other requests do not wait for that."""
@@ -225,10 +225,10 @@ class FetchAnswer:
             self._answers[row] = self._entry(partition, wanted, read)
             self.leaves_backlog = self.leaves_backlog or read.next_offset < end
         except ApiError as error:
-            self._answers[row] = self._checks.refusal(wanted, error.code)
+            self._answers[row] = self._checks.refusal(wanted, error.code, self._replica)
         except (CorruptionError, StorageError) as error:
             partition.take_offline(error)
-            self._answers[row] = self._checks.refusal(wanted, ErrorCode.KAFKA_STORAGE_ERROR)
+            self._answers[row] = self._checks.refusal(wanted, ErrorCode.KAFKA_STORAGE_ERROR, self._replica)
 
     def _may_serve(self, deferred: Deferred) -> bool:
         """False if the client has gone or has asked for something else.

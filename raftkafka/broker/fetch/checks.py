@@ -15,6 +15,7 @@ from raftkafka.broker.replication.throttle import ReplicaThrottle
 from raftkafka.model.api.fetch import AbortedTransaction, EpochEndOffset, FetchPartition, FetchPartitionResponse
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import NO_NODE, NodeId, Offset, ProducerId, TopicIdPartition
+from raftkafka.storage.read.planned_read import ReadResult
 
 SelectsReplica = Callable[[Partition, FetchPartition, str], NodeId]
 """Where a consumer in that rack should read this partition; NO_NODE: from the leader."""
@@ -71,15 +72,23 @@ class FetchChecks:
             raise ApiError(ErrorCode.OFFSET_NOT_AVAILABLE)
         return partition
 
-    def refusal(self, wanted: FetchPartition, code: ErrorCode) -> FetchPartitionResponse:
+    def refusal(self, wanted: FetchPartition, code: ErrorCode, replica: bool) -> FetchPartitionResponse:
         key = TopicIdPartition(wanted.topic_id, wanted.partition)
         state = self.store.image.partition(key)
         partition = self.replicas.get(key)
+        if code is ErrorCode.OFFSET_OUT_OF_RANGE and partition is not None and partition.log.config.is_tiered:
+            start = partition.appender.log_start_offset
+            if replica:
+                code = ErrorCode.OFFSET_MOVED_TO_TIERED_STORAGE if partition.earliest_offset < start else code
+            elif partition.is_remote(wanted.fetch_offset):
+                return respond(partition, wanted, replica)  # the segment has left the disk during the read
+            elif partition.leader is None and partition.head.start <= wanted.fetch_offset < start:
+                code = ErrorCode.OFFSET_NOT_AVAILABLE  # this follower's head may be older than its leader's
         return FetchPartitionResponse(
             topic_id=wanted.topic_id,
             partition=wanted.partition,
             error_code=code,
-            log_start_offset=partition.appender.log_start_offset if partition is not None else wanted.log_start_offset,
+            log_start_offset=start_for(partition, replica) if partition is not None else wanted.log_start_offset,
             current_leader=state.leader if state is not None else NO_NODE,
             current_leader_epoch=state.leader_epoch if state is not None else wanted.current_leader_epoch,
         )
@@ -103,10 +112,16 @@ def diverging(partition: Partition, wanted: FetchPartition) -> EpochEndOffset | 
     return None
 
 
+def start_for(partition: Partition, replica: bool) -> Offset:
+    """A follower copies only the local log, so it is told where that begins."""
+    return partition.appender.log_start_offset if replica else partition.earliest_offset
+
+
 def respond(
     partition: Partition,
     wanted: FetchPartition,
-    records: bytes | memoryview,
+    replica: bool,
+    records: bytes | memoryview = b"",
     aborted: tuple[AbortedTransaction, ...] = (),
 ) -> FetchPartitionResponse:
     high_watermark, log_start = partition.appender.high_watermark, partition.appender.log_start_offset
@@ -117,17 +132,18 @@ def respond(
         partition=wanted.partition,
         high_watermark=high_watermark,
         last_stable_offset=high_watermark if is_stable else partition.last_stable_offset,
-        log_start_offset=log_start,
+        log_start_offset=log_start if replica or log_start > partition.appender.tier_end else partition.head.start,
         records=records,
         aborted_transactions=aborted,
     )
 
 
-def aborted_in(partition: Partition, start: Offset, end: Offset) -> tuple[AbortedTransaction, ...]:
-    """The aborted transactions between two offsets, which a `read_committed` consumer must skip."""
+def aborted_in(partition: Partition, start: Offset, read: ReadResult) -> tuple[AbortedTransaction, ...]:
+    """The aborted transactions from `start` to the end of a read, which a `read_committed` consumer must skip."""
+    aborted = partition.log.aborted if read.aborted is None else read.aborted
     return tuple(
         [
             AbortedTransaction(producer_id=ProducerId(each.producer_id), first_offset=Offset(each.first_offset))
-            for each in partition.log.aborted.between(start, end)
+            for each in aborted.between(start, read.next_offset)
         ]
     )

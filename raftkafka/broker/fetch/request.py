@@ -11,10 +11,11 @@ was allowed to serve it, and a row stops being due only at a moment when it has 
 from __future__ import annotations
 
 from dataclasses import replace
+from functools import partial
 from typing import Final
 
 from raftkafka.broker.fetch.answer import FetchAnswer
-from raftkafka.broker.fetch.checks import diverging, respond
+from raftkafka.broker.fetch.checks import diverging, respond, start_for
 from raftkafka.broker.fetch.memory import GRANT_MIN_BYTES
 from raftkafka.broker.fetch.records import ON_LOOP_BYTES, Deferred, keep_freed_buffers
 from raftkafka.broker.fetch.session import FetchRow
@@ -86,7 +87,9 @@ class FetchRequest(FetchAnswer):
 
     def _is_urgent(self, row: FetchRow, response: FetchPartitionResponse) -> bool:
         if response.error_code is not _NONE:
-            return True
+            # Clients repeat a failed read at once, so a failure of the object store waits like an empty read.
+            is_remote = row.partition is not None and row.partition.is_remote(row.asked.fetch_offset)
+            return not is_remote or response.error_code is not ErrorCode.KAFKA_STORAGE_ERROR
         if not self._replica:
             return response.preferred_read_replica != NO_NODE
         return (
@@ -119,29 +122,58 @@ class FetchRequest(FetchAnswer):
             if self._replica:
                 cut = diverging(partition, wanted)
                 if cut is not None:
-                    return replace(respond(partition, wanted, b""), diverging_epoch=cut)
+                    return replace(respond(partition, wanted, self._replica), diverging_epoch=cut)
             elif self._rack_id and self._checks.select_replica is not None and partition.leader is not None:
                 nearer = self._checks.select_replica(partition, wanted, self._rack_id)
                 if nearer != NO_NODE:
-                    return replace(respond(partition, wanted, b""), preferred_read_replica=nearer)
+                    return replace(respond(partition, wanted, self._replica), preferred_read_replica=nearer)
             if self._listens or self._left_bytes > 0 or self._is_first:
                 return self._with_news(row, partition)
-            return respond(partition, wanted, b"")
+            return respond(partition, wanted, self._replica)
         except ApiError as error:
-            return self._checks.refusal(wanted, error.code)
+            return self._checks.refusal(wanted, error.code, self._replica)
         except (CorruptionError, StorageError) as error:
             partition.take_offline(error)
-            return self._checks.refusal(wanted, ErrorCode.KAFKA_STORAGE_ERROR)
+            return self._checks.refusal(wanted, ErrorCode.KAFKA_STORAGE_ERROR, self._replica)
 
     def _with_news(self, row: FetchRow, partition: Partition) -> FetchPartitionResponse | None:
         wanted, end = row.asked, self._end_of(partition)
         # An offset between the high watermark and the log end is valid, but has no visible records yet.
         if end <= wanted.fetch_offset <= partition.appender.log_end_offset:
-            return self._nothing_to_read(row, partition) if self._listens else respond(partition, wanted, b"")
+            return self._nothing_to_read(row, partition) if self._listens else respond(partition, wanted, self._replica)
         max_bytes = wanted.max_bytes if wanted.max_bytes < self._left_bytes else self._left_bytes  # noqa: FURB136
         if (max_bytes <= 0 and not self._is_first) or (self._throttle is not None and self._is_held_up(partition)):
             return None
+        if wanted.fetch_offset < partition.appender.tier_end and not self._replica:
+            if partition.is_remote(wanted.fetch_offset):
+                return self._read_remote(row, partition, max_bytes, end)
+            if wanted.fetch_offset < partition.head.start:
+                raise ApiError(ErrorCode.OFFSET_OUT_OF_RANGE)
         return self._read(row, partition, max_bytes, end)
+
+    def _read_remote(
+        self, row: FetchRow, partition: Partition, max_bytes: int, end: Offset
+    ) -> FetchPartitionResponse | None:
+        """The row stays due while its records are downloaded, and the other partitions do not wait for them (O7)."""
+        remote, reservation = partition.remote_tier(), self.reservation
+        read_at_most = partial(remote.read, partition, row.asked.fetch_offset, end=end, wake=row.look_again)
+        if self._is_first:
+            reservation.take(self._left_bytes)
+        room = max(0, reservation.size_bytes - self._held_bytes)
+        read = read_at_most(max_bytes=min(max_bytes, room))
+        if read is not None and read.unfit_bytes and self._is_first:
+            if read.unfit_bytes > room and not reservation.grow(read.unfit_bytes):
+                self.lacks_memory = True
+                return None
+            read = read_at_most(max_bytes=read.unfit_bytes)
+        if read is None:
+            self.max_wait_s = max(self.max_wait_s, remote.fetch_wait_s)
+            return None
+        self._is_cut_short = self.leaves_backlog = True
+        if not (size := len(read.records)):
+            return None
+        self._left_bytes, self._is_first = self._left_bytes - size, False
+        return self._entry(partition, row.asked, read)
 
     def _read(self, row: FetchRow, partition: Partition, max_bytes: int, end: Offset) -> FetchPartitionResponse | None:
         wanted, reservation, is_first = row.asked, self.reservation, self._is_first
@@ -242,12 +274,12 @@ class FetchRequest(FetchAnswer):
 
     def _nothing_to_read(self, row: FetchRow, partition: Partition) -> FetchPartitionResponse | None:
         """Without records, a session gets an entry only if the high watermark or log start has changed."""
-        log_start = partition.appender.log_start_offset
+        log_start = start_for(partition, self._replica)
         if self.is_whole:
             told = not self._replica or not 0 <= row.asked.log_start_offset < log_start
         else:
             told = (row.sent_watermark, row.sent_log_start) == (partition.appender.high_watermark, log_start)
         if not told:
-            return respond(partition, row.asked, b"")
+            return respond(partition, row.asked, self._replica)
         self.session.due.pop(row, None)
         return None

@@ -84,6 +84,12 @@ class FetchRow:
             if session.delayed is not None:
                 session.delayed.wake()
 
+    def look_again(self) -> None:
+        """A download that this due row has waited for has ended."""
+        self.session.has_news = True
+        if self.session.delayed is not None:
+            self.session.delayed.wake()
+
     def subscribe(self, partition: Partition) -> None:
         """Subscribe to future changes. The caller is reading the partition's current state."""
         if self.partition is not partition:

@@ -23,6 +23,7 @@ from raftkafka.model.api.broker_lifecycle import (
     BrokerRegistrationResponse,
 )
 from raftkafka.model.api.producers import AllocateProducerIds, AllocateProducerIdsResponse
+from raftkafka.model.api.tiers import AlterTiers, AlterTiersResponse
 from raftkafka.model.api.upkeep import SetMachine, SetMachineResponse
 from raftkafka.model.api.znodes import (
     AlterZkSession,
@@ -46,6 +47,7 @@ _OfABroker = (
     | AlterPartition
     | AllocateProducerIds
     | SetMachine
+    | AlterTiers
     | AlterZkSession
     | ChangeZnodes
     | TouchZkSessions
@@ -93,6 +95,9 @@ class ControllerHandler:
     async def set_machine(self, context: RequestContext, request: SetMachine) -> SetMachineResponse:
         return await self._answer(context, request, SetMachineResponse)
 
+    async def alter_tiers(self, context: RequestContext, request: AlterTiers) -> AlterTiersResponse:
+        return await self._answer(context, request, AlterTiersResponse)
+
     async def alter_zk_session(self, context: RequestContext, request: AlterZkSession) -> AlterZkSessionResponse:
         return await self._answer(context, request, AlterZkSessionResponse)
 
@@ -121,6 +126,7 @@ def routes(services: Services) -> Routes:
         AlterPartition: handler.alter_partition,
         AllocateProducerIds: handler.allocate_producer_ids,
         SetMachine: handler.set_machine,
+        AlterTiers: handler.alter_tiers,
         AlterZkSession: handler.alter_zk_session,
         ChangeZnodes: handler.change_znodes,
         TouchZkSessions: handler.touch_zk_sessions,

@@ -35,6 +35,7 @@ from raftkafka.model.topics import INTERNAL_TOPICS
 
 POLL_S: Final = 0.1
 """Polling interval. No event signals that a replica went down and need not be waited for."""
+COMMIT_S: Final = 1.0
 
 
 class DeleteRecordsHandler:
@@ -58,13 +59,17 @@ class DeleteRecordsHandler:
         deadline = loop.time() + min(max(0, request.timeout_ms) / 1000, WAIT_MAX_S)
         answers: list[DeleteRecordsPartitionResponse | None] = [None] * len(request.partitions)
         raised: dict[int, tuple[Partition, Offset]] = {}
+        tiered: dict[int, asyncio.Future[ApiError | None]] = {}
 
         def raise_all() -> None:
             for at, wanted in enumerate(sliced(request.partitions)):
                 try:
-                    raised[at] = self._raise(wanted)
+                    partition, offset = raised[at] = self._raise(wanted)
                 except ApiError as error:
                     answers[at] = _refusal(wanted, error)
+                else:
+                    if partition.log.config.is_tiered:
+                        tiered[at] = asyncio.ensure_future(_raise_head(partition, offset, deadline))
 
         def answer_from(first: int, failure: ApiError | None) -> int | None:
             """Answer the rows in order. Return the first one that has to wait."""
@@ -77,6 +82,10 @@ class DeleteRecordsHandler:
             return None
 
         await in_slices(raise_all)
+        for at, outcome in tiered.items():
+            if (refusal := await outcome) is not None:
+                answers[at] = _refusal(request.partitions[at], refusal)
+                del raised[at]
         failure = None
         try:
             await self._save(dict.fromkeys([partition for partition, _ in raised.values()]))
@@ -134,6 +143,21 @@ class DeleteRecordsHandler:
         return None
 
 
+async def _raise_head(partition: Partition, offset: Offset, deadline: float) -> ApiError | None:
+    """The start of a tiered partition is in the metadata. The leader's log follows it."""
+    try:
+        # A client that does not want to wait for the followers still expects the leader to delete.
+        async with asyncio.timeout_at(max(deadline, asyncio.get_running_loop().time() + COMMIT_S)):
+            await partition.remote_tier().raise_start(partition, offset)
+        partition.check_leader(NO_EPOCH)
+    except TimeoutError:
+        return ApiError(ErrorCode.REQUEST_TIMED_OUT, "the controller has not confirmed the deletion yet")
+    except ApiError as error:
+        return error
+    partition.raise_log_start(min(offset, partition.high_watermark))  # tiering may have been switched off
+    return None
+
+
 def _refusal(wanted: DeleteRecordsPartition, error: ApiError) -> DeleteRecordsPartitionResponse:
     return DeleteRecordsPartitionResponse(
         topic_id=wanted.topic_id, partition=wanted.partition, error_code=error.code, error_message=error.message
@@ -153,7 +177,8 @@ def routes(services: Services) -> Routes:
 def delete_records_before(partition: Partition, offset: Offset | None) -> Offset:
     """Raise the log start to `offset`, or to the high watermark, and return that offset (KIP-107).
 
-    The change is in memory only. The caller makes it durable before responding (`LogDirs.save_log_starts`).
+    The change is in memory only. The caller makes it durable before responding (`LogDirs.save_log_starts`). A
+    tiered partition is only checked.
 
     Raises:
         ApiError: as `check_leader`, POLICY_VIOLATION, OFFSET_OUT_OF_RANGE.
@@ -170,5 +195,6 @@ def delete_records_before(partition: Partition, offset: Offset | None) -> Offset
         raise ApiError(
             ErrorCode.OFFSET_OUT_OF_RANGE, f"{wanted} is not in [0, {partition.high_watermark}] of {partition}"
         )
-    partition.raise_log_start(wanted)
+    if not partition.log.config.is_tiered:
+        partition.raise_log_start(wanted)
     return wanted

@@ -12,7 +12,7 @@ from dataclasses import replace
 from functools import partial
 from typing import Final
 
-from raftkafka.broker.fetch.checks import FetchChecks
+from raftkafka.broker.fetch.checks import FetchChecks, start_for
 from raftkafka.broker.fetch.delayed import DelayedFetch
 from raftkafka.broker.fetch.lane import Lane
 from raftkafka.broker.fetch.memory import FetchMemory
@@ -180,7 +180,7 @@ def _look_at(rows: Sequence[FetchRow], session: FetchSession, request: Fetch) ->
     """Check partitions that the request does not list."""
     for row in sliced(rows):
         if (partition := row.partition) is not None:
-            if partition.log.log_start_offset != row.sent_log_start:
+            if start_for(partition, session.is_follower) != row.sent_log_start:
                 session.due[row] = None
             note_idle(row, partition, request)
 

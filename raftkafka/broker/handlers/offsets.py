@@ -8,6 +8,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable, Callable
 from functools import partial
+from typing import Final
 
 from raftkafka.broker.membership.metadata_store import MetadataStore
 from raftkafka.broker.partitions.partition import Partition
@@ -17,7 +18,10 @@ from raftkafka.broker.turns import in_slices
 from raftkafka.model.api.fetch import READ_COMMITTED
 from raftkafka.model.api.offsets import (
     EARLIEST,
+    EARLIEST_LOCAL,
+    EARLIEST_NOT_TIERED,
     LATEST,
+    LATEST_TIERED,
     MAX_TIMESTAMP,
     ListOffsets,
     ListOffsetsPartition,
@@ -36,13 +40,23 @@ from raftkafka.model.ids import (
     NO_OFFSET,
     NO_TIMESTAMP,
     LeaderEpoch,
+    Offset,
     PartitionIndex,
     TopicId,
     TopicIdPartition,
 )
 from raftkafka.model.slices import sliced
 from raftkafka.storage.log import LogChangedError
-from raftkafka.storage.read.lookup import Finished, HeavySearchError, only_light
+from raftkafka.storage.read.lookup import Finished, Found, HeavySearchError, only_light
+
+_PLACES: Final = frozenset({EARLIEST, EARLIEST_LOCAL, LATEST_TIERED, EARLIEST_NOT_TIERED})
+
+
+class _RemoteSearchError(Exception):
+    """The answer may lie in the object store. `local` is what the log has, and `end` where the search there ends."""
+
+    def __init__(self, partition: Partition, local: Found | None, end: Offset) -> None:
+        self.partition, self.local, self.end = partition, local, min(end, partition.log.log_start_offset)
 
 
 class OffsetsHandler:
@@ -62,7 +76,7 @@ class OffsetsHandler:
             with only_light({}):
                 for wanted in sliced(request.partitions):
                     rows.append(find(wanted))  # noqa: PERF401 - the rows before an exception are needed
-        except HeavySearchError:
+        except (HeavySearchError, _RemoteSearchError):
             return self._list_rest(request, find, rows)
         return ListOffsetsResponse(partitions=tuple(rows))
 
@@ -72,13 +86,18 @@ class OffsetsHandler:
         find: Callable[[ListOffsetsPartition], ListOffsetsPartitionResponse],
         rows: list[ListOffsetsPartitionResponse],
     ) -> ListOffsetsResponse:
-        """Go on after `rows`, and decompress large batches in a thread."""
+        """Go on after `rows`, and decompress large batches in a thread. The searches in the object store run side by side."""
         finished: Finished = {}
+        remote: dict[int, _RemoteSearchError] = {}
 
         def go_on() -> None:
             with only_light(finished):
                 for at in sliced(range(len(rows), len(request.partitions))):
-                    rows.append(find(request.partitions[at]))
+                    try:
+                        rows.append(find(request.partitions[at]))
+                    except _RemoteSearchError as search:
+                        remote[at] = search.with_traceback(None)
+                        rows.append(_found(request.partitions[at], search.local))
                     finished.clear()
 
         while len(rows) < len(request.partitions):
@@ -87,6 +106,9 @@ class OffsetsHandler:
                     await in_slices(go_on)
                 except HeavySearchError as heavy:
                     finished.update(await asyncio.get_running_loop().run_in_executor(None, heavy.finish))
+        searches = [_search_remote(request.partitions[at], each) for at, each in remote.items()]
+        for at, row in zip(remote, await asyncio.gather(*searches), strict=True):
+            rows[at] = row
         return ListOffsetsResponse(partitions=tuple(rows))
 
     def _list_one(
@@ -113,34 +135,26 @@ class OffsetsHandler:
     ) -> ListOffsetsPartitionResponse:
         log = partition.log
         assert partition.leader is not None
-        if wanted.timestamp != EARLIEST and not replica and not partition.leader.hw_serves_consumers():
+        if wanted.timestamp in _PLACES:
+            return _found(wanted, (NO_TIMESTAMP, *_place(partition, wanted.timestamp)))
+        if not replica and not partition.leader.hw_serves_consumers():
             raise ApiError(ErrorCode.OFFSET_NOT_AVAILABLE)
         readable = partition.last_stable_offset if committed else partition.high_watermark
         end = log.log_end_offset if replica else readable
-        timestamp, epoch = NO_TIMESTAMP, NO_EPOCH
-        if wanted.timestamp == EARLIEST:
-            offset = log.log_start_offset
-            epoch = log.epochs.epoch_at(offset)
-        elif wanted.timestamp == LATEST:
-            offset, epoch = end, partition.leader_epoch
-        elif wanted.timestamp == MAX_TIMESTAMP or wanted.timestamp >= 0:
-            if wanted.timestamp == MAX_TIMESTAMP:
-                found = log.reads.max_timestamp_offset(end)
-            else:
-                found = log.reads.offset_for_timestamp(wanted.timestamp, end=end)
-            partition.check_leader(wanted.current_leader_epoch)  # the search may have paused
-            if found is not None and found[1] < log.log_start_offset:
-                raise LogChangedError
-            timestamp, offset, epoch = found if found is not None else (NO_TIMESTAMP, NO_OFFSET, NO_EPOCH)
+        if wanted.timestamp == LATEST:
+            return _found(wanted, (NO_TIMESTAMP, end, partition.leader_epoch))
+        if wanted.timestamp == MAX_TIMESTAMP:
+            found = log.reads.max_timestamp_offset(end)
+        elif wanted.timestamp >= 0:
+            found = log.reads.offset_for_timestamp(wanted.timestamp, end=end)
         else:
             raise ApiError(ErrorCode.INVALID_REQUEST, f"timestamp {wanted.timestamp} has no meaning")
-        return ListOffsetsPartitionResponse(
-            topic_id=wanted.topic_id,
-            partition=wanted.partition,
-            timestamp=timestamp,
-            offset=offset,
-            leader_epoch=epoch,
-        )
+        partition.check_leader(wanted.current_leader_epoch)  # the search may have paused
+        if found is not None and found[1] < log.log_start_offset:
+            raise LogChangedError
+        if partition.is_remote(partition.head.start) and partition.head.max_timestamp >= wanted.timestamp:
+            raise _RemoteSearchError(partition, found, end)
+        return _found(wanted, found)
 
     def offset_for_leader_epoch(
         self, context: RequestContext, request: OffsetForLeaderEpoch
@@ -163,6 +177,10 @@ class OffsetsHandler:
             return OffsetForLeaderEpochPartitionResponse(topic_id=wanted.topic_id, partition=wanted.partition)
         log = partition.log
         epoch, end_offset = log.epochs.end_offset_for(wanted.leader_epoch, log.log_end_offset)
+        # Without the older epochs, the local start is a safe answer. A consumer of local records must not wait for them.
+        is_older = wanted.leader_epoch < log.epochs.span_at(log.log_start_offset)[0] and partition.remote is not None
+        if is_older and (older := partition.remote_tier().epochs(partition)) is not None:
+            epoch, end_offset = older.end_offset_for(wanted.leader_epoch, partition.head.end)
         return OffsetForLeaderEpochPartitionResponse(
             topic_id=wanted.topic_id, partition=wanted.partition, leader_epoch=epoch, end_offset=end_offset
         )
@@ -175,6 +193,38 @@ class OffsetsHandler:
             raise ApiError(ErrorCode.NOT_LEADER_OR_FOLLOWER if known else ErrorCode.UNKNOWN_TOPIC_ID)
         partition.check_leader(epoch)
         return partition
+
+
+def _place(partition: Partition, which: int) -> tuple[Offset, LeaderEpoch]:
+    """The offset and the epoch of one of `_PLACES`. None of them needs the object store."""
+    head, log, offset = partition.head, partition.log, partition.earliest_offset
+    if which in (LATEST_TIERED, EARLIEST_NOT_TIERED) and not log.config.is_tiered:
+        return NO_OFFSET, NO_EPOCH
+    if which == LATEST_TIERED:
+        return (Offset(head.end - 1), head.last_epoch) if offset < head.end else (NO_OFFSET, NO_EPOCH)
+    if which != EARLIEST:
+        offset = log.log_start_offset if which == EARLIEST_LOCAL else max(offset, head.end)
+    return offset, head.start_epoch if partition.is_remote(offset) else log.epochs.epoch_at(offset)
+
+
+def _found(wanted: ListOffsetsPartition, found: Found | None) -> ListOffsetsPartitionResponse:
+    timestamp, offset, epoch = found or (NO_TIMESTAMP, NO_OFFSET, NO_EPOCH)
+    return ListOffsetsPartitionResponse(
+        topic_id=wanted.topic_id, partition=wanted.partition, timestamp=timestamp, offset=offset, leader_epoch=epoch
+    )
+
+
+async def _search_remote(wanted: ListOffsetsPartition, search: _RemoteSearchError) -> ListOffsetsPartitionResponse:
+    partition, local = search.partition, search.local
+    floor_ms = local[0] if local is not None and wanted.timestamp == MAX_TIMESTAMP else -1
+    try:
+        found = await partition.remote_tier().find(partition, wanted.timestamp, end=search.end, floor_ms=floor_ms)
+        partition.check_leader(wanted.current_leader_epoch)
+        if (found := found or local) is not None and found[1] < partition.earliest_offset:
+            raise ApiError(ErrorCode.OFFSET_NOT_AVAILABLE)  # it was deleted meanwhile, and the client asks again
+    except ApiError as error:
+        return ListOffsetsPartitionResponse(topic_id=wanted.topic_id, partition=wanted.partition, error_code=error.code)
+    return _found(wanted, found)
 
 
 def routes(services: Services) -> Routes:

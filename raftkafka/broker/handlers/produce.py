@@ -96,7 +96,7 @@ class ProduceHandler:
                 partition=wanted.partition,
                 base_offset=appended.first_offset,
                 log_append_time_ms=appended.log_append_time_ms,
-                log_start_offset=partition.appender.log_start_offset,
+                log_start_offset=partition.earliest_offset,
             )
         )
         return partition

@@ -14,7 +14,7 @@ import logging
 from collections.abc import Callable
 from typing import Final
 
-from raftkafka.model.disk_room import margin_bytes
+from raftkafka.model.disk_room import DiskRoom, margin_bytes
 from raftkafka.model.errors import DiskFullError, NoDescriptorError, StorageError
 from raftkafka.model.ids import TopicIdPartition
 from raftkafka.ports.disk import Disk
@@ -68,6 +68,10 @@ class DiskSpace:
             why = "has replicas that must catch up first" if self.catching_up else "is nearly full"
             _log.warning("the log directory %s %s: replicas that move here wait for disk space", self._directory, why)
         return False
+
+    def room(self) -> DiskRoom:
+        """The size and the free space of the disk, without the size of its logs. Raises StorageError."""
+        return DiskRoom(self._disk.total_bytes(self._directory), self._disk.free_bytes(self._directory), 0)
 
     def fits_twice(self, size_bytes: int) -> bool:
         """Whether a temporary file of this size leaves as much again for appends. Raises StorageError."""

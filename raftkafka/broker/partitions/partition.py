@@ -13,8 +13,10 @@ from typing import Protocol
 
 from raftkafka.broker.logs.disk_space import DiskSpace
 from raftkafka.broker.partitions.follower_starts import FollowerStarts
+from raftkafka.broker.partitions.head_rules import continue_head
 from raftkafka.broker.partitions.mirror_rules import forget_foreign_producers, write_refusal
 from raftkafka.broker.partitions.purgatory import CommitQueue, FetchWaiters
+from raftkafka.broker.partitions.remote import RemoteTier
 from raftkafka.metadata.image import PartitionState
 from raftkafka.metadata.links import Mirror
 from raftkafka.metadata.reassignment import replication_factor
@@ -32,6 +34,7 @@ from raftkafka.model.ids import (
     TopicIdPartition,
 )
 from raftkafka.model.settings.values import INT64_MAX, FlushPolicy
+from raftkafka.model.tiers import NO_HEAD, Head
 from raftkafka.ports.disk import File
 from raftkafka.record.layout import RecordFields
 from raftkafka.record.markers import Marker
@@ -111,6 +114,9 @@ class Partition:
         self.saved_log_start = log.log_start_offset
         """A log start that survives a crash. `replication.log_starts` raises it while this replica follows."""
         self.follower_starts = FollowerStarts()
+        self.head: Head = NO_HEAD
+        self.remote: RemoteTier | None = None
+        """Set once the topic is tiered, if the node has an object store."""
 
     def __str__(self) -> str:
         return f"{self.topic}-{self.topic_partition.partition}"
@@ -135,6 +141,26 @@ class Partition:
     def last_stable_offset(self) -> Offset:
         """Consumers with `read_committed` read below it: every transaction there is decided."""
         return Offset(max(self.log.producers.stable_below(self.high_watermark), self.appender.log_start_offset))
+
+    @property
+    def earliest_offset(self) -> Offset:
+        """Where the partition begins for clients. The log itself knows only its local start.
+
+        A log begins after its head only if the records between were deleted, and so all older ones.
+        """
+        state = self.appender
+        return state.tier_start if state.log_start_offset <= state.tier_end else state.log_start_offset
+
+    def is_remote(self, offset: int) -> bool:
+        """Whether only the object store has this offset."""
+        state = self.appender
+        return state.tier_start <= offset < state.log_start_offset <= state.tier_end
+
+    def remote_tier(self) -> RemoteTier:
+        """Raises ApiError (KAFKA_STORAGE_ERROR) on a node without an object store."""
+        if self.remote is None:
+            raise ApiError(ErrorCode.KAFKA_STORAGE_ERROR, f"{self} is tiered, but this node has no object.store.url")
+        return self.remote
 
     @property
     def is_damaged(self) -> bool:
@@ -167,6 +193,7 @@ class Partition:
     def lead(self, state: PartitionState, *, min_insync_replicas: int) -> None:
         """Become the leader as the image specifies, or adopt a new ISR within the same leadership."""
         self.set_min_insync_replicas(min_insync_replicas)
+        self._set_head(state.head)
         if self.leader is not None and state.leader_epoch == self.leader_epoch:
             self.state = state
             self.set_min_insync_replicas(min_insync_replicas)
@@ -176,6 +203,7 @@ class Partition:
             if self.leader.on_isr_committed(state.isr, state.partition_epoch, state.elr):
                 self.watermark_moved()
             self._isr_may_change(self)
+            self.raise_log_start(state.head.start)
             return
         # No other broker can have led between consecutive epochs, so pending commits stay valid.
         self._leave_role(keep_commits=self.leader is not None and state.leader_epoch == self.leader_epoch + 1)
@@ -183,6 +211,8 @@ class Partition:
         self.space.catching_up.discard(self.topic_partition)
         self.leader_id = self._node_id
         self.appender.leader_epoch = state.leader_epoch
+        continue_head(self.log, state.head)
+        self.truncated()
         self.appender.begin_epoch(state.leader_epoch)
         forget_foreign_producers(self.log, self._promoted)
         self._reset_backlog(len(state.replicas) > 1)
@@ -205,6 +235,9 @@ class Partition:
         # An ISR of one commits its records without waiting for a fetch.
         self._local_progress()
         _log.debug("%s: leading in epoch %d from offset %d", self, self.leader_epoch, self.appender.log_end_offset)
+
+    def _set_head(self, head: Head) -> None:
+        self.head, self.appender.tier_start, self.appender.tier_end = head, head.start, head.end
 
     def set_min_insync_replicas(self, count: int) -> None:
         """Update the minimum ISR size for acks=all."""
@@ -234,6 +267,7 @@ class Partition:
             self._leave_role()
         self.appender.leader = None
         self.state = state
+        self._set_head(state.head)
         self.leader_id = state.leader
         self.appender.leader_epoch = state.leader_epoch
         if state.leader == NO_NODE or self._node_id in state.isr or self._node_id in state.adding:
@@ -521,10 +555,8 @@ class Partition:
         """The lowest log start reported by the followers that count; -1 until all have reported."""
         assert self.leader is not None
         others = (each for each in self.leader.replicas if each != self._node_id and counts(each))
-        return min(
-            (self.follower_starts.by_node.get(each, NO_OFFSET) for each in others),
-            default=self.appender.log_start_offset,
-        )
+        starts = [self.follower_starts.by_node.get(each, NO_OFFSET) for each in others]
+        return min([*starts, self.earliest_offset] if self.head.manifest else starts, default=self.earliest_offset)
 
     def isr_refused(self, partition_epoch: PartitionEpoch) -> None:
         """The controller rejected the proposed ISR. `partition_epoch` is its current epoch."""

@@ -33,6 +33,7 @@ SEGMENTS_AT_ONCE: Final = 16
 APPEND_BYTES: Final = 1 << 20
 APPEND_BATCHES: Final = 1_000
 """Large records of a partition are appended in pieces that end at one of these limits."""
+_OUT_OF_RANGE: Final = (ErrorCode.OFFSET_OUT_OF_RANGE, ErrorCode.OFFSET_MOVED_TO_TIERED_STORAGE)
 
 
 class Answers:
@@ -86,6 +87,13 @@ class Answers:
     def _append(self, partition: Partition, response: FetchPartitionResponse, now_ms: TimestampMs) -> int:
         followed, log, records = self._followed, partition.log, response.records
         appended, size = 0, len(records)
+        if (
+            log.appender.log_end_offset == response.log_start_offset > log.appender.high_watermark
+            and partition.head.manifest
+        ):
+            # The leader has no epochs below its local start, so the uncommitted records here may be other ones.
+            self._start_in_tier(partition, response.log_start_offset)
+            return 0
         if size:
             for piece in (records,) if size <= self._whole_bytes else _pieces(records):
                 if appended and not self._is_same_after_pause(partition):
@@ -139,7 +147,7 @@ class Answers:
     def _make_room(self, partition: Partition, response: FetchPartitionResponse) -> None:
         """Delete what the leader has deleted, in a replica that lacks space."""
         self._followed.await_space(partition)
-        if response.error_code is not ErrorCode.OFFSET_OUT_OF_RANGE:
+        if response.error_code not in _OUT_OF_RANGE:
             return
         # The leader has not compared the logs, so they may diverge above the high watermark.
         partition.log.cleanup.advance_log_start(min(response.log_start_offset, partition.appender.high_watermark))
@@ -147,7 +155,7 @@ class Answers:
             self._start_again(partition, response)
 
     def _correct(self, partition: Partition, response: FetchPartitionResponse) -> None:
-        if response.error_code is ErrorCode.OFFSET_OUT_OF_RANGE:
+        if response.error_code in _OUT_OF_RANGE:
             self._start_again(partition, response)
         elif response.error_code is not ErrorCode.NONE:
             self._followed.back_off(partition, response.error_code)
@@ -199,10 +207,27 @@ class Answers:
             self._followed.refusals.pop(partition.topic_partition, None)
             self._followed.back_off(partition, ErrorCode.NOT_LEADER_OR_FOLLOWER)  # asks again soon
             return
+        if response.error_code is ErrorCode.OFFSET_MOVED_TO_TIERED_STORAGE:
+            self._start_in_tier(partition, start)
+            return
         end = log.appender.log_end_offset
         log.truncation.truncate_fully_and_start_at(start)
         partition.truncated()
         _log.warning("%s: the leader no longer has offset %d, starting again at %d", partition, end, start)
+
+    def _start_in_tier(self, partition: Partition, offset: Offset) -> None:
+        """Start at the end of a chunk, with its producers. Without them, a retry would be stored twice."""
+        producers = None
+        if offset > partition.head.start:
+            producers = None if partition.remote is None else partition.remote.producers_after(partition, offset)
+            if producers is None:
+                self._followed.back_off(partition, ErrorCode.NOT_LEADER_OR_FOLLOWER)  # asks again soon
+                return
+            offset = Offset(producers.end)
+        partition.log.truncation.truncate_fully_and_start_at(offset, producers)
+        partition.truncated()
+        self._followed.refusals.pop(partition.topic_partition, None)
+        _log.info("%s: the object store has the records below offset %d, copying from there", partition, offset)
 
 
 def _pieces(records: bytes | memoryview) -> Iterator[bytes | memoryview]:

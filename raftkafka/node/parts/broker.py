@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from typing import TYPE_CHECKING
+
 from raftkafka.adapters.system.allocator import release_free_memory
 from raftkafka.broker.fetch.memory import FetchMemory
 from raftkafka.broker.links.copiers import Copiers
@@ -22,6 +24,9 @@ from raftkafka.node.parts.security import Security
 from raftkafka.node.parts.shares import build_shares
 from raftkafka.node.parts.transactions import build_transactions
 
+if TYPE_CHECKING:
+    from raftkafka.broker.tiering.tiering import Tiering
+
 
 @frozen
 class Broker:
@@ -29,6 +34,7 @@ class Broker:
     replication: Replication
     readiness: Readiness
     transaction_statistics: TransactionStatisticsReader
+    tiering: Tiering | None
 
 
 def build_broker(given: Given, member: Member, security: Security) -> Broker:
@@ -57,6 +63,8 @@ def build_broker(given: Given, member: Member, security: Security) -> Broker:
     def role_changed(partition: Partition) -> None:
         groups.role_changed(partition)
         transactions.role_changed(partition)
+        if tiering is not None:
+            tiering.role_changed(partition)
         copiers.role_changed(partition)
 
     replication = build_replication(
@@ -110,8 +118,17 @@ def build_broker(given: Given, member: Member, security: Security) -> Broker:
         random=given.new_random(),
         tls=security.tls,
     )
+    tiering: Tiering | None = None
+    if settings.object_store.is_enabled:
+        from raftkafka.node.parts.tiering import build_tiering
+
+        tiering = build_tiering(given, services, member.live)
     return Broker(
-        services=services, replication=replication, readiness=readiness, transaction_statistics=transaction_statistics
+        services=services,
+        replication=replication,
+        readiness=readiness,
+        transaction_statistics=transaction_statistics,
+        tiering=tiering,
     )
 
 

@@ -14,6 +14,7 @@ from raftkafka.model.frozen import frozen
 from raftkafka.model.settings.values import Settings
 from raftkafka.ports.clock import Clock
 from raftkafka.ports.disk import Disk
+from raftkafka.ports.object_store import ObjectStore
 from raftkafka.wire.busy_poll import BusyPoll
 
 
@@ -33,6 +34,8 @@ class Given:
     busy_poll: BusyPoll | None
     budgets: ConnectionBudgets
     on_fatal: Callable[[BaseException], None]
+    object_store: ObjectStore | None = None
+    """Stands in for the store of `object.store.url`."""
 
     @property
     def timeout_s(self) -> float:

@@ -11,7 +11,10 @@ from raftkafka.model.api.delete_records import (
 )
 from raftkafka.model.api.offsets import (
     EARLIEST,
+    EARLIEST_LOCAL,
+    EARLIEST_NOT_TIERED,
     LATEST,
+    LATEST_TIERED,
     MAX_TIMESTAMP,
     ListOffsets,
     ListOffsetsPartition,
@@ -27,12 +30,7 @@ from raftkafka.model.slices import sliced_rows
 from raftkafka.wire.kafka.api import UNKNOWN_TOPIC_ID_AS_NAME, Api, TopicNames, regroup, resolve
 from raftkafka.wire.kafka.layout import ERROR, INT8, INT32, INT64, NEVER, STRING, THROTTLE, Field, Structure, rows
 
-EARLIEST_LOCAL: Final = -4
-"""The same as the log start, because there is no remote storage."""
-LATEST_TIERED: Final = -5
-EARLIEST_NOT_TIERED: Final = -6
-_NOWHERE: Final = (LATEST_TIERED, EARLIEST_NOT_TIERED)
-_SPECIAL: Final = {
+_SPECIAL: Final[dict[int, int]] = {
     LATEST: 1,
     EARLIEST: 1,
     MAX_TIMESTAMP: 7,
@@ -74,8 +72,8 @@ def _has_meaning(timestamp: int, version: int) -> bool:
 
 
 def _looked_up(timestamp: TimestampMs, version: int) -> TimestampMs:
-    """A timestamp that finds nothing looks up the log start instead, so that it passes the usual checks."""
-    return timestamp if timestamp >= MAX_TIMESTAMP and _has_meaning(timestamp, version) else EARLIEST
+    """A timestamp without a meaning looks up the log start instead, so that it passes the usual checks."""
+    return timestamp if _has_meaning(timestamp, version) else EARLIEST
 
 
 def _listed(asked: dict[str, Any], response: ListOffsetsResponse, names: TopicNames, version: int) -> dict[str, Any]:
@@ -85,7 +83,7 @@ def _listed(asked: dict[str, Any], response: ListOffsetsResponse, names: TopicNa
     def told(timestamp: int, found: ListOffsetsPartitionResponse) -> ListOffsetsPartitionResponse:
         if not _has_meaning(timestamp, version) and found.error_code is not _E.TOPIC_AUTHORIZATION_FAILED:
             return without_offset(found.partition, _E.UNSUPPORTED_VERSION)
-        return without_offset(found.partition, found.error_code) if timestamp in _NOWHERE else found
+        return found
 
     topics = regroup(asked["topics"], response.partitions)
     for wanted, topic in zip(sliced_rows(asked["topics"]), topics, strict=True):

@@ -1,0 +1,138 @@
+"""An object store in a directory, which all nodes must share. Implements `ports.object_store.ObjectStore`.
+
+Layer 4. It has threads of its own, so a network file system that hangs holds up no log. A write is durable when it returns.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import fcntl
+import os
+import secrets
+from collections.abc import AsyncIterator, Callable, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
+from pathlib import Path
+from typing import Final, TypeVar
+
+from raftkafka.ports.object_store import BadObjectError, Content, StoreError, Versioned
+
+THREADS: Final = 8
+TIMEOUT_S: Final = 30.0
+PAGE_NAMES: Final = 1_000
+
+_T = TypeVar("_T")
+
+
+class DirectoryStore:
+    def __init__(self, root: Path) -> None:
+        self._root = root
+        self._threads = ThreadPoolExecutor(THREADS, thread_name_prefix="store")
+
+    def describe(self, name: str) -> str:
+        return f"file://{self._root / name}"
+
+    async def _run(self, name: str, work: Callable[[Path], _T]) -> _T:
+        try:
+            async with asyncio.timeout(TIMEOUT_S):
+                return await asyncio.get_running_loop().run_in_executor(self._threads, work, self._root / name)
+        except OSError as error:
+            raise StoreError(f"{self.describe(name)}: {error.strerror or 'no answer in time'}") from None
+
+    async def put(self, name: str, content: Content) -> None:
+        await self._run(name, lambda path: _write(path, content))
+
+    async def get(self, name: str, span: range | None = None) -> Content:
+        content = await self._run(name, lambda path: _read(path, span))
+        if content is None:
+            raise BadObjectError(f"the object {self.describe(name)} is missing")
+        return content
+
+    async def get_versioned(self, name: str) -> Versioned | None:
+        content = await self._run(name, _read)
+        return None if content is None else Versioned(content, content)
+
+    async def swap(self, name: str, content: bytes, version: object) -> bool:
+        def swap(path: Path) -> bool:
+            _make(path.parent)
+            with path.with_name(f"{path.name}.lock").open("a") as lock:
+                fcntl.flock(lock, fcntl.LOCK_EX)
+                if is_current := _read(path) == version:
+                    _write(path, content)
+                return is_current
+
+        return await self._run(name, swap)
+
+    async def list(self, directory: str) -> AsyncIterator[Sequence[str]]:
+        for name, is_directory in _pages(await self._run(directory, _entries)):
+            if is_directory:
+                async for page in self.list(f"{directory}/{name[0]}"):
+                    yield page
+            else:
+                yield [f"{directory}/{each}" for each in name]
+
+    async def delete(self, names: Sequence[str]) -> None:
+        def delete(root: Path) -> None:
+            for name in names:
+                (root / name).unlink(missing_ok=True)
+            for directory in {(root / name).parent for name in names}:
+                with suppress(OSError):
+                    directory.rmdir()
+                    directory.parent.rmdir()
+
+        await self._run("", delete)
+
+    async def probe(self) -> None:
+        await self.put(name := f"probe-{secrets.token_hex(8)}", b"")
+        await self._run(name, Path.unlink)
+
+    def close(self) -> None:
+        self._threads.shutdown(wait=False, cancel_futures=True)
+
+
+def _entries(path: Path) -> list[tuple[str, bool]]:
+    with suppress(FileNotFoundError), os.scandir(path) as entries:
+        return sorted([(each.name, each.is_dir()) for each in entries])
+    return []
+
+
+def _pages(entries: list[tuple[str, bool]]) -> list[tuple[list[str], bool]]:
+    files = [name for name, is_directory in entries if not is_directory]
+    pages = [(files[at : at + PAGE_NAMES], False) for at in range(0, len(files), PAGE_NAMES)]
+    return pages + [([name], True) for name, is_directory in entries if is_directory]
+
+
+def _read(path: Path, span: range | None = None) -> bytes | None:
+    with suppress(FileNotFoundError), path.open("rb", buffering=0) as file:
+        return file.readall() if span is None else os.pread(file.fileno(), len(span), span.start)
+    return None
+
+
+def _write(path: Path, content: Content) -> None:
+    """The temporary name has the object's stem, so a sweep removes what a crash has left."""
+    _make(path.parent)
+    unfinished = path.with_suffix(f".tmp{secrets.token_hex(4)}")
+    try:
+        with open(unfinished, "xb", opener=lambda name, flags: os.open(name, flags, 0o600)) as file:
+            file.write(content)
+            file.flush()
+            os.fsync(file.fileno())
+        unfinished.replace(path)
+    finally:
+        unfinished.unlink(missing_ok=True)
+    _sync(path.parent)
+
+
+def _make(directory: Path) -> None:
+    if not directory.is_dir():
+        _make(directory.parent)
+        directory.mkdir(mode=0o700, exist_ok=True)
+        _sync(directory.parent)
+
+
+def _sync(directory: Path) -> None:
+    descriptor = os.open(directory, os.O_RDONLY)
+    try:
+        os.fsync(descriptor)
+    finally:
+        os.close(descriptor)

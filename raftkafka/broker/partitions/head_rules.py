@@ -1,0 +1,38 @@
+"""Makes the log of a new leader continue its head. Layer 3.
+
+Invariant (O3): the object store is never truncated. A leader that lacks what was uploaded, as after an unclean election,
+gives up its own records instead.
+"""
+
+from __future__ import annotations
+
+import logging
+
+from raftkafka.model.ids import Offset
+from raftkafka.model.tiers import Head
+from raftkafka.storage.log import Log
+
+_log = logging.getLogger("raftkafka.partition")
+
+
+def continue_head(log: Log, head: Head) -> None:
+    """Raises as `LogTruncation.truncate_to`."""
+    if not _continues(log, head):
+        _log.warning(
+            "%s: this leader lacks records that were uploaded, so its log starts again after them, at offset %d",
+            log,
+            head.end,
+        )
+        log.truncation.truncate_fully_and_start_at(head.end)
+    log.cleanup.advance_log_start(head.start)
+
+
+def _continues(log: Log, head: Head) -> bool:
+    start, end = log.log_start_offset, log.log_end_offset
+    if end < head.end:
+        return False
+    if head.last_epoch < 0 or start > head.end or start == end:
+        return True
+    if start < head.end:
+        return log.epochs.span_at(Offset(head.end - 1))[0] == head.last_epoch
+    return log.epochs.span_at(start)[0] >= head.last_epoch
