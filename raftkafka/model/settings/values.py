@@ -330,6 +330,7 @@ class ObjectStoreSettings:
     url: str = ""  # object.store.url (ours); empty: none
     cache_bytes: int = 256 << 20  # object.store.cache.bytes (ours)
     delete_delay_ms: int = 86_400_000  # object.store.delete.delay.ms (ours)
+    takeover: str = ""  # object.store.takeover (ours)
     task_interval_ms: int = 30_000  # remote.log.manager.task.interval.ms
     fetch_max_wait_ms: int = 500  # remote.fetch.max.wait.ms
     list_offsets_timeout_ms: int = 30_000  # remote.list.offsets.request.timeout.ms

@@ -24,6 +24,13 @@ KEYS: Final = (
         ours=True,
     ),
     row(
+        "object.store.takeover",
+        "object_store.takeover",
+        str.strip,
+        "the token of another cluster whose objects this one takes over, as the controller's log names it",
+        ours=True,
+    ),
+    row(
         "remote.log.manager.task.interval.ms",
         "object_store.task_interval_ms",
         MS,
