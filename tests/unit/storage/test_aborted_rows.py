@@ -37,3 +37,6 @@ def test_the_rows_equal_a_list(lengths, gone, start, end, cuts):
     assert aborted.rows_from(start, 3) == [row for row in rows if row.last_offset >= start][:3]
     decoded = abort_index.decode("rows", bytes(aborted.encode(start, end)))
     assert list(decoded) == [row for row in rows if start <= row.last_offset < end]
+    for stop in range(start + 1, 62):
+        overlapping = abort_index.decode("rows", aborted.overlapping(start, stop))
+        assert list(overlapping) == [row for row in rows if row.last_offset >= start and row.first_offset < stop]
