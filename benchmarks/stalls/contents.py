@@ -12,9 +12,16 @@ from benchmarks.stalls.scene import PASSWORD, PATIENCE_MS, PATIENCE_S, SIZE, USE
 from raftkafka.model.api.acls import CreateAcls, DeleteAcls
 from raftkafka.model.api.cluster import Metadata
 from raftkafka.model.api.committed_offsets import OffsetCommit, OffsetCommitPartition, OffsetCommitTopic
+from raftkafka.model.api.configs import (
+    AlterableConfig,
+    AlterConfigsResource,
+    AlterOperation,
+    IncrementalAlterConfigs,
+    ResourceType,
+)
 from raftkafka.model.api.elections import ElectionType, ElectLeaders, TopicToElect
 from raftkafka.model.api.groups import FindCoordinator
-from raftkafka.model.api.offsets import ListOffsets, ListOffsetsPartition
+from raftkafka.model.api.offsets import EARLIEST_LOCAL, LATEST, ListOffsets, ListOffsetsPartition
 from raftkafka.model.api.produce import Produce, ProducePartition
 from raftkafka.model.api.producers import InitProducerId
 from raftkafka.model.api.reassignments import AlterPartitionReassignments, ReassignablePartition, ReassignableTopic
@@ -28,6 +35,7 @@ from raftkafka.record.build import encode_records
 PREFIX: Final = "s"
 """The user has all rights to the names that begin with it."""
 WIDE_TOPIC: Final = "swide"
+TIERED: Final = {"remote.storage.enable": "true", "local.retention.ms": "1", "retention.ms": "-1"}
 LOADING: Final = (
     ErrorCode.COORDINATOR_NOT_AVAILABLE,
     ErrorCode.COORDINATOR_LOAD_IN_PROGRESS,
@@ -179,6 +187,45 @@ async def _transactions(scene: Scene) -> None:
     await once_loaded(scene, [InitProducerId(transactional_id=name, transaction_timeout_ms=60_000) for name in ids])
 
 
+async def alter_topics(scene: Scene, configs: dict[str, str | None]) -> None:
+    """None removes a config."""
+    changes = tuple(
+        AlterableConfig(name=name, operation=AlterOperation.SET if value else AlterOperation.DELETE, value=value)
+        for name, value in configs.items()
+    )
+    topics = [
+        AlterConfigsResource(resource_type=ResourceType.TOPIC, resource_name=name, configs=changes)
+        for name in scene.topics
+    ]
+    for at in range(0, len(topics), step := SIZE // len(configs)):
+        await scene.operator.ask(
+            IncrementalAlterConfigs(resources=tuple(topics[at : at + step]), timeout_ms=PATIENCE_MS)
+        )
+
+
+async def offsets_at(scene: Scene, timestamp: int, partitions: list[dict[str, Any]] | None = None) -> list[int]:
+    found = await scene.operator.ask(list_offsets(partitions or scene.partitions(), timestamp))
+    return [each["offset"] for each in found["partitions"]]
+
+
+async def roll(scene: Scene) -> None:
+    """Local retention closes the active segments of tiered logs, and removes the uploaded ones."""
+    await scene.rest()
+    await scene.node.order("duty", "retention")
+
+
+async def upload(scene: Scene) -> None:
+    await scene.node.order("tier", "round")
+
+
+async def _uploads(scene: Scene) -> None:
+    """Only the object store has the records."""
+    await write_all(scene)
+    while await offsets_at(scene, EARLIEST_LOCAL) != await offsets_at(scene, LATEST):
+        for step in (roll, upload, roll):
+            await step(scene)
+
+
 async def start_second(scene: Scene) -> None:
     if not scene.second.is_running:
         scene.second.start()
@@ -225,6 +272,8 @@ FILL: Final[dict[str, Step]] = {
     "acls": lambda scene: scene.operator.ask(CreateAcls(creations=acls(scene), timeout_ms=PATIENCE_MS)),
     "users": lambda scene: scene.operator.ask(create_users(users(scene))),
     "transactions": _transactions,
+    "tiers": lambda scene: alter_topics(scene, TIERED),
+    "uploads": _uploads,
     "second": start_second,
     "replicas": lambda scene: place(scene, 1, 2),
 }
@@ -243,7 +292,7 @@ def forget(scene: Scene, contents: Iterable[str]) -> None:
     """Note that these contents are gone."""
     scene.present.difference_update(contents)
     if "topics" not in scene.present:
-        scene.present -= {"records", "groups"}
+        scene.present -= {"records", "groups", "tiers", "uploads"}
 
 
 async def patiently(fill: Step, scene: Scene) -> None:
@@ -262,7 +311,8 @@ async def arrange(scene: Scene, *, needs: Iterable[str], without: str | None) ->
     """`needs` may include `wide`: the partitions then belong to one topic, instead of a topic each."""
     wanted = {*USUAL, *needs} - ({"topics", "records", "groups"} if without == "topics" else {without})
     is_reshaped = ("wide" in wanted) != ("wide" in scene.present)
-    for name in scene.present & {without, "topics" if is_reshaped else None}:
+    is_outdated = is_reshaped or "tiers" in scene.present - wanted
+    for name in scene.present & {without, "topics" if is_outdated else None}:
         await CLEAR[name](scene)
         forget(scene, [name])
     if is_reshaped:

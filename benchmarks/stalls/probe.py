@@ -19,6 +19,7 @@ from pathlib import Path
 from types import FrameType
 from typing import Any, Final
 
+from benchmarks.stalls.tier_orders import TierOrders
 from raftkafka.adapters.system.clock import SystemClock
 from raftkafka.cli.main import run
 from raftkafka.model.ids import TimestampMs
@@ -201,6 +202,9 @@ class ProbedNode(Node):
     async def order_duty(self, name: str) -> None:
         [duty] = [duty for duty, _ in self.parts.housekeeping._duties if duty.name == name]
         await duty.work()
+
+    async def order_tier(self, name: str, *arguments: Any) -> Any:
+        return await getattr(TierOrders(self.parts), name)(*arguments)
 
     async def order_balance(self) -> None:
         await self.parts.controller._balance.restore()

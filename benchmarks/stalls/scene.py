@@ -28,6 +28,8 @@ LOGIN: Final = Login(mechanism="PLAIN", user=USER, password=PASSWORD)
 PATIENCE_S: Final = 300
 PATIENCE_MS: Final = 1000 * PATIENCE_S
 LOGINS_AT_ONCE: Final = 50
+OBJECTS: Final = "objects"
+"""The folder of the object store."""
 
 Condition = Callable[[], Awaitable[Any]]
 
@@ -74,6 +76,10 @@ class ProbedProcess(NodeProcess):
             "group.share.partition.max.record.locks": 10_000,
             "group.share.max.size": 1_000,
             "connections.max.idle.ms": 3_600_000,
+            "object.store.url": f"file://{directory / OBJECTS}",
+            "remote.log.manager.task.interval.ms": 3_600_000,
+            "remote.list.offsets.request.timeout.ms": PATIENCE_MS,
+            "remote.fetch.max.wait.ms": PATIENCE_MS,
         }
         self.properties.write_text("".join(f"{key}={value}\n" for key, value in (lines | settings).items()))
 

@@ -19,6 +19,8 @@ from benchmarks.stalls.rows import (
     share_crowd,
     share_groups,
     share_records,
+    tier_logs,
+    tiers,
     topics,
     transactions,
     upkeep,
@@ -40,6 +42,6 @@ _APIS: Final = (
     http,
     schemas,
 )
-_ROWS: Final = [row for module in (*_APIS, jobs, topics, replication, upkeep) for row in module.ROWS]
+_ROWS: Final = [row for module in (*_APIS, jobs, tier_logs, tiers, topics, replication, upkeep) for row in module.ROWS]
 ROWS: Final = sorted(_ROWS, key=lambda row: "wide" in row.needs) + mirrors.ROWS
 """The rows of links come last, because they leave a link running."""

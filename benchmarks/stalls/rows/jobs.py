@@ -8,20 +8,22 @@ from collections.abc import Awaitable, Callable
 from dataclasses import replace
 from typing import Any
 
-from benchmarks.stalls.contents import batch, list_offsets, names, once_loaded, produce, writable, write_all
+from benchmarks.stalls.contents import (
+    alter_topics,
+    batch,
+    list_offsets,
+    names,
+    once_loaded,
+    produce,
+    writable,
+    write_all,
+)
 from benchmarks.stalls.links import demand
 from benchmarks.stalls.row import Row, job
 from benchmarks.stalls.rows.records import delete_records, each, fetch, new_partition, values
 from benchmarks.stalls.rows.transactions import producers
 from benchmarks.stalls.scene import PATIENCE_MS, Scene, until
 from raftkafka.model.api.committed_offsets import OffsetFetch, OffsetFetchGroup
-from raftkafka.model.api.configs import (
-    AlterableConfig,
-    AlterConfigsResource,
-    AlterOperation,
-    IncrementalAlterConfigs,
-    ResourceType,
-)
 from raftkafka.model.api.group_members import JoinGroup, JoinGroupProtocol
 from raftkafka.model.api.groups import ListGroups
 from raftkafka.model.api.producers import DescribeProducers, ProducersPartition
@@ -122,18 +124,8 @@ async def _compact_one(scene: Scene) -> None:
     demand(await _first_offsets(scene, [partition]) == [1_000 * (batches - 1)], "the log is not compacted")
 
 
-async def _set_policy(scene: Scene, policy: str | None) -> None:
-    operation = AlterOperation.SET if policy else AlterOperation.DELETE
-    change = (AlterableConfig(name="cleanup.policy", operation=operation, value=policy),)
-    topics = [
-        AlterConfigsResource(resource_type=ResourceType.TOPIC, resource_name=name, configs=change)
-        for name in scene.topics
-    ]
-    await scene.operator.ask(IncrementalAlterConfigs(resources=tuple(topics), timeout_ms=PATIENCE_MS))
-
-
 async def _compact_all(scene: Scene) -> None:
-    await _set_policy(scene, "compact")
+    await alter_topics(scene, {"cleanup.policy": "compact"})
     for step in (write_all, _age, write_all):
         await step(scene)
     before = await _first_offsets(scene, scene.partitions())
@@ -141,7 +133,7 @@ async def _compact_all(scene: Scene) -> None:
         await scene.node.order("duty", "compaction")
     after = await _first_offsets(scene, scene.partitions())
     demand(all(map(operator.lt, before, after)), "the logs are not compacted")
-    await _set_policy(scene, None)
+    await alter_topics(scene, {"cleanup.policy": None})
 
 
 async def _snapshot(scene: Scene) -> None:
