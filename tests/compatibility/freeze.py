@@ -1,6 +1,6 @@
 """Writes frozen data with a release: `python -m tests.compatibility.freeze COMMIT [DIRECTORY]`.
 
-For each state in which a cluster can end, it writes an archive of the nodes' directories and a manifest of their
+For each state in which a cluster can end, it writes an archive of the nodes' directories, with their object store, and a manifest of their
 contents. Archives preserve what git, editors and ignore files may change: empty files, modification times, names like
 `*.log`. Space reserved beyond the end of a segment is not part of the file, so it is not archived.
 """
@@ -19,6 +19,16 @@ from tests.compatibility.archives import CHECKSUMS, FROZEN
 from tests.compatibility.release import ROOT, Release, release
 
 NAMES: Final = ("stopped", "killed")
+FILLS: Final = (
+    "transactions",
+    "overdue",
+    "upkeep",
+    "consumer_groups",
+    "share_groups",
+    "links",
+    "write_journal",
+    "tiers",
+)
 
 
 def main(commit: str, target: Path | None = None) -> None:
@@ -28,7 +38,7 @@ def main(commit: str, target: Path | None = None) -> None:
     found = release(subprocess.check_output(["git", "rev-parse", commit], cwd=ROOT, text=True).strip())
     for name in NAMES:
         _freeze(found, name, target)
-    for name in ("transactions", "overdue", "upkeep", "consumer_groups", "share_groups", "links", "write_journal"):
+    for name in FILLS:
         with TemporaryDirectory() as directory:
             subprocess.run(found.program(f"fill_{name}", directory), cwd=found.directory, check=True)
             _archive(Path(directory), target / f"{name}.tar.xz")
@@ -48,7 +58,7 @@ def _freeze(found: Release, name: str, target: Path) -> None:
 
 def _archive(cluster: Path, target: Path) -> None:
     with tarfile.open(target, "w:xz", preset=9) as archive:
-        for path in sorted(cluster.glob("node-*/")):
+        for path in sorted([*cluster.glob("node-*/"), *cluster.glob("objects/")]):
             archive.add(path, path.name, filter=_anonymous)
 
 
