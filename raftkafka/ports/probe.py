@@ -9,6 +9,7 @@ from collections.abc import Callable, Mapping
 from typing import Final, Protocol
 
 from raftkafka.model.api.links import DescribedLink
+from raftkafka.model.api.tiers import TieredPartition
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.frozen import frozen
 from raftkafka.model.risks import Risk
@@ -318,6 +319,19 @@ class TraceStatistics:
 
 
 @frozen
+class TierStatistics:
+    """`partitions` are those that this node leads. `works` has each kind of work, its problems and its failures so far."""
+
+    partitions: tuple[TieredPartition, ...]
+    works: tuple[tuple[str, int, int], ...]
+    uploaded_bytes: int
+    downloaded_bytes: int
+    cache_bytes: int
+    freed_bytes: int
+    deleted_objects: int
+
+
+@frozen
 class BrokerStatistics:
     """The state of one node at one moment. `waiting_requests` counts the requests in purgatory; `time_ms` is the wall
     clock.
@@ -340,6 +354,7 @@ class BrokerStatistics:
     links: tuple[DescribedLink, ...] = ()
     zookeeper: ZooKeeperStatistics | None = None
     traces: TraceStatistics | None = None
+    tiers: TierStatistics | None = None
     certificates: tuple[tuple[str, float], ...] = ()
     """Each listener and the expiry time of its certificate, in seconds since the epoch."""
 

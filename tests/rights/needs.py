@@ -49,6 +49,7 @@ NODES_ONLY = {
 
 NAMES_ANY_TOPIC = {
     "DescribeLogDirs": "DESCRIBE",
+    "DescribeTiers": "DESCRIBE",
     "ListPartitionReassignments": "DESCRIBE",
     "ListConfigResources": "DESCRIBE_CONFIGS",
     "ElectLeaders": "ALTER",

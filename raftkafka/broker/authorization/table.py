@@ -90,7 +90,7 @@ from raftkafka.model.api.share_groups import (
     ShareGroupHeartbeat,
 )
 from raftkafka.model.api.share_state import DescribeSharePartitions, ExchangeShareState
-from raftkafka.model.api.tiers import AlterTiers
+from raftkafka.model.api.tiers import AlterTiers, DescribeTiers
 from raftkafka.model.api.topics import CreateTopics, DeleteTopics
 from raftkafka.model.api.transactions import (
     AddOffsetsToTxn,
@@ -214,6 +214,7 @@ RULES: Final[Mapping[type[Request], Rule]] = {
     DescribeCluster: unrestricted,
     DescribeQuorum: on_cluster(_O.DESCRIBE),
     DescribeCompiledCode: on_cluster(_O.DESCRIBE),
+    DescribeTiers: topics.check_tiers,
     DescribeLogDirs: _check_log_dirs,
     ListPartitionReassignments: at_controller,
     AlterPartitionReassignments: at_controller,

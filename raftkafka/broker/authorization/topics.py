@@ -18,6 +18,7 @@ from raftkafka.model.api.delete_records import DeleteRecords, DeleteRecordsParti
 from raftkafka.model.api.history import DescribePartitionHistory, DescribePartitionHistoryResponse
 from raftkafka.model.api.produce import Produce, ProducePartitionResponse, ProduceResponse
 from raftkafka.model.api.producers import InitProducerId, InitProducerIdResponse
+from raftkafka.model.api.tiers import DescribeTiers, DescribeTiersResponse
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.rights import CLUSTER_NAME, AclOperation, AclResourceType
@@ -139,6 +140,22 @@ def check_metadata(access: Access, request: Metadata, proceed: Proceed) -> Outco
 def check_history(access: Access, request: DescribePartitionHistory, proceed: Proceed) -> Outcome:
     code = access.why_not(AclOperation.DESCRIBE, _TOPIC, request.topic)
     return proceed(request) if code is _NONE else DescribePartitionHistoryResponse(error_code=code)
+
+
+def check_tiers(access: Access, request: DescribeTiers, proceed: Proceed) -> Outcome:
+    """A consumer learns why its topics cannot be read, because a Fetch response has no message."""
+    if not request.topics or access.may(AclOperation.DESCRIBE, _CLUSTER, CLUSTER_NAME):
+        access.demand(AclOperation.DESCRIBE)
+        return proceed(request)
+    names = set(sliced(request.topics))
+    for name in sliced(request.topics):
+        access.demand(_READ, _TOPIC, name)
+
+    def only_reads(response: DescribeTiersResponse) -> Response:
+        told = [each for each in sliced(response.problems) if each.work == "read" and each.topic in names]
+        return DescribeTiersResponse(problems=tuple(told))
+
+    return after(proceed(request), only_reads)
 
 
 _delete_rows: Final = topic_rows(AclOperation.DELETE, DeleteRecordsPartitionResponse)

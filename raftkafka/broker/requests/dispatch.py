@@ -29,7 +29,7 @@ READS: Final = frozenset(
     {"Fetch", "ListOffsets", "OffsetFetch", "ListGroups", "DescribeGroups", "ListTransactions", "DescribeTransactions"}
     | {"DescribeAcls", "DescribeCluster", "DescribeConfigs", "DescribeLogDirs", "DescribeProducers", "DescribeQuorum"}
     | {"DescribeUpkeep", "ConsumerGroupDescribe", "ShareGroupDescribe", "DescribeShareGroupOffsets"}
-    | {"DescribeSharePartitions", "DescribeLinks", "CheckLink", "DescribeCompiledCode"}
+    | {"DescribeSharePartitions", "DescribeLinks", "CheckLink", "DescribeCompiledCode", "DescribeTiers"}
 )
 """The handlers of these APIs have no effects, so they are cancelled when their connection closes. All others finish."""
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import field
 from random import Random
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from raftkafka.broker.controller.controller import Controller
 from raftkafka.broker.fetch.memory import FetchMemory
@@ -32,6 +32,9 @@ from raftkafka.ports.consensus import Consensus
 from raftkafka.ports.peer import Peers
 from raftkafka.ports.probe import Probe
 from raftkafka.ports.tls import Tls
+
+if TYPE_CHECKING:
+    from raftkafka.broker.tiering.report import Report
 
 Routes = Mapping[type[Request], Callable[[RequestContext, Any], Outcome | Awaitable[Response]]]
 """Handlers by the class of their request. The routing table turns a coroutine or a future into a `Pending` response."""
@@ -70,6 +73,7 @@ class Services:
     """By the names of the listeners that encrypt."""
     ask_registry: Callable[[RequestContext, AskRegistry], Awaitable[AskRegistryResponse]] | None = None
     """None on a node that neither runs a schema registry nor knows another one."""
+    tiers: Report | None = None
 
     @property
     def timeout_s(self) -> float:

@@ -66,6 +66,7 @@ if TYPE_CHECKING:
     from raftkafka.model.api.reassignments import (
         OngoingReassignment,
     )
+    from raftkafka.model.api.tiers import DescribeTiersResponse
     from raftkafka.model.api.topics import (
         CreatedTopic,
         CreateTopicsResponse,
@@ -400,6 +401,23 @@ class Admin(
         from raftkafka.model.api.compiled_code import DescribeCompiledCodeResponse
 
         return await describe(self._router, lambda request: self._read(request, DescribeCompiledCodeResponse))
+
+    async def describe_tiers(
+        self, topics: Iterable[str] | None = None, *, wait_ms: int = 3_000
+    ) -> DescribeTiersResponse:
+        """Return the tiered partitions among these topics, or all, and what fails in the object store. Raises ApiError.
+
+        Nodes that do not respond within `wait_ms` are omitted. A release before 0.4.0 has nothing to report.
+        """
+        from raftkafka.model.api.tiers import DescribeTiers, DescribeTiersResponse
+
+        request = DescribeTiers(topics=None if topics is None else tuple(topics), wait_ms=max(1, wait_ms))
+        try:
+            return await self._read(request, DescribeTiersResponse)
+        except ApiError as error:
+            if error.code is not ErrorCode.UNSUPPORTED_VERSION:
+                raise
+            return DescribeTiersResponse()
 
     async def survey(self) -> Survey:
         """Return the brokers, voters, disks, topics and moves at once. Needs DESCRIBE on the cluster. Raises ApiError."""

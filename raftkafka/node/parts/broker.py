@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from raftkafka.adapters.system.allocator import release_free_memory
@@ -120,9 +121,11 @@ def build_broker(given: Given, member: Member, security: Security) -> Broker:
     )
     tiering: Tiering | None = None
     if settings.object_store.is_enabled:
+        from raftkafka.broker.tiering.report import Report
         from raftkafka.node.parts.tiering import build_tiering
 
         tiering = build_tiering(given, services, member.live)
+        services = replace(services, tiers=Report(tiering, node_id=settings.node_id, clock=given.clock))
     return Broker(
         services=services,
         replication=replication,
