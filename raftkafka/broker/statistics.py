@@ -28,6 +28,7 @@ from raftkafka.ports.probe import (
     RaftPeerStatistics,
     RaftStatistics,
     ShareStatistics,
+    TierStatistics,
     TraceStatistics,
     TransactionStatistics,
     ZooKeeperStatistics,
@@ -51,6 +52,7 @@ class StatisticsReader:
         links: Callable[[], tuple[DescribedLink, ...]] = tuple,
         zookeeper: Callable[[], ZooKeeperStatistics] | None = None,
         traces: Callable[[], TraceStatistics] | None = None,
+        tiers: Callable[[], TierStatistics] | None = None,
         certificates: Callable[[], tuple[tuple[str, float], ...]] = lambda: (),
     ) -> None:
         self._consensus = consensus
@@ -66,6 +68,7 @@ class StatisticsReader:
         self._links = links
         self._zookeeper = zookeeper
         self._traces = traces
+        self._tiers = tiers
         self._certificates = certificates
         self._leader_changes = 0
         self._cluster: tuple[Image, ClusterStatistics] | None = None
@@ -88,6 +91,7 @@ class StatisticsReader:
             links=self._links(),
             zookeeper=None if self._zookeeper is None else self._zookeeper(),
             traces=None if self._traces is None else self._traces(),
+            tiers=None if self._tiers is None else self._tiers(),
             certificates=self._certificates(),
             waiting_requests=sum(len(each.waiting_commits) for each in sliced(self._replicas)),
         )
@@ -151,7 +155,7 @@ def _partition(partition: Partition) -> PartitionStatistics:
         topic=partition.topic,
         partition=partition.topic_partition.partition,
         is_leader=partition.is_leader,
-        log_start_offset=partition.log.log_start_offset,
+        log_start_offset=partition.earliest_offset,
         high_watermark=partition.high_watermark,
         log_end_offset=partition.log.log_end_offset,
         size_bytes=partition.log.size_bytes,

@@ -16,6 +16,8 @@ from raftkafka.cli.output import as_json, line, say, table
 if TYPE_CHECKING:
     from raftkafka.model.api.cluster import TopicMetadata
 
+_TIER_COLUMNS = {"LOCAL-START": "local_start_offset", "REMOTE-BYTES": "remote_bytes", "TO-UPLOAD": "waiting_bytes"}
+
 
 @click.group(no_args_is_help=True)
 def topic() -> None:
@@ -101,12 +103,12 @@ def list_(internal: bool, bootstrap_server: str, timeout_ms: int, json: bool) ->
 def describe(topics: Sequence[str], bootstrap_server: str, timeout_ms: int, json: bool) -> None:
     """Show leaders, replicas, in-sync replicas, offsets and sizes.
 
-    Without an argument, shows all topics.
+    Without an argument, shows all topics. BYTES is the size on disk. Tiered topics get columns for the object store.
     """
     import asyncio
 
     from raftkafka.cli.session import run, told_when_slow
-    from raftkafka.client.admin.extents import offsets_of, sizes_of
+    from raftkafka.client.admin.extents import offsets_of, sizes_of, tiers_of
     from raftkafka.model.api.offsets import EARLIEST, LATEST
 
     async def describe_topics() -> list[dict[str, Any]]:
@@ -116,13 +118,14 @@ def describe(topics: Sequence[str], bootstrap_server: str, timeout_ms: int, json
                 names = list(topics) or await admin.list_topics()
                 found, wait_s = await admin.describe_topics(names) if names else [], timeout_ms / 5_000
             offsets = [offsets_of(admin, found, each, wait_s) for each in (EARLIEST, LATEST)]
-            figures = await asyncio.gather(*offsets, sizes_of(admin, found, wait_s))
+            figures = await asyncio.gather(*offsets, sizes_of(admin, found, wait_s), tiers_of(admin, found, wait_s))
             return [_described(each, *figures) for each in found]
 
     found = run(describe_topics())
     if json:
         as_json({"topics": found})
         return
+    more = _TIER_COLUMNS if any(row["tiers"] for each in found for row in each["partitions"]) else {}
     rows = [
         (
             each["topic"],
@@ -131,16 +134,18 @@ def describe(topics: Sequence[str], bootstrap_server: str, timeout_ms: int, json
             row["leader_epoch"],
             *[",".join(map(str, row[key])) or "none" for key in ("replicas", "isr")],
             *["-" if row[key] is None else row[key] for key in ("start_offset", "end_offset", "size_bytes")],
+            *[row["tiers"][key] if row["tiers"] else "-" for key in more.values()],
         )
         for each in found
         for row in each["partitions"]
     ]
-    table(("TOPIC", "PARTITION", "LEADER", "EPOCH", "REPLICAS", "ISR", "START", "END", "BYTES"), rows)
+    table(("TOPIC", "PARTITION", "LEADER", "EPOCH", "REPLICAS", "ISR", "START", "END", "BYTES", *more), rows)
     for each in found:
         total = ["-" if each[key] is None else each[key] for key in ("offsets", "size_bytes")]
+        tiers = "" if each["remote_bytes"] is None else f" on disk, {each['remote_bytes']} in the object store"
         # Scripts take each line of the output for a partition.
-        (line if sys.stdout.isatty() else say)(f"{each['topic']} in total: {total[0]} offsets, {total[1]} bytes")
-    if any("-" in row[-3:] for row in rows):
+        (line if sys.stdout.isatty() else say)(f"{each['topic']} in total: {total[0]} offsets, {total[1]} bytes{tiers}")
+    if any("-" in row[6:9] for row in rows):
         say("- is unknown: offsets need a leader that answers, and sizes a replica and DESCRIBE on the cluster")
 
 
@@ -249,15 +254,17 @@ def _configs(pairs: Sequence[str]) -> dict[str, str | None]:
     return one_value_each(configs, "--config")
 
 
-def _described(topic: TopicMetadata, *figures: Mapping[Any, int]) -> dict[str, Any]:
-    """`figures` are the start offsets, end offsets and sizes. A total is None unless all its parts are known."""
-    starts, ends, sizes = [[known.get((topic.name, each.partition)) for each in topic.partitions] for known in figures]
+def _described(topic: TopicMetadata, *figures: Mapping[Any, Any]) -> dict[str, Any]:
+    """`figures` are the start offsets, end offsets, sizes and tiers. A total is None unless all its parts are known."""
+    places = [(topic.name, each.partition) for each in topic.partitions]
+    starts, ends, sizes, tiers = [[known.get(each) for each in places] for known in figures]
     return {
         "topic": topic.name,
         "topic_id": topic.topic_id.hex(),
         "internal": topic.is_internal,
         "offsets": None if None in starts + ends else sum(filter(None, ends)) - sum(filter(None, starts)),
         "size_bytes": None if None in sizes else sum(filter(None, sizes)),
+        "remote_bytes": None if None in tiers else sum([each["remote_bytes"] for each in tiers if each]),
         "partitions": [
             {
                 "partition": partition.partition,
@@ -269,7 +276,8 @@ def _described(topic: TopicMetadata, *figures: Mapping[Any, int]) -> dict[str, A
                 "start_offset": start,
                 "end_offset": end,
                 "size_bytes": size,
+                "tiers": tier,
             }
-            for partition, start, end, size in zip(topic.partitions, starts, ends, sizes, strict=True)
+            for partition, start, end, size, tier in zip(topic.partitions, starts, ends, sizes, tiers, strict=True)
         ],
     }

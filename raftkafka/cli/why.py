@@ -23,11 +23,14 @@ def partition(name: str, bootstrap_server: str, timeout_ms: int, json: bool) -> 
     """Explain a partition's leader and in-sync replicas.
 
     TOPIC-PARTITION is a name such as orders-0. Shows up to eight recent leader and ISR changes with their causes. If an
-    open transaction blocks consumers, also shows when it times out and how to abort it.
+    open transaction blocks consumers, also shows when it times out and how to abort it. For a tiered
+    partition, also shows what fails in the object store.
     """
     topic, number = topic_partition(name, "TOPIC-PARTITION")
     import asyncio
     import sys
+    from contextlib import suppress
+    from dataclasses import asdict
 
     from raftkafka.cli.session import run
     from raftkafka.client.admin.admin import Admin
@@ -58,12 +61,19 @@ def partition(name: str, bootstrap_server: str, timeout_ms: int, json: bool) -> 
                     line(each)
                 sys.stdout.flush()
             found = None if told.leader == NO_NODE else await holder(admin)
+            failing = []
+            with suppress(TimeoutError, ApiError):
+                tiers = await asyncio.wait_for(admin.describe_tiers([topic], wait_ms=1_000), timeout_ms / 5_000)
+                failing = [row for row in tiers.problems if row.topic is None or (row.topic, row.partition) == place]
             if json:
                 held = None if found is None else holder_document(found)
-                as_json({"topic": topic, "partition": number, **document(told), "transaction": held})
-            elif found is not None:
-                for each in why_held(found):
-                    line(printable(each))
+                more = {"transaction": held, "store_problems": list(map(asdict, failing))}
+                as_json({"topic": topic, "partition": number, **document(told), **more})
+                return
+            for each in () if found is None else why_held(found):
+                line(printable(each))
+            for row in failing:
+                line(f"The {row.work} has been failing on node {row.node_id} for {row.age_ms // 1000} s: {row.text}")
 
     run(tell())
 

@@ -168,6 +168,9 @@ async def ask_leaders(
             if not may_repeat:
                 raise ApiError(ErrorCode.REQUEST_TIMED_OUT, f"no answer, the outcome is unknown: {error}") from error
             return {}, str(error)
+        for place, each in zip(part, answered, strict=True):
+            if each.error_code is ErrorCode.KAFKA_STORAGE_ERROR:
+                router.unreadable.refused(channel, place)
         return _sort(part, answered)
 
     try:
@@ -183,7 +186,8 @@ async def ask_leaders(
                     await router.updated()  # includes the backoff
     except TimeoutError:
         missing_names = ", ".join(str(tp) for tp in targets if tp not in found)
-        raise ApiError(ErrorCode.REQUEST_TIMED_OUT, f"{missing_names}: {reason}") from None
+        why = next(filter(None, [router.unreadable.why(tp.topic) for tp in targets if tp not in found]), None)
+        raise ApiError(ErrorCode.REQUEST_TIMED_OUT, why or f"{missing_names}: {reason}") from None
     return found
 
 

@@ -11,7 +11,7 @@ from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Final
 
-from raftkafka.client.consumer.consumer import Consumer
+from raftkafka.client.consumer.marking import MarkingConsumer
 from raftkafka.client.types import TopicPartition
 from raftkafka.console.api.contents import Message
 from raftkafka.console.lanes import Lane, Merge, Seen
@@ -60,7 +60,7 @@ class Reading:
 
     def __init__(
         self,
-        consumer: Consumer,
+        consumer: MarkingConsumer,
         *,
         examine: Callable[[TopicPartition, Sequence[Record]], Awaitable[list[Seen]]],
         budget: Budget,
@@ -98,7 +98,8 @@ class Reading:
                 used = dict.fromkeys([lane for lane in used if lane.has_room])
                 if (late := await self._fill(list(used), merge)) is not None:
                     if self.places == self._starts:
-                        raise ApiError(ErrorCode.REQUEST_TIMED_OUT, f"{late} cannot be read at the moment")
+                        why = self._consumer.why_unreadable(late.topic)
+                        raise ApiError(ErrorCode.REQUEST_TIMED_OUT, why or f"{late} cannot be read at the moment")
                     return
                 is_low = any(lane.is_low for lane in used)
                 continue

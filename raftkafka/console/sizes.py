@@ -9,9 +9,11 @@ from typing import Final
 from raftkafka.broker.turns import in_slices
 from raftkafka.client.types import TopicPartition
 from raftkafka.console.context import Context, or_none
-from raftkafka.console.offsets import extents
+from raftkafka.console.offsets import Extent, extents
 from raftkafka.console.throughput import LogSize
+from raftkafka.model.api.cluster import TopicMetadata
 from raftkafka.model.api.log_dirs import DescribedLogDir
+from raftkafka.model.api.tiers import DescribeTiersResponse, TieredPartition
 from raftkafka.model.ids import NodeId
 from raftkafka.model.rights import AclOperation, AclResourceType
 from raftkafka.model.slices import sliced
@@ -43,6 +45,21 @@ async def log_dirs(
     return {broker: dirs for answer in answers for broker, dirs in answer.items()}
 
 
+async def tiers_of(context: Context, topics: Iterable[str]) -> DescribeTiersResponse | None:
+    if not context.broker.view.offers(AclOperation.DESCRIBE, AclResourceType.CLUSTER):
+        return None
+    return await or_none(asyncio.wait_for((await context.admin()).describe_tiers(topics, wait_ms=2_000), WAIT_S))
+
+
+async def figures_of(
+    context: Context, topics: list[TopicMetadata]
+) -> tuple[dict[TopicPartition, Extent], Sizes, dict[tuple[str, int], TieredPartition]]:
+    names = [each.name for each in topics]
+    asked = extents(context, topics), replica_sizes(context, names), tiers_of(context, names)
+    found, sizes, tiers = await asyncio.gather(*asked)
+    return found, sizes, {(each.topic, each.partition): each for each in (tiers.partitions if tiers else ())}
+
+
 def broker_sizes(by_broker: dict[NodeId, tuple[DescribedLogDir, ...]]) -> dict[NodeId, int]:
     """The total log size of each broker."""
     return {
@@ -68,14 +85,14 @@ def _sizes(by_broker: dict[NodeId, tuple[DescribedLogDir, ...]]) -> Sizes:
 async def log_sizes(context: Context) -> dict[TopicPartition, LogSize]:
     """The sizes of the caller's partitions whose leaders respond."""
     topics = await context.broker.topics()
-    found, sizes = await asyncio.gather(
-        extents(context, topics), replica_sizes(context, [each.name for each in topics])
-    )
+    found, sizes, tiers = await figures_of(context, topics)
     return await in_slices(
         lambda: {
-            partition: LogSize(*found[partition], sizes.get(partition, {}).get(each.leader_id))
+            key: LogSize(
+                *found[key], tiers[key].total_bytes if key in tiers else sizes.get(key, {}).get(each.leader_id)
+            )
             for topic in sliced(topics)
             for each in sliced(topic.partitions)
-            if (partition := TopicPartition(topic.name, each.partition)) in found
+            if (key := TopicPartition(topic.name, each.partition)) in found
         }
     )

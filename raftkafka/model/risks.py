@@ -9,6 +9,7 @@ from collections.abc import Mapping, Sequence
 from enum import StrEnum
 from typing import Final, Literal, NamedTuple
 
+from raftkafka.model.api.tiers import DescribeTiersResponse
 from raftkafka.model.frozen import frozen
 
 Severity = Literal["stopped", "at_risk", "warning"]
@@ -37,6 +38,7 @@ class RiskKind(StrEnum):
     DISK_WITHOUT_ROOM = "disk_without_room"
     DISKS_UNCHECKED = "disks_unchecked"
     TOPICS_UNCHECKED = "topics_unchecked"
+    STORE_FAILING = "store_failing"
 
     @property
     def severity(self) -> Severity:
@@ -57,6 +59,7 @@ class Action(StrEnum):
     FREE_DISK = "free_disk"
     REPAIR_DISK = "repair_disk"
     GRANT = "grant"
+    CHECK_STORE = "check_store"
 
 
 class StopVerdict(StrEnum):
@@ -107,6 +110,7 @@ _KINDS: Final = {
     ),
     RiskKind.DISKS_UNCHECKED: _Kind("warning", "The disks of {all} were not checked: no response."),
     RiskKind.TOPICS_UNCHECKED: _Kind("warning", "Some topics were not checked: they could not be described."),
+    RiskKind.STORE_FAILING: _Kind("warning", "The object store fails on {all}: {detail}", lasting=True),
 }
 
 REPLICATE_COMMAND: Final = "rk cluster replicate"
@@ -123,6 +127,7 @@ _REMEDIES: Final = {
     Action.FREE_DISK: "Enlarge the disk of {all}, lower the retention, or add a node and run `rk cluster balance`.",
     Action.REPAIR_DISK: "Repair or replace the disk, and restart {all}.",
     Action.GRANT: "Ask as a user with DESCRIBE and DESCRIBE_CONFIGS on all topics.",
+    Action.CHECK_STORE: "Follow the runbook object-store.",
 }
 
 _NAMES_SHOWN: Final = 3
@@ -143,6 +148,7 @@ class Risk:
     topic_count: int = 0
     topics: tuple[str, ...] = ()
     """The first names, among those that the caller may describe."""
+    detail: str = ""
 
     @property
     def lasting(self) -> bool:
@@ -152,7 +158,7 @@ class Risk:
     @property
     def summary(self) -> str:
         return _KINDS[self.kind].summary.format(
-            any=_nodes(self.nodes, "or"), all=_nodes(self.waits_for, "and"), what=self._what()
+            any=_nodes(self.nodes, "or"), all=_nodes(self.waits_for, "and"), what=self._what(), detail=self.detail
         )
 
     @property
@@ -186,6 +192,15 @@ class Assessment:
     def healthy(self) -> bool:
         """Everything was checked and works, and any one node may stop."""
         return not self.risks
+
+    def with_store(self, tiers: DescribeTiersResponse | None) -> Assessment:
+        """Add the oldest problem with the object store. It is no reason to keep a node running."""
+        if tiers is None or not tiers.problems:
+            return self
+        nodes, oldest = {each.node_id for each in tiers.problems}, max(tiers.problems, key=lambda each: each.age_ms)
+        kind, detail = RiskKind.STORE_FAILING, f"{oldest.work}: {oldest.text}"
+        risk = Risk(kind=kind, action=Action.CHECK_STORE, waits_for=tuple(sorted(nodes)), detail=detail)
+        return Assessment(risks=(*self.risks, risk), by_node=self.by_node)
 
     def if_stops(self, node_id: int) -> tuple[Risk, ...]:
         return self.by_node.get(node_id, ())

@@ -262,5 +262,6 @@ def _statistics(
         clock=given.clock,
         zookeeper=None if zookeeper is None else zookeeper[1].statistics,
         traces=None if tracing is None else tracing.statistics,
+        tiers=None if services.tiers is None else services.tiers.statistics,
         certificates=lambda: tuple([(name, each.expires_at) for name, each in security.tls.items()]),
     )

@@ -9,7 +9,6 @@ from collections.abc import Callable, Mapping
 from typing import Final, Protocol
 
 from raftkafka.model.api.links import DescribedLink
-from raftkafka.model.api.tiers import TieredPartition
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.frozen import frozen
 from raftkafka.model.risks import Risk
@@ -320,10 +319,13 @@ class TraceStatistics:
 
 @frozen
 class TierStatistics:
-    """`partitions` are those that this node leads. `works` has each kind of work, its problems and its failures so far."""
+    """The metrics' table explains the fields. `works` has each kind of work, its problems and its failures so far."""
 
-    partitions: tuple[TieredPartition, ...]
     works: tuple[tuple[str, int, int], ...]
+    local_bytes: int
+    remote_bytes: int
+    upload_lag_bytes: int
+    upload_stall_seconds: float
     uploaded_bytes: int
     downloaded_bytes: int
     cache_bytes: int

@@ -94,6 +94,11 @@ def states(statistics: BrokerStatistics) -> Iterator[str]:
     yield from _link_lags(statistics.links)
     yield from _zookeeper(statistics.zookeeper)
     yield from _traces(statistics.traces)
+    tiers = statistics.tiers
+    for field, metric in table.OF_TIERS.items():
+        yield family(metric, [((), getattr(tiers, field))] if tiers else [])
+    yield family(table.TIER_PROBLEMS, [((work,), count) for work, count, _ in tiers.works] if tiers else [])
+    yield family(table.TIER_FAILURES, [((work,), count) for work, _, count in tiers.works] if tiers else [])
     yield from _partition_series(partitions[:PARTITIONS_WITH_SERIES_MAX])
 
 
@@ -130,7 +135,8 @@ def _cluster(statistics: BrokerStatistics) -> Iterator[str]:
     yield family(table.CLUSTER_LEADERLESS, [((), cluster.partitions_without_leader)] if cluster else [])
     yield family(table.CLUSTER_MOVED, [((), cluster.partitions_off_preferred_leader)] if cluster else [])
     found = [each.kind for each in cluster.risks] if cluster else []
-    risks: list[Sample] = [((kind.value, kind.severity), found.count(kind)) for kind in RiskKind]
+    kinds = [kind for kind in RiskKind if kind is not RiskKind.STORE_FAILING]  # each node reports that for itself
+    risks: list[Sample] = [((kind.value, kind.severity), found.count(kind)) for kind in kinds]
     yield family(table.CLUSTER_RISKS, risks if cluster else [])
 
 

@@ -424,6 +424,22 @@ SPANS_DROPPED: Final = _row(
     "reason",
 )
 
+_TIER_ROWS: Final[tuple[tuple[str, Kind, str], ...]] = (
+    ("local_bytes", "gauge", "size on disk of the tiered partitions that this node leads"),
+    ("remote_bytes", "gauge", "size in the object store of the partitions that this node leads"),
+    ("upload_lag_bytes", "gauge", "closed segments that this node has yet to upload"),
+    ("upload_stall_seconds", "gauge", "longest time for which a due upload has made no progress"),
+    ("uploaded_bytes_total", "counter", "bytes written to the object store"),
+    ("downloaded_bytes_total", "counter", "bytes read from the object store"),
+    ("cache_bytes", "gauge", "memory that downloaded records take"),
+    ("freed_bytes_total", "counter", "uploaded segments that left a filling disk before their local retention ended"),
+    ("deleted_objects_total", "counter", "objects that this node has deleted as the controller"),
+)
+OF_TIERS: Final = {name.removesuffix("_total"): _row(f"tier_{name}", kind, text) for name, kind, text in _TIER_ROWS}
+"""By the field of `TierStatistics` that each shows."""
+TIER_PROBLEMS: Final = _row("tier_problems", "gauge", "partitions or tasks whose work on the store is failing", "work")
+TIER_FAILURES: Final = _row("tier_failures_total", "counter", "failed attempts at work on the object store", "work")
+
 _PARTITION_ROWS: Final[tuple[tuple[str, str, Kind, str], ...]] = (
     ("is_leader", "is_leader", "gauge", "1 if this node leads the partition"),
     ("log_start_offset", "log_start_offset", "gauge", "first retained offset"),

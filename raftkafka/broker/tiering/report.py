@@ -44,10 +44,13 @@ class Report:
         return DescribeTiersResponse(partitions=self._led(wanted), problems=tuple(problems))
 
     def statistics(self) -> TierStatistics:
-        tiering = self._tiering
+        tiering, led = self._tiering, self._led(None)
         failing = [work for work, _ in sliced(list(tiering.problems.current))]
         return TierStatistics(
-            partitions=self._led(None),
+            local_bytes=sum([each.local_bytes for each in led]),
+            remote_bytes=sum([each.remote_bytes for each in led]),
+            upload_lag_bytes=sum([each.waiting_bytes for each in led]),
+            upload_stall_seconds=max([each.waiting_ms for each in led], default=0) / 1000,
             works=tuple([(each.value, failing.count(each), tiering.problems.counts[each]) for each in Work]),
             uploaded_bytes=tiering.objects.uploaded.size_bytes,
             downloaded_bytes=tiering.objects.downloaded.size_bytes,

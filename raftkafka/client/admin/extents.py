@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Iterable, Sequence
-from typing import TypeVar
+from dataclasses import asdict
+from typing import Any, TypeVar
 
 from raftkafka.client.admin.admin import Admin
 from raftkafka.client.types import TopicPartition
@@ -37,6 +38,13 @@ async def sizes_of(admin: Admin, topics: Sequence[TopicMetadata], wait_s: float)
             place = TopicPartition(each.topic, each.partition)
             sizes[place] = max(sizes.get(place, 0), each.size_bytes)
     return sizes
+
+
+async def tiers_of(admin: Admin, topics: Sequence[TopicMetadata], wait_s: float) -> dict[tuple[str, int], Any]:
+    """The fields of each `TieredPartition`, other than its name. Needs DESCRIBE on the cluster."""
+    asked = admin.describe_tiers([each.name for each in topics], wait_ms=min(30_000, int(wait_s * 800)))
+    rows = [asdict(each) for answer in await _answered([asked], topics, wait_s) for each in answer.partitions]
+    return {(row.pop("topic"), row.pop("partition")): row for row in rows}
 
 
 async def _answered(calls: Iterable[Awaitable[_T]], topics: Sequence[TopicMetadata], wait_s: float) -> list[_T]:

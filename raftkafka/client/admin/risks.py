@@ -13,6 +13,7 @@ from raftkafka.model.api.cluster import DescribeClusterResponse, DescribeQuorumR
 from raftkafka.model.api.configs import DescribeConfigs, DescribeConfigsResource, DescribeConfigsResponse, ResourceType
 from raftkafka.model.api.log_dirs import DescribedLogDir
 from raftkafka.model.api.reassignments import OngoingReassignment
+from raftkafka.model.api.tiers import DescribeTiersResponse
 from raftkafka.model.api.upkeep import DescribeUpkeepResponse
 from raftkafka.model.disk_room import DiskRoom
 from raftkafka.model.errors import ApiError, ErrorCode
@@ -38,6 +39,7 @@ class Survey:
     topics: Sequence[TopicMetadata]
     min_insync_replicas: Mapping[str, int]
     has_all_topics: bool
+    tiers: DescribeTiersResponse | None = None
 
     @property
     def leaving(self) -> set[NodeId]:
@@ -54,7 +56,7 @@ class Survey:
                 topics=map(self._facts, self.topics),
                 has_all_topics=self.has_all_topics,
             )
-        )
+        ).with_store(self.tiers)
 
     def _facts(self, topic: TopicMetadata) -> TopicFacts:
         partitions = []
@@ -90,6 +92,7 @@ class _Describes(Protocol):
     async def describe_upkeep(self) -> DescribeUpkeepResponse: ...
     async def list_partition_reassignments(self) -> Mapping[TopicPartition, OngoingReassignment]: ...
     async def describe_log_dirs(self, brokers: list[NodeId], /) -> Mapping[NodeId, Sequence[DescribedLogDir]]: ...
+    async def describe_tiers(self, topics: Sequence[str], /) -> DescribeTiersResponse: ...
     async def list_topics(self, *, include_internal: bool) -> Sequence[str]: ...
     async def known_topics(self, names: Sequence[str], /) -> Sequence[TopicMetadata]: ...
 
@@ -99,9 +102,10 @@ async def survey(
 ) -> Survey:
     cluster, quorum = await admin.describe_cluster(), await admin.describe_quorum()
     has_controller = quorum.leader_id != NO_NODE
-    upkeep, moves, answers = await asyncio.gather(
+    upkeep, moves, tiers, answers = await asyncio.gather(
         _if_told(admin.describe_upkeep() if has_controller and cluster.feature_level >= UPKEEP else None),
         _if_told(admin.list_partition_reassignments() if has_controller else None),
+        _if_told(admin.describe_tiers(())),
         asyncio.gather(
             *(_if_told(admin.describe_log_dirs([each.node_id])) for each in cluster.brokers if not each.fenced)
         ),
@@ -131,6 +135,7 @@ async def survey(
         topics=topics,
         min_insync_replicas=least,
         has_all_topics=(listed | stored) - deleted <= listed & least.keys(),
+        tiers=tiers,
     )
 
 

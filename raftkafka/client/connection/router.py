@@ -19,6 +19,7 @@ from raftkafka.client.connection.backoff import Backoff
 from raftkafka.client.connection.cluster_view import ClusterView, in_parts
 from raftkafka.client.connection.missing_partitions import MissingPartitions
 from raftkafka.client.connection.pool import PERMANENT, Channel, ChannelPool, Connect
+from raftkafka.client.connection.unreadable import UnreadableTopics
 from raftkafka.client.types import NotReachableError, OtherBrokerError
 from raftkafka.model.api import Request, Response
 from raftkafka.model.api.cluster import Metadata, MetadataResponse
@@ -50,6 +51,7 @@ class Router:
     ) -> None:
         """`on_abandoned` is called when the event loop ends although `stop` was never called."""
         self.view = ClusterView()
+        self.unreadable = UnreadableTopics()
         self.on_update: list[Callable[[], None]] = []
         """Called after every refresh that brought an answer."""
         self.on_refused: list[Callable[[ApiError], None]] = []

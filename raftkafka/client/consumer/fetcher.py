@@ -337,6 +337,8 @@ class Fetcher:
             silent.pop(key, None)
             state, generation = sent.asked[key]
             if state.generation == generation:
+                if partition.error_code is ErrorCode.KAFKA_STORAGE_ERROR:
+                    self._router.unreadable.refused(sent.channel, state.topic_partition)
                 self._take(state, partition, sent.node)
         for state, generation in silent.values():
             if state.generation == generation:

@@ -46,6 +46,9 @@ class MarkingConsumer(Consumer):
         self._chunks = {each.topic_partition: each.buffered.chunks() for each in states}
         return states
 
+    def why_unreadable(self, topic: str) -> str | None:
+        return self._router.unreadable.why(topic)
+
     def writers(self, partition: TopicPartition, offsets: Iterable[int]) -> dict[int, int]:
         """The producer id for each of these offsets of the last read that is in a transaction."""
         if not any(header.is_transactional for each in self._chunks[partition] for _, header in each.batches):

@@ -146,6 +146,10 @@ class ShareFetcher:
         self.machine.answered(sent, answer, self._loop.time())
         if isinstance(answer, ShareFetchResponse | ShareAcknowledgeResponse):
             self._follow_hints(answer)
+            for row in answer.partitions:
+                key = TopicIdPartition(row.topic_id, PartitionIndex(row.partition))
+                if row.error_code is ErrorCode.KAFKA_STORAGE_ERROR and key in sent.fetched:
+                    self._router.unreadable.refused(channel, sent.fetched[key])
         elif not isinstance(answer, ApiError):
             channel.abort()
         self.wake()

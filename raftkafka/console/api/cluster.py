@@ -11,7 +11,7 @@ from raftkafka.broker.turns import in_slices
 from raftkafka.console.api.routes import Call, NoQuery, Routes
 from raftkafka.console.api.schema import Says
 from raftkafka.console.context import Context, or_none
-from raftkafka.console.sizes import broker_sizes, log_dirs, log_sizes
+from raftkafka.console.sizes import broker_sizes, log_dirs, log_sizes, tiers_of
 from raftkafka.model.api.cluster import DescribeQuorumResponse
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import NodeId
@@ -75,6 +75,7 @@ class ClusterRisk:
     partitions: int
     topic_count: int
     topics: Annotated[tuple[str, ...], Says("up to 100 of the topics that the caller may describe")]
+    detail: str
     summary: str
     action: str
     remedy: str
@@ -103,8 +104,9 @@ async def get_cluster(call: Call[NoQuery, None]) -> Cluster:
     context = call.context
     figures = await in_slices(context.broker.view.cluster)
     context.throughput.look(partial(log_sizes, context))
-    quorum, groups, dirs = await asyncio.gather(quorum_of(context), _groups(context), log_dirs(context))
-    assessment = await in_slices(context.broker.view.risks, quorum, dirs)
+    asked = quorum_of(context), _groups(context), log_dirs(context), tiers_of(context, ())
+    quorum, groups, dirs, tiers = await asyncio.gather(*asked)
+    assessment = (await in_slices(context.broker.view.risks, quorum, dirs)).with_store(tiers)
     leader = figures.leader_id
     rate = context.throughput.total
     return Cluster(
@@ -180,6 +182,7 @@ def _risk(risk: Risk) -> ClusterRisk:
         partitions=risk.partitions,
         topic_count=risk.topic_count,
         topics=risk.topics,
+        detail=risk.detail,
         summary=risk.summary,
         action=risk.action.value,
         remedy=risk.remedy,

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-import asyncio
 from functools import partial
+from operator import attrgetter
 from typing import Annotated, Final
 
 from raftkafka.client.types import TopicPartition
@@ -12,10 +12,9 @@ from raftkafka.console.api.errors import unknown_topic
 from raftkafka.console.api.routes import Call, NoQuery, Routes
 from raftkafka.console.api.schema import Natural, Range, Says, Size
 from raftkafka.console.context import Context
-from raftkafka.console.offsets import extents
-from raftkafka.console.sizes import log_sizes, replica_sizes
-from raftkafka.console.throughput import Rate
+from raftkafka.console.sizes import figures_of, log_sizes
 from raftkafka.model.api.cluster import TopicMetadata
+from raftkafka.model.api.tiers import TieredPartition
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import NO_NODE
 from raftkafka.model.rights import AclOperation, AclResourceType
@@ -32,6 +31,14 @@ class TopicsQuery:
 
 
 @frozen
+class Tiers:
+    local_bytes: int
+    remote_bytes: int
+    waiting_bytes: Annotated[int, Says("closed segments that are not uploaded yet")]
+    total_bytes: Annotated[int, Says("counts once what both tiers have")]
+
+
+@frozen
 class TopicSummary:
     name: str
     id: str
@@ -45,6 +52,7 @@ class TopicSummary:
         int | None,
         Says("the size of the leaders' logs; null unless every leader reports it, which needs DESCRIBE on the cluster"),
     ]
+    tiers: Annotated[Tiers | None, Says("null unless the topic is tiered and its size is known")]
     records_in_per_s: Annotated[float | None, Says("null until it has been measured, a second after the first request")]
     bytes_in_per_s: Annotated[float | None, Says("null until it has been measured, and whenever the size is null")]
 
@@ -68,6 +76,7 @@ class PartitionState:
     earliest: int | None
     latest: int | None
     size_bytes: Annotated[int | None, Says("the size of the leader's log")]
+    tiers: Tiers | None
 
 
 @frozen
@@ -90,16 +99,25 @@ async def list_topics(call: Call[TopicsQuery, None]) -> Topics:
     context.throughput.look(partial(log_sizes, context))
     topics = [each for each in await context.broker.topics(query.search) if query.internal or not each.is_internal]
     page = topics[query.offset : query.offset + query.limit]
-    found, sizes = await asyncio.gather(extents(context, page), replica_sizes(context, [each.name for each in page]))
+    found, sizes, tiers = await figures_of(context, page)
 
     async def summary(topic: TopicMetadata) -> TopicSummary:
         names = [(each, TopicPartition(topic.name, each.partition)) for each in topic.partitions]
-        return _summary(
-            topic,
+        size_bytes = _sum([sizes.get(each, {}).get(partition.leader_id) for partition, each in names])
+        rate = context.throughput.by_topic.get(topic.name)
+        return TopicSummary(
+            name=topic.name,
+            id=topic.topic_id.hex(),
+            internal=topic.is_internal,
+            partitions=len(topic.partitions),
+            replication_factor=len(topic.partitions[0].replica_nodes),
             under_replicated=await _under_replicated(context, topic),
+            offline=sum([each.leader_id == NO_NODE for each in topic.partitions]),
             records=_sum([found[each].latest - found[each].earliest if each in found else None for _, each in names]),
-            size_bytes=_sum([sizes.get(each, {}).get(partition.leader_id) for partition, each in names]),
-            rate=context.throughput.by_topic.get(topic.name),
+            size_bytes=size_bytes,
+            tiers=_tiers([tiers.get(each) for _, each in names]),
+            records_in_per_s=None if rate is None else round(rate.records_per_s, 1),
+            bytes_in_per_s=None if rate is None or size_bytes is None else round(rate.bytes_per_s, 1),
         )
 
     return Topics(total=len(topics), topics=tuple([await summary(topic) for topic in page]))
@@ -117,11 +135,15 @@ def _sum(parts: list[int | None]) -> int | None:
     return sum(known) if len(known) == len(parts) else None
 
 
+def _tiers(rows: list[TieredPartition | None]) -> Tiers | None:
+    return None if None in rows else Tiers(**{key: sum(map(attrgetter(key), rows)) for key in Tiers.__annotations__})
+
+
 @ROUTES.add("GET", "/topics/{topic}", "One topic with its partitions and configs")
 async def get_topic(call: Call[NoQuery, None]) -> TopicDescription:
     context = call.context
     topic = await context.broker.topic(call.path["topic"])
-    found, sizes = await asyncio.gather(extents(context, [topic]), replica_sizes(context, [topic.name]))
+    found, sizes, tiers = await figures_of(context, [topic])
     partitions = []
     for index in range(len(topic.partitions)):
         each = await context.broker.history(topic.name, index)
@@ -141,6 +163,7 @@ async def get_topic(call: Call[NoQuery, None]) -> TopicDescription:
                 earliest=None if extent is None else extent.earliest,
                 latest=None if extent is None else extent.latest,
                 size_bytes=sizes.get(TopicPartition(topic.name, index), {}).get(each.leader),
+                tiers=_tiers([tiers.get((topic.name, index))]),
             )
         )
     view = context.broker.view
@@ -153,22 +176,4 @@ async def get_topic(call: Call[NoQuery, None]) -> TopicDescription:
         link=link if view.offers(AclOperation.DESCRIBE, AclResourceType.CLUSTER) else None,
         partitions=tuple(partitions),
         configs=config_values(await context.broker.configs(topic.name) or ()),
-    )
-
-
-def _summary(
-    topic: TopicMetadata, *, under_replicated: int, records: int | None, size_bytes: int | None, rate: Rate | None
-) -> TopicSummary:
-    return TopicSummary(
-        name=topic.name,
-        id=topic.topic_id.hex(),
-        internal=topic.is_internal,
-        partitions=len(topic.partitions),
-        replication_factor=len(topic.partitions[0].replica_nodes),
-        under_replicated=under_replicated,
-        offline=sum([each.leader_id == NO_NODE for each in topic.partitions]),
-        records=records,
-        size_bytes=size_bytes,
-        records_in_per_s=None if rate is None else round(rate.records_per_s, 1),
-        bytes_in_per_s=None if rate is None or size_bytes is None else round(rate.bytes_per_s, 1),
     )

@@ -125,4 +125,7 @@ export function tabs(entries, { chosen, onChoose }) {
 }
 
 export const sizeTile = (name, value) => tile(name, bytes(value));
+export const TIERS = ["local_bytes", "remote_bytes", "waiting_bytes"];
+export const sizeOf = (row) => row.tiers?.total_bytes ?? row.size_bytes;
+export const sizeCell = (row) => h("span", { title: row.tiers ? TIERS.map((key) => `${t(`tier.${key}`)}: ${bytes(row.tiers[key])}`).join("\n") : undefined }, bytes(sizeOf(row)));
 export const countTile = (name, value, options = {}) => tile(name, number(value), options);

@@ -22,6 +22,7 @@ const listed = (ids, type) => new Intl.ListFormat(language(), { type }).format(i
 
 function item(risk) {
   const values = {
+    detail: risk.detail,
     any: listed(risk.nodes, "disjunction"),
     all: t("risks.nodes", { count: risk.waits_for.length, names: listed(risk.waits_for, "conjunction") }),
   };

@@ -1,7 +1,7 @@
 // One topic: its partitions, replicas, history, settings and consumer groups.
 
-import { button, card, countTile, groupPath, head, linkPath, replicas, sizeTile, tabs, tile } from "../components/parts.js";
-import { bytes, isNode, number } from "../format.js";
+import { button, card, countTile, groupPath, head, linkPath, replicas, sizeCell, sizeOf, sizeTile, TIERS, tabs, tile } from "../components/parts.js";
+import { isNode, number } from "../format.js";
 import { configColumns, editConfig } from "../components/configs.js";
 import { del, get, patch, segment } from "../api.js";
 import { go, remember } from "../router.js";
@@ -78,7 +78,8 @@ function tilesOf({ partitions }) {
     countTile(t("partitions"), partitions.length),
     countTile(t("replication_factor"), Math.max(0, ...partitions.map((each) => each.replicas.length))),
     countTile(t("records"), sum((each) => (each.latest ?? 0) - (each.earliest ?? 0))),
-    sizeTile(t("size"), partitions.every((each) => each.size_bytes === null) ? null : sum((each) => each.size_bytes)),
+    sizeTile(t("size"), partitions.every((each) => each.size_bytes === null) ? null : sum(sizeOf)),
+    ...(partitions.some((each) => each.tiers) ? TIERS : []).map((key) => sizeTile(t(`tier.${key}`), sum((each) => each.tiers?.[key]))),
     countTile(t("under_replicated"), under, { kind: under ? "warn" : "" }),
     countTile(t("no_leader"), offline, { kind: offline ? "bad" : "" }),
     tile(t("not_preferred"), number(strange), { kind: strange ? "warn" : "", href: strange ? "#/election" : undefined }),
@@ -93,7 +94,7 @@ function partitionColumns(topic) {
     { name: "epoch", title: t("epoch"), late: true, width: "60px", right: true, show: (row) => number(row.leader_epoch), sort: (row) => row.leader_epoch },
     { name: "earliest", title: t("earliest"), late: true, right: true, show: (row) => number(row.earliest), sort: (row) => row.earliest },
     { name: "latest", title: t("latest"), right: true, show: (row) => number(row.latest), sort: (row) => row.latest },
-    { name: "size", title: t("size"), late: true, right: true, show: (row) => bytes(row.size_bytes), sort: (row) => row.size_bytes },
+    { name: "size", title: t("size"), late: true, right: true, show: sizeCell, sort: sizeOf },
     { name: "why", title: "", late: true, width: "64px", right: true, show: (row) => button(t("why"), () => showHistory(topic, row.partition), { kind: "small", "aria-label": t("why.of", { partition: row.partition }) }) },
   ];
 }

@@ -1,12 +1,12 @@
 // All topics: search, create and bulk actions.
 
-import { button, card, check, field, head, searchField, topicLink } from "../components/parts.js";
+import { button, card, check, field, head, searchField, sizeCell, sizeOf, topicLink } from "../components/parts.js";
 import { get, post, segment } from "../api.js";
 import { go, remember } from "../router.js";
 import { h, put } from "../dom.js";
 import { Table } from "../components/table.js";
 import { keepFresh } from "../fresh.js";
-import { bytes, bytesRate, number, short } from "../format.js";
+import { bytesRate, number, short } from "../format.js";
 import { openDialog } from "../components/dialog.js";
 import { say } from "../components/notice.js";
 import { t } from "../i18n/texts.js";
@@ -70,7 +70,7 @@ function columns() {
     { name: "partitions", title: t("partitions"), right: true, width: "80px", show: (row) => number(row.partitions), sort: (row) => row.partitions },
     { name: "factor", title: t("replication_factor"), late: true, right: true, width: "84px", show: (row) => number(row.replication_factor), sort: (row) => row.replication_factor },
     { name: "records", title: t("records"), late: true, right: true, width: "110px", show: (row) => number(row.records), sort: (row) => row.records ?? -1 },
-    { name: "size", title: t("size"), late: true, right: true, width: "84px", show: (row) => bytes(row.size_bytes), sort: (row) => row.size_bytes ?? -1 },
+    { name: "size", title: t("size"), late: true, right: true, width: "84px", show: sizeCell, sort: (row) => sizeOf(row) ?? -1 },
     { name: "records_in", title: t("records_in"), right: true, width: "84px", show: (row) => short(row.records_in_per_s), sort: (row) => row.records_in_per_s ?? -1 },
     { name: "bytes_in", title: t("bytes_in"), late: true, right: true, width: "96px", show: (row) => bytesRate(row.bytes_in_per_s), sort: (row) => row.bytes_in_per_s ?? -1 },
     { name: "health", title: t("health"), width: "minmax(84px, 130px)", show: health, sort: (row) => row.offline * 1e6 + row.under_replicated },
