@@ -29,11 +29,11 @@ def partition(name: str, bootstrap_server: str, timeout_ms: int, json: bool) -> 
     topic, number = topic_partition(name, "TOPIC-PARTITION")
     import asyncio
     import sys
-    from contextlib import suppress
     from dataclasses import asdict
 
     from raftkafka.cli.session import run
     from raftkafka.client.admin.admin import Admin
+    from raftkafka.client.admin.extents import ask_tiers
     from raftkafka.client.admin.open_transactions import OpenTransaction, holder_document, holding_back, why_held
     from raftkafka.client.admin.partition_history import document, sentences
     from raftkafka.client.types import TopicPartition
@@ -61,10 +61,8 @@ def partition(name: str, bootstrap_server: str, timeout_ms: int, json: bool) -> 
                     line(each)
                 sys.stdout.flush()
             found = None if told.leader == NO_NODE else await holder(admin)
-            failing = []
-            with suppress(TimeoutError, ApiError):
-                tiers = await asyncio.wait_for(admin.describe_tiers([topic], wait_ms=1_000), timeout_ms / 5_000)
-                failing = [row for row in tiers.problems if row.topic is None or (row.topic, row.partition) == place]
+            tiers = await ask_tiers(admin, [topic], timeout_ms / 10_000)
+            failing = [row for row in tiers.problems if row.topic is None or (row.topic, row.partition) == place]
             if json:
                 held = None if found is None else holder_document(found)
                 more = {"transaction": held, "store_problems": list(map(asdict, failing))}
@@ -93,8 +91,9 @@ def group(name: str, bootstrap_server: str, timeout_ms: int, json: bool) -> None
     """
     from raftkafka.cli.group.history import group_document, group_sentences
     from raftkafka.cli.group.lag_causes import Lag
-    from raftkafka.cli.group.share_causes import Findings, findings_of
+    from raftkafka.cli.group.share_causes import Cause, Findings, findings_of
     from raftkafka.cli.session import run, told_when_slow
+    from raftkafka.client.admin.extents import ask_tiers
     from raftkafka.client.admin.group_descriptions import SHARE, GroupDescription
     from raftkafka.client.admin.group_lag import groups_of
     from raftkafka.client.types import TopicPartition
@@ -115,6 +114,12 @@ def group(name: str, bootstrap_server: str, timeout_ms: int, json: bool) -> None
             wait_s, is_share = timeout_ms / 2_000, found.group_type == SHARE
             finding = findings_of(admin, found, patience_s=wait_s) if is_share else Lag(admin, found, wait_s).findings()
             shared = await finding
+            names = {each.partition.topic for each in shared.causes if each.partition}
+            names |= {each for member in found.members for each in member.topics}
+            for row in (await ask_tiers(admin, names, wait_s / 5)).problems if names else ():
+                if row.work == "read" and row.topic in names:
+                    text = f"Node {row.node_id} cannot read it: {row.text}"
+                    shared.causes.append(Cause("unreadable", TopicPartition(row.topic, row.partition), text))
             return found, place, await admin.describe_partition_history(place), shared
 
     found, place, coordinator, shared = run(ask())

@@ -126,6 +126,10 @@ def assemble(
     tracing = Tracing.to_collector(settings.tracing, node_id=settings.node_id) if traced else None
     # Before the log directories are opened: opening them notes that this start has used them.
     raft_directory = raft_path(settings, disk)
+    if object_store is None and settings.object_store.is_enabled:
+        from raftkafka.node.parts.tiering import open_store
+
+        object_store = open_store(settings.object_store)  # reads secret files, so it also precedes the log directories
     given = Given(
         settings=settings,
         features=features,

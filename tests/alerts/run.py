@@ -36,6 +36,7 @@ from tests.failing_jobs import create_letters, create_queue, lose, work
 from tests.open_transactions import leave_hanging
 from tests.prometheus_server import RULES, Prometheus, why_no_prometheus
 from tests.skips import is_refused
+from tests.tiers import TIERED, with_store
 
 LIMIT_S: Final = 120.0
 """The timeout for an alert to fire, and again to resolve; only a broken alert should reach it."""
@@ -203,6 +204,14 @@ class Trial:
             ],
             [
                 Cause(
+                    alerts=("RaftKafkaUploadsStalled", "RaftKafkaObjectStoreFailing"),
+                    text="the object store refuses the objects of topics",
+                    strike=self._block_uploads,
+                    mend=lambda: asyncio.to_thread(self._in_the_way.unlink),
+                )
+            ],
+            [
+                Cause(
                     alerts=("RaftKafkaEventLoopStalls",),
                     text="node 3 is stopped for 0.4 s, again and again",
                     strike=self._stutter,
@@ -292,6 +301,17 @@ class Trial:
 
     async def _fault(self, node_id: int, name: str, *, on: bool) -> None:
         self.cluster.fault(node_id, name, on=on)
+
+    async def _block_uploads(self) -> None:
+        async def owner() -> Path | None:
+            return next(self.cluster.directory.glob("objects/*/owner"), None)
+
+        await self.cluster.create_topic("history", **TIERED)
+        self._in_the_way = (await self.cluster.eventually(owner, "the store is claimed")).with_name("topics")
+        self._in_the_way.touch()
+        async with Producer(self.cluster.bootstrap) as producer:
+            for _ in range(5):
+                await producer.send_and_wait("history", bytes(3_000))
 
     async def _add_replicas(self) -> None:
         async with Admin(self.cluster.bootstrap) as admin:
@@ -425,6 +445,7 @@ def table(rows: list[Row]) -> str:
 
 async def run(directory: Path, only: set[str]) -> list[Row]:
     properties = {
+        **with_store(directory / "cluster" / "objects"),
         "offsets.topic.num.partitions": "5",
         "log.retention.check.interval.ms": "1000",
         "transaction.max.timeout.ms": str(TRANSACTION_MAX_MS),

@@ -15,6 +15,7 @@ from ops.grafana.generator.model import (
     bad_from,
     stat,
 )
+from ops.grafana.generator.tiers import TIERS
 
 _STATE: Final = Row(
     title="Overview",
@@ -269,5 +270,5 @@ DASHBOARD: Final = Dashboard(
     title="raftkafka / Broker",
     description="The requests, replication and resources of one broker.",
     variables=(CLUSTER, Variable(name="node", label="instance", metric="raftkafka_node_info")),
-    rows=(_STATE, _REQUESTS, _FETCHES, MACHINE, ZOOKEEPER),
+    rows=(_STATE, _REQUESTS, _FETCHES, MACHINE, TIERS, ZOOKEEPER),
 )

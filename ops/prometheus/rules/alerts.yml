@@ -228,6 +228,26 @@ groups:
           description: "Link {{ $labels.link }} has had problems for 15 minutes, such as a partition or a group that does not advance. rk link status lists them."
           runbook_url: ops/runbooks/link-lagging.md
 
+      - alert: RaftKafkaUploadsStalled
+        expr: max by (cluster, instance) (raftkafka_tier_upload_stall_seconds) > 600
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} does not upload to the object store"
+          description: "A partition led by {{ $labels.instance }} has uploaded nothing for {{ $value | humanizeDuration }}, although segments are due. They stay on the disks, which fill up."
+          runbook_url: ops/runbooks/object-store.md
+
+      - alert: RaftKafkaObjectStoreFailing
+        expr: sum by (cluster, work) (raftkafka_tier_problems) > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "the object store of cluster {{ $labels.cluster }} fails ({{ $labels.work }})"
+          description: "The store is unreachable, refuses the credentials, lacks an object or belongs to another cluster. rk cluster status shows the error."
+          runbook_url: ops/runbooks/object-store.md
+
       - alert: RaftKafkaHangingTransaction
         expr: sum by (cluster) (raftkafka_partitions_with_hanging_transaction) > 0
         for: 5m

@@ -10,6 +10,7 @@ from typing import Any, TypeVar
 from raftkafka.client.admin.admin import Admin
 from raftkafka.client.types import TopicPartition
 from raftkafka.model.api.cluster import TopicMetadata
+from raftkafka.model.api.tiers import DescribeTiersResponse
 from raftkafka.model.errors import ApiError
 
 _T = TypeVar("_T")
@@ -42,9 +43,13 @@ async def sizes_of(admin: Admin, topics: Sequence[TopicMetadata], wait_s: float)
 
 async def tiers_of(admin: Admin, topics: Sequence[TopicMetadata], wait_s: float) -> dict[tuple[str, int], Any]:
     """The fields of each `TieredPartition`, other than its name. Needs DESCRIBE on the cluster."""
-    asked = admin.describe_tiers([each.name for each in topics], wait_ms=min(30_000, int(wait_s * 800)))
-    rows = [asdict(each) for answer in await _answered([asked], topics, wait_s) for each in answer.partitions]
+    rows = map(asdict, (await ask_tiers(admin, [each.name for each in topics], wait_s)).partitions)
     return {(row.pop("topic"), row.pop("partition")): row for row in rows}
+
+
+async def ask_tiers(admin: Admin, topics: Iterable[str], wait_s: float) -> DescribeTiersResponse:
+    asked = admin.describe_tiers(topics, wait_ms=min(30_000, int(wait_s * 800)))
+    return next(iter(await _answered([asked], (), wait_s)), DescribeTiersResponse())
 
 
 async def _answered(calls: Iterable[Awaitable[_T]], topics: Sequence[TopicMetadata], wait_s: float) -> list[_T]:
