@@ -16,6 +16,7 @@ from raftkafka.model.api.configs import ConfigType
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.features import SHARE_GROUPS, TIERING
 from raftkafka.model.frozen import frozen
+from raftkafka.model.tiers import TIERED_CONFIG
 
 _INT_MAX: Final = 2**31 - 1
 _LONG_MAX: Final = 2**63 - 1
@@ -66,7 +67,8 @@ def why_not_yet(configs: Mapping[str, str | None], feature_level: int) -> str | 
         config = TOPIC_CONFIGS.get(key)
         if config is None or value is None or config.since_level <= feature_level:
             continue
-        if _spelled(config.kind, value) != config.default:
+        # The other keys of tiering have no effect without this one, so any value of theirs is accepted.
+        if _spelled(config.kind, value) != config.default and (key == TIERED_CONFIG or key not in _TIERING):
             needs = f"{key}={value} needs feature level {config.since_level}, and the cluster has {feature_level}"
             return f"{needs}: run rk cluster upgrade."
     return None
@@ -188,13 +190,13 @@ _REPLICA_LIST: Final = TopicConfig(
 )
 
 _TIERING: Final = {
-    "local.retention.bytes": _long(-2, default=-2, meaning="bytes of a tiered partition that stay on the disks"),
-    "local.retention.ms": _long(-2, default=-2, meaning="age at which an uploaded segment leaves the disks"),
-    "remote.copy.lag.bytes": _long(-1, default=-1, meaning="newer bytes after which a segment is uploaded"),
-    "remote.copy.lag.ms": _long(-1, meaning="age at which a segment is uploaded"),
+    "local.retention.bytes": _long(-2, "log.local.retention.bytes", default=-2),
+    "local.retention.ms": _long(-2, "log.local.retention.ms", default=-2),
+    "remote.copy.lag.bytes": _long(-1, "log.remote.copy.lag.bytes", default=-1),
+    "remote.copy.lag.ms": _long(-1, "log.remote.copy.lag.ms"),
     "remote.log.copy.disable": _choice(*_BOOLEAN, default="false", meaning="pause uploads and local retention"),
     "remote.log.delete.on.disable": _choice(*_BOOLEAN, default="false", meaning="allow switching tiering off"),
-    "remote.storage.enable": _choice(*_BOOLEAN, default="false", meaning="upload closed segments to the object store"),
+    TIERED_CONFIG: _choice(*_BOOLEAN, default="false", meaning="upload closed segments to the object store"),
 }
 
 TOPIC_CONFIGS: Final[Mapping[str, TopicConfig]] = {

@@ -43,15 +43,12 @@ _FIXED: Final[tuple[Implied, ...]] = (
     ("kafka.metrics.reporters", _T.LIST, ""),
     ("log.preallocate", _T.BOOLEAN, False),
     ("metric.reporters", _T.LIST, ""),
-    ("remote.log.storage.system.enable", _T.BOOLEAN, False),
     ("transaction.two.phase.commit.enable", _T.BOOLEAN, False),
     # The broker's side of topic configs that have no effect
     ("compression.gzip.level", _T.INT, 1),
     ("compression.lz4.level", _T.INT, 9),
     ("compression.zstd.level", _T.INT, 3),
     ("log.flush.interval.messages", _T.LONG, INT64_MAX),
-    ("log.local.retention.bytes", _T.LONG, -2),
-    ("log.local.retention.ms", _T.LONG, -2),
     ("log.segment.delete.delay.ms", _T.LONG, 60_000),
     # Fixed limits. A buffer size of -1 means that the operating system chooses it.
     ("fetch.max.bytes", _T.INT, 55 << 20),

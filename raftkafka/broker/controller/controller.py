@@ -271,6 +271,7 @@ class Controller:
                     new_topic_id=self._new_topic_id,
                     random=self._random,
                     shares=self.disks.shares(),
+                    settings=settings,
                 )
             case DeleteTopics():
                 return topics.decide_delete_topics(image, request, delete_topic_enable=settings.delete_topic_enable)
@@ -285,7 +286,7 @@ class Controller:
             case ListPartitionReassignments():
                 return reassignments.decide_list_reassignments(request)
             case IncrementalAlterConfigs():
-                return configs.decide_alter_configs(image, request, settings=settings.groups)
+                return configs.decide_alter_configs(image, request, settings=settings)
             case AlterClientQuotas():
                 return quotas.decide_alter_quotas(image, request)
             case CreateAcls():
@@ -572,6 +573,7 @@ class Controller:
             delete_topic_enable=self._settings.delete_topic_enable,
             new_topic_id=self._new_topic_id,
             random=self._random,
+            settings=self._settings,
         )
 
     # Time

@@ -34,7 +34,7 @@ TOOL: Final = tool(
     Option(
         "time",
         "The first offset at or after this timestamp in milliseconds; -1 or latest (default), -2 or earliest, "
-        "-3 or max-timestamp, -4 or earliest-local.",
+        "-3 or max-timestamp, -4 or earliest-local, -5 or latest-tiered, -6 or earliest-pending-upload.",
         "timestamp",
     ),
     Option("exclude-internal-topics", "Leave out internal topics."),
@@ -42,19 +42,14 @@ TOOL: Final = tool(
     Option("max-wait-ms", "Accepted for Kafka 2.4.", "ms"),
 )
 
-_LATEST, _EARLIEST, _MAX_TIMESTAMP = -1, -2, -3
 _TIMES: Final = {
-    "latest": _LATEST,
-    "earliest": _EARLIEST,
-    "max-timestamp": _MAX_TIMESTAMP,
-    "earliest-local": _EARLIEST,
-    "-4": _EARLIEST,
-    "latest-tiered": None,
-    "-5": None,
-    "earliest-pending-upload": None,
-    "-6": None,
+    "latest": -1,
+    "earliest": -2,
+    "max-timestamp": -3,
+    "earliest-local": -4,
+    "latest-tiered": -5,
+    "earliest-pending-upload": -6,
 }
-"""There is no tiered storage: every log is local, so the last two kinds have no offset."""
 _RULE: Final = re.compile(r"([^:,]*)(?::(?:([0-9]*)|(?:([0-9]*)-([0-9]*))))?")
 """Kafka's: a topic's pattern, and a partition or a range."""
 
@@ -69,6 +64,7 @@ def main(parsed: Parsed) -> int:
     from raftkafka.cli.scripts.admin import admin_at
     from raftkafka.cli.scripts.entry import run_async
     from raftkafka.client.types import TopicPartition
+    from raftkafka.model.errors import ApiError, ErrorCode
 
     servers = parsed.either("bootstrap-server", "broker-list")
     if servers is None:
@@ -93,9 +89,16 @@ def main(parsed: Parsed) -> int:
                         f"Skip getting offsets for topic-partition {partition} due to error: it has no leader\n"
                     )
             led = [partition for partition, leader in found if leader >= 0]
-            if time is None or not led:
+            if not led:
                 return 0
-            offsets = await admin.list_offsets(dict.fromkeys(led, time))
+            try:
+                offsets = await admin.list_offsets(dict.fromkeys(led, time))
+            except ApiError as error:
+                if error.code is not ErrorCode.INVALID_REQUEST or not -6 <= time <= -4:
+                    raise
+                if time != -4:  # a node of a release without tiered storage has only local records
+                    return 0
+                offsets = await admin.list_offsets(dict.fromkeys(led, -2))
         _print((each, int(offsets[each].offset)) for each in led)
         return 0
 
@@ -109,8 +112,8 @@ def _print(offsets: Iterable[tuple[TopicPartition, int]]) -> None:
             sys.stdout.write(f"{each.topic}:{each.partition}:{offset}\n")
 
 
-def _time(text: str) -> int | None:
-    """A timestamp of ListOffsets, None for offsets that no partition has. Raises UsageError."""
+def _time(text: str) -> int:
+    """A timestamp of ListOffsets. Raises UsageError."""
     if text in _TIMES:
         return _TIMES[text]
     try:
@@ -118,7 +121,8 @@ def _time(text: str) -> int | None:
     except ValueError:
         raise UsageError(
             f"Malformed time argument {text}. Please use -1 or latest / -2 or earliest / -3 or max-timestamp / "
-            "-4 or earliest-local, or a specified long format timestamp"
+            "-4 or earliest-local / -5 or latest-tiered / -6 or earliest-pending-upload, or a specified long format "
+            "timestamp"
         ) from None
 
 

@@ -43,6 +43,17 @@ def why_not_for_topic(configs: Mapping[str, str]) -> str | None:
     return next((each for each in wrong if each is not None), None) or why_not_together(configs)
 
 
+def why_not_switched_off(before: Mapping[str, str], after: Mapping[str, str]) -> str | None:
+    """Switching tiering off deletes the records that only the store has, so it needs a permission (KIP-950)."""
+    if tiers.is_tiered(before) and not tiers.is_tiered(after) and after.get("remote.log.delete.on.disable") != "true":
+        return (
+            "It is invalid to disable remote storage without deleting remote data. To keep the data and stop uploads, "
+            "set remote.storage.enable=true,remote.log.copy.disable=true. To delete it, set "
+            "remote.storage.enable=false,remote.log.delete.on.disable=true."
+        )
+    return None
+
+
 def why_not_for_broker(configs: Mapping[str, str], node_id: NodeId) -> str | None:
     """Why a broker (or ALL_BROKERS) may not have these dynamic configs; None when it may."""
     fixed = dynamic.not_dynamic(configs)
@@ -71,7 +82,7 @@ def alter_topic(draft: Draft, _: RaftIndex, command: AlterTopicConfigs) -> Error
     if topic is None:
         return ErrorCode.UNKNOWN_TOPIC_ID
     after = altered(topic.configs, command.configs)
-    if why_not_for_topic(after) is not None:
+    if why_not_for_topic(after) or why_not_switched_off(topic.configs, after):
         return ErrorCode.INVALID_CONFIG
     if after != topic.configs:
         _review(draft, draft.configure_topic(command.topic_id, after))

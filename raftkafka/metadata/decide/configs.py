@@ -11,9 +11,10 @@ from collections.abc import Iterable, Mapping
 from itertools import chain
 from typing import Final
 
-from raftkafka.metadata.applying.configs import altered, why_not_for_broker, why_not_for_topic
+from raftkafka.metadata.applying.configs import altered, why_not_for_broker, why_not_for_topic, why_not_switched_off
 from raftkafka.metadata.commands import AlterBrokerConfigs, AlterGroupConfigs, AlterTopicConfigs, level_of
 from raftkafka.metadata.decide import Decision
+from raftkafka.metadata.decide.tiered_configs import why_not_retained, why_not_tiered
 from raftkafka.metadata.group_configs import GROUP_CONFIGS, GROUPS_MAX, why_not_for_group, why_too_large
 from raftkafka.metadata.image import ALL_BROKERS, Image, Topic
 from raftkafka.metadata.links import follows, read_only
@@ -32,7 +33,7 @@ from raftkafka.model.api.links import MirrorState
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import NodeId
 from raftkafka.model.settings import dynamic
-from raftkafka.model.settings.values import GroupSettings
+from raftkafka.model.settings.values import GroupSettings, Settings
 from raftkafka.model.slices import sliced, sliced_sparsely
 from raftkafka.model.topics import why_illegal
 
@@ -43,15 +44,15 @@ _TOPIC_LISTS: Final = frozenset(name for name, config in TOPIC_CONFIGS.items() i
 _TOPIC_DEFAULTS: Final = {name: config.default for name, config in TOPIC_CONFIGS.items()}
 _BROKER_DEFAULTS: Final = {"log.cleanup.policy": "delete"}
 
-_GROUP_DEFAULTS: Final = GroupSettings()
+_DEFAULTS: Final = Settings()
 
 _Command = AlterTopicConfigs | AlterBrokerConfigs | AlterGroupConfigs
 
 
 def decide_alter_configs(
-    image: Image, request: IncrementalAlterConfigs, *, settings: GroupSettings = _GROUP_DEFAULTS
+    image: Image, request: IncrementalAlterConfigs, *, settings: Settings = _DEFAULTS
 ) -> Decision:
-    """Change configs, or with `validate_only` say whether that is possible. `settings` bound the configs of groups."""
+    """Change configs, or with `validate_only` say whether that is possible. `settings` are the controller's."""
     groups = len(image.group_configs)
     commands: list[_Command] = []
     answers: list[AlteredResource] = []
@@ -91,21 +92,21 @@ def decide_alter_configs(
     )
 
 
-def _command(image: Image, resource: AlterConfigsResource, settings: GroupSettings) -> _Command:
+def _command(image: Image, resource: AlterConfigsResource, settings: Settings) -> _Command:
     """The command that makes these changes; raises ApiError if they are invalid."""
     if resource.resource_type == ResourceType.TOPIC:
-        return _for_topic(image, resource)
+        return _for_topic(image, resource, settings)
     if resource.resource_type == ResourceType.BROKER:
-        return _for_broker(image, resource)
+        return _for_broker(image, resource, settings)
     if resource.resource_type == ResourceType.GROUP:
-        return _for_group(image, resource, settings)
+        return _for_group(image, resource, settings.groups)
     raise ApiError(
         ErrorCode.INVALID_REQUEST,
         f"Resources of type {resource.resource_type} have no configs here: topics, groups and brokers do.",
     )
 
 
-def _for_topic(image: Image, resource: AlterConfigsResource) -> AlterTopicConfigs:
+def _for_topic(image: Image, resource: AlterConfigsResource, settings: Settings) -> AlterTopicConfigs:
     name = resource.resource_name
     illegal = why_illegal(name)
     if illegal is not None:
@@ -119,8 +120,16 @@ def _for_topic(image: Image, resource: AlterConfigsResource) -> AlterTopicConfig
     changes = _changes(resource.configs, topic.configs, lists=_TOPIC_LISTS, defaults=_TOPIC_DEFAULTS)
     if (followed := why_followed(topic, changes)) is not None:
         raise ApiError(ErrorCode.POLICY_VIOLATION, followed)
-    _check(why_not_for_topic(altered(topic.configs, changes)) or why_not_yet(changes, image.feature_level))
+    _check(why_not_changed(image, settings, topic, changes))
     return AlterTopicConfigs(topic_id=topic.topic_id, configs=spelled(changes, image.feature_level))
+
+
+def why_not_changed(image: Image, settings: Settings, topic: Topic, changes: Mapping[str, str | None]) -> str | None:
+    """Why these changes of a topic's configs are invalid, or None."""
+    if why := why_not_for_topic(altered(topic.configs, changes)) or why_not_yet(changes, image.feature_level):
+        return why
+    after = altered(topic.configs, spelled(changes, image.feature_level))
+    return why_not_switched_off(topic.configs, after) or why_not_tiered(image, settings, topic.name, after)
 
 
 def why_followed(topic: Topic, changes: Mapping[str, str | None]) -> str | None:
@@ -133,20 +142,32 @@ def why_followed(topic: Topic, changes: Mapping[str, str | None]) -> str | None:
     return None
 
 
-def _for_broker(image: Image, resource: AlterConfigsResource) -> AlterBrokerConfigs:
+def _for_broker(image: Image, resource: AlterConfigsResource, settings: Settings) -> AlterBrokerConfigs:
     node_id = broker_of(resource.resource_name)
     if node_id != ALL_BROKERS and node_id not in image.brokers:
         raise ApiError(ErrorCode.INVALID_REQUEST, f"No broker with id {node_id} is registered.")
     configs = [config for config in sliced(resource.configs) if config.name not in dynamic.WITHOUT_EFFECT]
-    fixed = dynamic.not_dynamic([config.name for config in sliced(configs)])
+    fixed = dynamic.not_dynamic([config.name for config in sliced(configs)], image.feature_level)
     if fixed is not None:
         raise ApiError(ErrorCode.INVALID_REQUEST, fixed)
     before = image.broker_configs.get(node_id, {})
     # A broker's list starts from the cluster-wide default.
     defaults = {**_BROKER_DEFAULTS, **image.broker_configs.get(ALL_BROKERS, {})}
     changes = _changes(configs, before, lists=dynamic.LISTS, defaults=defaults)
-    _check(why_not_for_broker(altered(before, changes), node_id))
+    _check(why_not_on_broker(image, settings, node_id, altered(before, changes)))
     return AlterBrokerConfigs(node_id=node_id, configs=changes)
+
+
+def why_not_on_broker(image: Image, settings: Settings, node_id: NodeId, configs: Mapping[str, str]) -> str | None:
+    """Why a broker (or ALL_BROKERS) may not get these dynamic configs instead of its own, or None."""
+    why = dynamic.not_dynamic(configs, image.feature_level) or why_not_for_broker(configs, node_id)
+    if why or not settings.object_store.is_enabled:
+        return why
+    inherited = {} if node_id == ALL_BROKERS else image.broker_configs.get(ALL_BROKERS, {})
+    settings = dynamic.overlaid(settings, inherited)
+    before = why_not_retained(dynamic.overlaid(settings, image.broker_configs.get(node_id, {})), {})
+    # A conflict within the settings file must not block the change of other keys.
+    return None if before else why_not_retained(dynamic.overlaid(settings, configs), {})
 
 
 def _for_group(image: Image, resource: AlterConfigsResource, settings: GroupSettings) -> AlterGroupConfigs:

@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterable, Mapping
 from typing import Final
 
 from raftkafka.metadata import reassignment
-from raftkafka.metadata.applying.configs import why_not_for_broker, why_not_for_topic
+from raftkafka.metadata.applying.configs import why_not_for_topic
 from raftkafka.metadata.commands import (
     AlterBrokerConfigs,
     AlterClientQuotas,
@@ -23,7 +23,7 @@ from raftkafka.metadata.commands import (
     LeaveOffice,
     ReassignPartition,
 )
-from raftkafka.metadata.decide.configs import why_followed
+from raftkafka.metadata.decide.configs import why_followed, why_not_changed, why_not_on_broker
 from raftkafka.metadata.decide.elections import decide_elect_leaders
 from raftkafka.metadata.decide.new_partitions import decide_create_partitions
 from raftkafka.metadata.decide.reassignments import decide_reassign
@@ -31,7 +31,7 @@ from raftkafka.metadata.decide.topics import decide_create_topics
 from raftkafka.metadata.image import ALL_BROKERS, NO_NAME, Image, PartitionState, QuotaEntity
 from raftkafka.metadata.placement import RandomSource
 from raftkafka.metadata.quotas import KEYS, why_not_entity, why_not_value
-from raftkafka.metadata.topic_configs import spelled, why_not_yet
+from raftkafka.metadata.topic_configs import spelled
 from raftkafka.metadata.znodes import formats, permissions, view
 from raftkafka.metadata.znodes.apply import NOWHERE, as_zookeepers
 from raftkafka.metadata.znodes.commands import ChangeZnodes
@@ -41,6 +41,7 @@ from raftkafka.model.api.reassignments import AlterPartitionReassignments, Reass
 from raftkafka.model.api.topics import CreateTopics, CreateTopicsResponse, NewTopic
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import NodeId, PartitionIndex, TopicId
+from raftkafka.model.settings.values import Settings
 from raftkafka.model.topics import why_illegal
 from raftkafka.model.zookeeper import acl as permission
 from raftkafka.model.zookeeper import paths
@@ -62,6 +63,7 @@ class Rules:
     delete_topic_enable: bool
     new_topic_id: Callable[[], TopicId]
     random: RandomSource
+    settings: Settings = Settings()
 
 
 @frozen
@@ -128,9 +130,9 @@ def _meaning(image: Image, operation: SingleOp, rules: Rules, who: tuple[Identit
             return _Meaning(effects=(LeaveOffice(epoch=image.controller_epoch),))
         raise _read_only_error(image, operation)
     if directory == view.TOPIC_CONFIGS:
-        return _topic_configs(image, operation, name, who)
+        return _topic_configs(image, operation, name, rules, who)
     if directory == "/config/brokers":
-        return _broker_configs(image, operation, name, who)
+        return _broker_configs(image, operation, name, rules, who)
     if path.startswith(("/config/users/", "/config/clients/")):
         return _quotas(image, operation)
     if path == REASSIGN:
@@ -212,6 +214,7 @@ def _new_topic(image: Image, name: str, data: bytes | None, rules: Rules) -> tup
         default_replication_factor=1,
         new_topic_id=rules.new_topic_id,
         random=rules.random,
+        settings=rules.settings,
     )
     answer = decision.respond(image)
     if not decision.commands and isinstance(answer, CreateTopicsResponse):
@@ -220,7 +223,7 @@ def _new_topic(image: Image, name: str, data: bytes | None, rules: Rules) -> tup
 
 
 def _topic_configs(
-    image: Image, operation: Create | Delete | SetData, name: str, who: tuple[Identity, ...]
+    image: Image, operation: Create | Delete | SetData, name: str, rules: Rules, who: tuple[Identity, ...]
 ) -> _Meaning | None:
     topic = image.topic_by_name(name)
     if topic is None:
@@ -234,14 +237,14 @@ def _topic_configs(
     _check_permission(image, operation.path, permission.WRITE, who)
     _check_version(image, operation.path, operation.version)
     wanted = formats.parsed_configs(operation.data)
-    _check_configs(why_not_for_topic(wanted) or why_not_yet(wanted, image.feature_level))
+    _check_configs(why_not_changed(image, rules.settings, topic, dict.fromkeys(topic.configs) | wanted))
     changes = _changes(topic.configs, spelled(wanted, image.feature_level))
     _check_configs(why_followed(topic, changes))
     return _Meaning(effects=(AlterTopicConfigs(topic_id=topic.topic_id, configs=changes),) if changes else ())
 
 
 def _broker_configs(
-    image: Image, operation: Create | Delete | SetData, name: str, who: tuple[Identity, ...]
+    image: Image, operation: Create | Delete | SetData, name: str, rules: Rules, who: tuple[Identity, ...]
 ) -> _Meaning:
     if isinstance(operation, Delete):
         raise _read_only_error(image, operation)
@@ -261,7 +264,7 @@ def _broker_configs(
         if node_id not in image.brokers:
             raise ZkError(ZkErrorCode.BADARGUMENTS, f"{operation.path}: no broker {name} is registered")
     wanted = formats.parsed_configs(operation.data)
-    _check_configs(why_not_for_broker(wanted, node_id))
+    _check_configs(why_not_on_broker(image, rules.settings, node_id, wanted))
     before = image.broker_configs.get(node_id, {})
     return _Meaning(effects=(AlterBrokerConfigs(node_id=node_id, configs=_changes(before, wanted)),))
 

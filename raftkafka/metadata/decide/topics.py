@@ -15,6 +15,7 @@ from raftkafka.metadata.commands import CreateTopic, DeleteTopic
 from raftkafka.metadata.decide import Decision
 from raftkafka.metadata.decide.available_brokers import brokers_for
 from raftkafka.metadata.decide.replica_lists import check_replicas
+from raftkafka.metadata.decide.tiered_configs import why_not_tiered
 from raftkafka.metadata.image import Image, Topic
 from raftkafka.metadata.placement import EQUAL_SHARES, RandomSource, Shares, place
 from raftkafka.metadata.topic_configs import spelled, why_invalid, why_not_together, why_not_yet
@@ -30,6 +31,7 @@ from raftkafka.model.api.topics import (
 )
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import NO_TOPIC_ID, NodeId, TopicId
+from raftkafka.model.settings.values import Settings
 from raftkafka.model.slices import sliced
 from raftkafka.model.topics import collision_key, why_illegal
 
@@ -52,10 +54,12 @@ def decide_create_topics(
     new_topic_id: Callable[[], TopicId],
     random: RandomSource,
     shares: Shares = EQUAL_SHARES,
+    settings: Settings | None = None,
 ) -> Decision:
     """Create topics, or with `validate_only` only check the request.
 
     The defaults are `num.partitions` and `default.replication.factor`; `new_topic_id` draws a random UUID.
+    Without the controller's `settings`, the caller checks the configs of tiering.
     """
     new = _Creation(
         image=image,
@@ -64,6 +68,7 @@ def decide_create_topics(
         new_topic_id=new_topic_id,
         random=random,
         shares=shares,
+        settings=settings,
         taken={},
         room=PARTITIONS_MAX - image.topic_index().partition_count,
     )
@@ -133,6 +138,7 @@ class _Creation:
     new_topic_id: Callable[[], TopicId]
     random: RandomSource
     shares: Shares
+    settings: Settings | None
     taken: dict[str, str]
     room: int
     """Partitions that the cluster has room for."""
@@ -145,6 +151,8 @@ class _Creation:
         partitions = _assigned(self.image, topic) if topic.assignments else self._placed(topic)
         self._check_room(len(partitions), len(partitions[0]))
         configs = _valid_configs(topic, self.image.feature_level)
+        if self.settings and (why := why_not_tiered(self.image, self.settings, topic.name, configs)):
+            raise ApiError(ErrorCode.INVALID_CONFIG, why)
         topic_id = self.new_topic_id()
         while topic_id in self.image.topics or topic_id == NO_TOPIC_ID:
             topic_id = self.new_topic_id()

@@ -6,10 +6,11 @@ on every use: any other would not take effect until a restart.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Mapping
 from dataclasses import replace
 from typing import Any, Final
 
+from raftkafka.model.features import TIERING
 from raftkafka.model.settings.keys import BY_NAME
 from raftkafka.model.settings.values import Settings
 
@@ -24,6 +25,12 @@ _LARGEST: Final = {"log.cleaner.dedupe.buffer.size": (1 << 31) - 1}
 """Limits for dynamic values; files may exceed them. Nodes of earlier releases would reject a larger value, and their
 metadata would diverge.
 """
+
+_OF_TIERING: Final = frozenset(
+    [f"log.{each}.{unit}" for each in ("local.retention", "remote.copy.lag") for unit in ("ms", "bytes")]
+    + [f"remote.log.manager.{each}.max.bytes.per.second" for each in ("copy", "fetch")]
+)
+"""Dynamic from the feature level TIERING on. An older node would refuse the command."""
 
 DYNAMIC: Final = (
     frozenset(
@@ -53,6 +60,7 @@ DYNAMIC: Final = (
         }
     )
     | CLUSTER_WIDE
+    | _OF_TIERING
 )
 
 
@@ -96,7 +104,9 @@ def overlaid(settings: Settings, configs: Mapping[str, str]) -> Settings:
     return replace(settings, **changed) if changed else settings
 
 
-def not_dynamic(names: Iterable[str]) -> str | None:
+def not_dynamic(names: Collection[str], feature_level: int = TIERING) -> str | None:
     """Kafka's error message for keys that cannot change at run time, or None if all can."""
     fixed = sorted({name for name in names if name not in DYNAMIC})
+    if not fixed and feature_level < TIERING and (early := sorted(_OF_TIERING.intersection(names))):
+        return f"Changing {', '.join(early)} needs feature level {TIERING}: run rk cluster upgrade."
     return f"Cannot update these configs dynamically: {', '.join(fixed)}" if fixed else None
