@@ -15,11 +15,14 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final, TypeVar
 
+from raftkafka.adapters.stores.probe import probe
 from raftkafka.ports.object_store import BadObjectError, Content, StoreError, Versioned
 
 THREADS: Final = 8
 TIMEOUT_S: Final = 30.0
 PAGE_NAMES: Final = 1_000
+LOCK: Final = ".lock"
+ATTEMPTS: Final = 5
 
 _T = TypeVar("_T")
 
@@ -54,8 +57,8 @@ class DirectoryStore:
 
     async def swap(self, name: str, content: bytes, version: object) -> bool:
         def swap(path: Path) -> bool:
-            _make(path.parent)
-            with path.with_name(f"{path.name}.lock").open("a") as lock:
+            _make(self._root)
+            with (self._root / LOCK).open("a") as lock:
                 fcntl.flock(lock, fcntl.LOCK_EX)
                 if is_current := _read(path) == version:
                     _write(path, content)
@@ -75,16 +78,15 @@ class DirectoryStore:
         def delete(root: Path) -> None:
             for name in names:
                 (root / name).unlink(missing_ok=True)
-            for directory in {(root / name).parent for name in names}:
+            for directory in {Path(name).parent for name in names}:
                 with suppress(OSError):
-                    directory.rmdir()
-                    directory.parent.rmdir()
+                    for each in (directory, *directory.parents)[:-1]:
+                        (root / each).rmdir()
 
         await self._run("", delete)
 
     async def probe(self) -> None:
-        await self.put(name := f"probe-{secrets.token_hex(8)}", b"")
-        await self._run(name, Path.unlink)
+        await probe(self)
 
     def close(self) -> None:
         self._threads.shutdown(wait=False, cancel_futures=True)
@@ -109,6 +111,14 @@ def _read(path: Path, span: range | None = None) -> bytes | None:
 
 
 def _write(path: Path, content: Content) -> None:
+    """A delete removes empty directories, also one that was just made for this object."""
+    for _ in range(ATTEMPTS - 1):
+        with suppress(FileNotFoundError, FileExistsError):
+            return _write_once(path, content)
+    return _write_once(path, content)
+
+
+def _write_once(path: Path, content: Content) -> None:
     """The temporary name has the object's stem, so a sweep removes what a crash has left."""
     _make(path.parent)
     unfinished = path.with_suffix(f".tmp{secrets.token_hex(4)}")

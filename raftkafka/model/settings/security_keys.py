@@ -199,7 +199,7 @@ _OF_PLUGINS: Final = ("rlmm.config.", "rsm.config.")
 def is_secret(name: str) -> bool:
     """Whether the value of a key, with or without a prefix, may hold a secret. A plugin's parameters always may."""
     if name in BY_NAME:
-        return name == "schema.registry.basic.auth.user.info"
+        return name in {"schema.registry.basic.auth.user.info", "object.store.access.key", "object.store.secret.key"}
     is_of_plugin = name.startswith(_OF_PLUGINS) or (
         name.startswith("config.providers.") and not name.endswith(".class")
     )

@@ -328,6 +328,14 @@ class ObjectStoreSettings:
     """The object store, and how tiered storage uses it."""
 
     url: str = ""  # object.store.url (ours); empty: none
+    endpoint: str = ""  # object.store.endpoint (ours); empty: the vendor's
+    region: str = ""  # object.store.region (ours)
+    account: str = ""  # object.store.account (ours)
+    access_key: str = field(default="", repr=False)  # object.store.access.key (ours)
+    secret_key: str = field(default="", repr=False)  # object.store.secret.key (ours)
+    secret_key_file: Path | None = None  # object.store.secret.key.file (ours)
+    ca_file: Path | None = None  # object.store.ca.file (ours)
+    system_enable: bool | None = None  # remote.log.storage.system.enable; None: whether there is a URL
     cache_bytes: int = 256 << 20  # object.store.cache.bytes (ours)
     delete_delay_ms: int = 86_400_000  # object.store.delete.delay.ms (ours)
     takeover: str = ""  # object.store.takeover (ours)
@@ -337,7 +345,7 @@ class ObjectStoreSettings:
 
     @property
     def is_enabled(self) -> bool:
-        return bool(self.url)
+        return bool(self.url) and self.system_enable is not False
 
 
 @frozen
@@ -392,5 +400,5 @@ class Settings:
     """A sentence for each demand of the file that release 0.2.0 enforced, and that has no effect now."""
     wider_access: tuple[str, ...] = field(default=(), compare=False)
     """A sentence for each setting that may admit more than it did in release 0.2.0."""
-    given: tuple[tuple[str, str], ...] = field(default=(), compare=False)
+    given: tuple[tuple[str, str], ...] = field(default=(), compare=False, repr=False)
     """The keys and raw values from the settings file; empty if there was no file."""

@@ -8,13 +8,31 @@ from raftkafka.adapters.stores.directory import DirectoryStore
 from raftkafka.broker.configs.live_settings import LiveSettings
 from raftkafka.broker.requests.services import Services
 from raftkafka.broker.tiering.tiering import Tiering
+from raftkafka.model.errors import ConfigurationError
 from raftkafka.model.settings.values import ObjectStoreSettings
 from raftkafka.node.parts.given import Given
 from raftkafka.ports.object_store import ObjectStore
 
 
 def open_store(settings: ObjectStoreSettings) -> ObjectStore:
-    return DirectoryStore(Path(settings.url.removeprefix("file://")))
+    """Raises ConfigurationError."""
+    if settings.url.startswith("file:"):
+        return DirectoryStore(Path(settings.url.removeprefix("file://")))
+    from raftkafka.adapters.stores.bucket import BucketStore
+
+    secret = settings.secret_key or _text("object.store.secret.key.file", settings.secret_key_file)
+    return BucketStore(settings, secret=secret, authorities=_text("object.store.ca.file", settings.ca_file))
+
+
+def _text(key: str, path: Path | None) -> str:
+    """An empty file is refused, because an unfilled secret must not select the platform's credentials."""
+    try:
+        text = "" if path is None else path.read_text("utf-8-sig", "replace").strip()
+    except OSError as error:
+        raise ConfigurationError(f"{key} {path}: cannot be read: {error.strerror}") from None
+    if path is not None and not text:
+        raise ConfigurationError(f"{key} {path}: is empty")
+    return text
 
 
 def build_tiering(given: Given, services: Services, live: LiveSettings) -> Tiering:

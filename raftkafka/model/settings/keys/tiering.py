@@ -1,39 +1,82 @@
-"""The keys for the object store and tiered storage. Layer 0."""
+"""The keys for the object store and tiered storage. Layer 0. A message never quotes a URL, which may hold a secret."""
 
 from __future__ import annotations
 
+import re
+from dataclasses import replace
 from typing import Final
 
-from raftkafka.model.settings.keys.key import MS, row
-from raftkafka.model.settings.parsers import INT64_MAX, integer
+from raftkafka.model.settings.keys.key import MS, Key, row
+from raftkafka.model.settings.parsers import INT64_MAX, Parser, boolean, integer, path
+
+
+def _matching(pattern: str, form: str) -> Parser:
+    def parse(text: str) -> str:
+        if (text := text.strip()) and not re.fullmatch(pattern, text, re.ASCII):
+            raise ValueError(f"must be {form}")
+        return text
+
+    return parse
+
+
+_URL: Final = _matching(
+    r"file:///[^\0]*|(s3|gs|az)://[\w.-]+(/(?!\.\.?(/|$))[\w.=+-]+)*/?",
+    "s3://BUCKET, gs://BUCKET or az://CONTAINER with an optional /PREFIX of letters, digits and ._-=+, or "
+    "file:///DIRECTORY; credentials and the endpoint have their own settings",
+)
+_ENDPOINT: Final = _matching(
+    r"https?://([\w.-]+|\[[0-9A-Fa-f:.]+\])(:([1-5]?\d{1,4}|6[0-4]\d{3}|65[0-4]\d\d|655[0-2]\d|6553[0-5]))?(/[\w./-]*)?",
+    "https://HOST[:PORT] or http://HOST[:PORT], without credentials",
+)
+_NAME: Final = _matching(r"[\w.-]+", "a name of letters, digits and ._-")
+_RATE: Final = integer(1, INT64_MAX)
+
+
+def _ours(name: str, parse: Parser, meaning: str) -> Key:
+    field = name.replace(".", "_")
+    return row(f"object.store.{name}", f"object_store.{field}", parse, meaning, ours=True)
+
+
+def _kafkas(name: str, target: str, parse: Parser, meaning: str) -> Key:
+    return replace(row(name, target, parse, meaning), is_lenient=True)
+
 
 KEYS: Final = (
-    row("object.store.url", "object_store.url", str.strip, "where tiered topics keep their history", ours=True),
-    row(
-        "object.store.cache.bytes",
-        "object_store.cache_bytes",
-        integer(1 << 20, INT64_MAX),
-        "memory for the records that consumers read from the store",
-        ours=True,
-    ),
-    row(
-        "object.store.delete.delay.ms",
-        "object_store.delete_delay_ms",
-        integer(100, INT64_MAX),
-        "how long an object stays after nothing refers to it any more",
-        ours=True,
-    ),
-    row(
-        "object.store.takeover",
-        "object_store.takeover",
-        str.strip,
-        "the token of another cluster whose objects this one takes over, as the controller's log names it",
-        ours=True,
-    ),
-    row(
+    _ours("url", _URL, "where tiered topics keep their history: s3://, gs://, az:// or file://"),
+    _ours("endpoint", _ENDPOINT, "the URL of the service, if it is not Amazon's, Google's or Azure's own"),
+    _ours("region", _NAME, "the region of an S3 bucket"),
+    _ours("account", _NAME, "the storage account of an Azure container"),
+    _ours("access.key", _matching("[!-~]+", "ASCII without spaces"), "the id of an S3 key"),
+    _ours("secret.key", str.strip, "S3's secret key, Google's JSON key, or Azure's key or SAS; unset: the platform's"),
+    _ours("secret.key.file", path, "file with the value of object.store.secret.key"),
+    _ours("ca.file", path, "PEM file with further authorities for the endpoint's certificate"),
+    _ours("cache.bytes", integer(1 << 20, INT64_MAX), "memory for the records that consumers read from the store"),
+    _ours("delete.delay.ms", integer(100, INT64_MAX), "how long an object stays after nothing refers to it any more"),
+    _ours("takeover", str.strip, "the token of another cluster whose objects this one takes over"),
+    _kafkas("remote.log.storage.system.enable", "object_store.system_enable", boolean, "false turns the store off"),
+    _kafkas(
         "remote.log.manager.task.interval.ms",
         "object_store.task_interval_ms",
         MS,
         "interval at which leaders upload closed segments and apply retention to the store",
+    ),
+    _kafkas("remote.fetch.max.wait.ms", "object_store.fetch_max_wait_ms", MS, "how long a fetch waits for the store"),
+    _kafkas(
+        "remote.list.offsets.request.timeout.ms",
+        "object_store.list_offsets_timeout_ms",
+        MS,
+        "how long a lookup by time waits for the store",
+    ),
+    *(
+        _kafkas(f"log.{name}.{unit}", f"log.{name.replace('.', '_')}_{unit}", integer(low, INT64_MAX), meaning)
+        for name, low, meaning in (
+            ("local.retention", -2, "how much of a tiered topic stays on disk; -2: as its total retention"),
+            ("remote.copy.lag", -1, "how far uploads stay behind the log's end; -1: as the local retention"),
+        )
+        for unit in ("ms", "bytes")
+    ),
+    *(
+        _kafkas(f"remote.log.manager.{way}.max.bytes.per.second", f"log.remote_{way}_bytes_per_s", _RATE, meaning)
+        for way, meaning in (("copy", "limit of a node's uploads"), ("fetch", "limit of a node's downloads"))
     ),
 )

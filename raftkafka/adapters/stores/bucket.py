@@ -1,0 +1,169 @@
+"""A bucket of S3, Google Cloud Storage or Azure, through obstore. Implements `ports.object_store.ObjectStore`.
+
+Layer 4. Requests run in obstore's threads. Invariant: obstore's messages never leave this module, because they quote signed
+URLs and the service's answers, which quote keys.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import re
+from collections.abc import AsyncIterator, Awaitable, Sequence
+from datetime import timedelta
+from typing import Any, Final, TypeVar
+
+import obstore
+from obstore.exceptions import AlreadyExistsError, BaseError, PreconditionError
+from obstore.store import AzureStore, GCSStore, S3Store
+
+from raftkafka.adapters.stores.probe import probe
+from raftkafka.model.errors import ConfigurationError
+from raftkafka.model.settings.values import ObjectStoreSettings
+from raftkafka.ports.object_store import BadObjectError, Content, StoreError, Versioned
+
+TIMEOUT_S: Final = 30.0
+"""Of one call, with its retries."""
+PAGE_NAMES: Final = 1_000
+DELETE_NAMES: Final = {"s3": 250, "az": 250, "gs": 30}
+"""Of one call. Google has no request that deletes several objects."""
+
+_KEY: Final = "check object.store.access.key and object.store.secret.key"
+_ENDPOINT: Final = "check object.store.endpoint"
+_CAUSES: Final = {
+    "NoSuchBucket|ContainerNotFound|InvalidBucketName": "the bucket does not exist; check object.store.url",
+    "RequestTimeTooSkewed": "this host's clock differs from the store's",
+    "AuthorizationHeaderMalformed|Redirect|redirect": "the bucket is elsewhere; check object.store.region",
+    "InvalidAccessKeyId": "the store does not know the key; check object.store.access.key",
+    "SignatureDoesNotMatch|AuthenticationFailed": "the signature is refused; check object.store.secret.key",
+    "TokenRequest|/latest/api/token|oauth2": "no credentials could be obtained; set object.store.secret.key",
+    "status code: 40[13]": f"access is denied; {_KEY}, and their rights",
+    "status code: (429|5)": "the store is failing or overloaded",
+    "status code: ": f"the store refuses the request; {_ENDPOINT}",
+    "InvalidCertificate": "the endpoint's certificate is not trusted for its name; check object.store.ca.file",
+    "InvalidMessage": f"the endpoint does not speak TLS; {_ENDPOINT}",
+    "dns error": f"the host name is unknown; {_ENDPOINT}",
+    "TimedOut": f"no answer in time; {_ENDPOINT}",
+    "ConnectError|kind: Connect": f"no connection can be made; {_ENDPOINT}",
+    "": f"the answer is broken or not that of an object store; {_ENDPOINT}",
+}
+"""The first pattern that is found in obstore's message explains the failure."""
+
+_T = TypeVar("_T")
+
+
+class BucketStore:
+    def __init__(self, settings: ObjectStoreSettings, *, secret: str, authorities: str) -> None:
+        """`authorities` is PEM text, or empty. Raises ConfigurationError."""
+        self._url, self._endpoint = settings.url.rstrip("/"), settings.endpoint
+        try:
+            self._client = _client(settings, secret, authorities)
+        except (BaseError, ValueError):
+            raise ConfigurationError(
+                f"object.store.url {self._url}: the secret key, object.store.ca.file or the platform's variables are "
+                "malformed or incomplete; gs:// takes a service account's JSON, and az:// needs object.store.account"
+            ) from None
+
+    def describe(self, name: str) -> str:
+        return f"{self._url}/{name}"
+
+    async def _call(self, name: str, request: Awaitable[_T]) -> _T:
+        try:
+            async with asyncio.timeout(TIMEOUT_S):
+                return await request
+        except (BaseError, OSError, ValueError) as error:
+            text = "TimedOut" if isinstance(error, TimeoutError) else str(error).replace(self._url.split("/")[2], "")
+            is_missing = isinstance(error, FileNotFoundError) and not re.search("NoSuchBucket|ContainerNotFound", text)
+            is_conflict = isinstance(error, AlreadyExistsError | PreconditionError)
+        # Raised here, the error has no context that a traceback could show.
+        if is_missing:
+            raise BadObjectError(f"the object {self.describe(name)} is missing")
+        cause = next(said for pattern, said in _CAUSES.items() if re.search(pattern, text))
+        status = re.search(r"status code: (\d{3})(?:.*?<Code>([A-Za-z]{1,40})<)?", text, re.DOTALL)
+        if status:
+            cause += f" (HTTP {' '.join(filter(None, status.groups()))})"
+        kind = _ConflictError if is_conflict else _RangeError if status and status[1] == "416" else StoreError
+        raise kind(f"{self.describe(name)}{self._endpoint and ' at '}{self._endpoint}: {cause}")
+
+    async def put(self, name: str, content: Content) -> None:
+        await self._call(name, obstore.put_async(self._client, name, content, use_multipart=False))
+
+    async def get(self, name: str, span: range | None = None) -> Content:
+        if span is None:
+            return (await self._call(name, self._whole(name)))[0]
+        try:
+            request = obstore.get_range_async(self._client, name, start=span.start, length=len(span) or 1)
+            return memoryview(await self._call(name, request))[: len(span)]
+        except _RangeError:
+            return b""
+
+    async def _whole(self, name: str) -> tuple[memoryview, object]:
+        found = await obstore.get_async(self._client, name)
+        version = _given(e_tag=found.meta["e_tag"], version=found.meta["version"])
+        return memoryview(await found.bytes_async()), version
+
+    async def get_versioned(self, name: str) -> Versioned | None:
+        try:
+            content, version = await self._call(name, self._whole(name))
+        except BadObjectError:
+            return None
+        return Versioned(bytes(content), version)
+
+    async def swap(self, name: str, content: bytes, version: Any) -> bool:
+        try:
+            await self._call(name, obstore.put_async(self._client, name, content, mode=version or "create"))
+        except _ConflictError:
+            return False
+        return True
+
+    async def list(self, directory: str) -> AsyncIterator[Sequence[str]]:
+        pages = obstore.list(self._client, directory, chunk_size=PAGE_NAMES)
+        while page := await self._call(directory, anext(pages, None)):
+            yield [each["path"] for each in page]
+
+    async def delete(self, names: Sequence[str]) -> None:
+        for at in range(0, len(names), step := DELETE_NAMES[self._url[:2]]):
+            try:
+                await self._call(names[at], obstore.delete_async(self._client, some := names[at : at + step]))
+            except BadObjectError:
+                # Google and Azure report a missing object, and obstore then skips the others.
+                for each in some if len(some) > 1 else ():
+                    await self.delete([each])
+
+    async def probe(self) -> None:
+        await probe(self)
+
+    def close(self) -> None:
+        """The connections close with the last reference."""
+
+
+class _ConflictError(StoreError):
+    """The condition of a write does not hold."""
+
+
+class _RangeError(StoreError):
+    """A range begins after the object's end."""
+
+
+def _client(settings: ObjectStoreSettings, secret: str, authorities: str) -> S3Store | GCSStore | AzureStore:
+    """obstore reads the platform's variables for whatever is not given."""
+    endpoint = settings.endpoint.rstrip("/")
+    bucket, _, prefix = settings.url.partition("://")[2].partition("/")
+    options = _given(
+        prefix=prefix.rstrip("/"),
+        client_options=_given(allow_http=endpoint.startswith("http:"), root_certificate=authorities, timeout="25s"),
+        retry_config={"max_retries": 2, "retry_timeout": timedelta(seconds=12)},
+    )
+    if settings.url.startswith("gs:"):
+        return GCSStore(bucket, **options, **_given(base_url=endpoint, service_account_key=secret))
+    if settings.url.startswith("az:"):
+        key, kind = ("sas_key", "sas_token") if "sig=" in secret else ("account_key", "access_key")
+        login = {key: secret, "credential_type": kind} if secret else {}
+        return AzureStore(bucket, **options, **_given(endpoint=endpoint, account_name=settings.account, **login))
+    # Unlike options, a provider keeps a session token of the platform from joining the key.
+    keys = {"access_key_id": settings.access_key, "secret_access_key": secret, "token": None, "expires_at": None}
+    place = _given(endpoint=endpoint, aws_endpoint_url_s3=endpoint, region=settings.region)
+    return S3Store(bucket, **options, **place, **_given(credential_provider=secret and keys.copy))
+
+
+def _given(**values: object) -> Any:
+    return {name: value for name, value in values.items() if value}
