@@ -127,7 +127,9 @@ def _tiered(config: LogConfig, settings: LogSettings, own: Mapping[str, str]) ->
         uploads=own.get("remote.log.copy.disable") != "true",
         local_retention_ms=local_ms,
         local_retention_bytes=local_bytes,
-        copy_lag_ms=value("remote.copy.lag.ms", settings.remote_copy_lag_ms, -1, local_ms),
+        copy_lag_ms=value(
+            "remote.copy.lag.ms", settings.remote_copy_lag_ms, -1, local_ms if local_ms >= 0 else INT64_MAX
+        ),
         copy_lag_bytes=value("remote.copy.lag.bytes", settings.remote_copy_lag_bytes, -1, local_bytes),
         # A broker's default policy may change after the topic was tiered.
         cleanup_policy="delete" if config.deletes else "",

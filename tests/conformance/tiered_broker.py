@@ -9,8 +9,6 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any, Final
 
-from kafka.record import MemoryRecords
-
 from tests.histories.batches import batch
 from tests.histories.client import error
 from tests.histories.link import Broker, settled
@@ -55,9 +53,13 @@ class TieredBroker:
             await settled(f"a leader of {topic}", lambda: self.offset(topic, LATEST), lambda it: it[0] == "NONE")
         return error(code)
 
-    async def alter(self, name: str, configs: Configs, *, kind: int = TOPIC, replaces: bool = False, **more: Any) -> str:
+    async def alter(
+        self, name: str, configs: Configs, *, kind: int = TOPIC, replaces: bool = False, **more: Any
+    ) -> str:
         """None deletes a key. With `replaces`, the request is the old AlterConfigs."""
-        rows = [{"name": key, "value": it, "config_operation": int(it is None)} for key, it in configs.items()]
+        rows = [{"name": key, "value": it} for key, it in configs.items()]
+        if not replaces:
+            rows = [row | {"config_operation": int(row["value"] is None)} for row in rows]
         resources = [{"resource_type": kind, "resource_name": name, "configs": rows}]
         api = ("AlterConfigs", 2) if replaces else ("IncrementalAlterConfigs", 1)
         code = (await self.ask(*api, resources=resources, **{"validate_only": False, **more})).responses[0].error_code
@@ -127,12 +129,14 @@ class TieredBroker:
         row = await settled(
             f"records at {offset}",
             once,
-            lambda it: it.error_code or it.records or offset >= (it.last_stable_offset if committed else it.high_watermark),
+            lambda it: (
+                it.error_code or it.records or offset >= (it.last_stable_offset if committed else it.high_watermark)
+            ),
         )
         first = None
         if row.records:
-            base, _, epoch = struct.unpack_from(">qii", row.records)
-            first = base, self.epoch(epoch), len(list(MemoryRecords(bytes(row.records)).next_batch()))
+            base, epoch, count = struct.unpack_from(">q4xi41xi", row.records)
+            first = base, self.epoch(epoch), count
         return error(row.error_code), row.log_start_offset, row.last_stable_offset, row.high_watermark, first
 
     async def delete(self, topic: str, offset: int) -> tuple[str, int]:
@@ -149,7 +153,9 @@ class TieredBroker:
         found = await self.ask("DescribeLogDirs", 4, topics=[{"topic": topic, "partitions": [0]}])
         return found.results[0].topics[0].partitions[0].partition_size
 
-    async def look(self, when: str, topic: str, *, minutes: tuple[int, ...] = (), offsets: tuple[int, ...] = ()) -> None:
+    async def look(
+        self, when: str, topic: str, *, minutes: tuple[int, ...] = (), offsets: tuple[int, ...] = ()
+    ) -> None:
         """Note the special offsets, lookups by time and fetches. Both isolation levels count."""
         for committed in (False, True):
             prefix = f"{when}, {'committed' if committed else 'uncommitted'}"

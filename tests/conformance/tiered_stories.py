@@ -82,7 +82,9 @@ async def changed_topics(broker: TieredBroker) -> None:
                 if replaces and None in change.values():
                     continue
                 key = f"{name}: {'replace by' if replaces else 'change'} {change}"
-                broker.note(f"{key}, validated", await broker.alter(name, change, replaces=replaces, validate_only=True))
+                broker.note(
+                    f"{key}, validated", await broker.alter(name, change, replaces=replaces, validate_only=True)
+                )
                 broker.note(key, await broker.alter(name, change, replaces=replaces))
                 await broker.create(f"{name}-{len(broker.answers)}", {})  # the broker has applied all earlier changes
                 broker.note(f"{key}, afterwards", await broker.own(name))
@@ -95,8 +97,10 @@ async def _note_configs(broker: TieredBroker, when: str) -> None:
     for name, kind in (("defaults", 2), ("1", BROKER), ("", BROKER)):
         for each in await broker.described(name, kind):
             is_of_topic = kind != BROKER and each.name.startswith(("remote.", "local."))
-            if is_of_topic or each.name in (*_LOG_KEYS, *_RATES, "remote.log.storage.system.enable"):
-                key = f"{when}: {each.name} of {name!r}"
+            key = f"{when}: {each.name} of {name!r}"
+            if each.name == "remote.log.storage.system.enable":  # only Kafka needs it in its file
+                broker.note(key, (each.value, each.config_type, each.read_only))
+            elif is_of_topic or each.name in (*_LOG_KEYS, *_RATES):
                 broker.note(key, (each.value, each.config_source, each.config_type, each.read_only))
                 broker.note(f"{key}, synonyms", [(it.name, it.value, it.source) for it in each.synonyms])
 
@@ -325,7 +329,7 @@ async def before_restart(broker: TieredBroker) -> None:
     await broker.write("epochs", range(21))
     await broker.until("epochs", LOCAL, 9)
     await broker.until("epochs", TIERED, 17)
-    await broker.delete("epochs", 4)
+    broker.note("delete", await broker.delete("epochs", 4))
 
 
 async def after_restart(broker: TieredBroker) -> None:

@@ -43,9 +43,57 @@ KNOWN: Final = (
         "PLAIN sends the password as it is.",
     ),
     Known(
-        "tiered storage, compression levels",
+        "compression levels",
         "These are not supported. See [topic configs](configuration.md#topic-configs).",
         "They are not implemented.",
+    ),
+    Known(
+        "tiered storage: plug-ins",
+        "One URL names the store. Kafka's storage and metadata plug-ins, and the objects that they wrote, cannot be used.",
+        "The objects have their own format, and the metadata lists them.",
+    ),
+    Known(
+        "tiered storage: largest timestamp",
+        "ListOffsets for the largest timestamp (-3) considers both tiers. Kafka considers only local records.",
+        "The answer must not depend on where a record is stored.",
+    ),
+    Known(
+        "tiered storage: last uploaded offset",
+        "ListOffsets -5 returns -1 once all uploaded records are deleted. Kafka still returns the last one.",
+        "The client can fetch the offset that it gets.",
+    ),
+    Known(
+        "tiered storage: missing objects",
+        "A read that needs a missing or damaged object fails with KAFKA_STORAGE_ERROR. Kafka answers UNKNOWN_SERVER_ERROR.",
+        "Clients retry this error, and go on when the object is back.",
+    ),
+    Known(
+        "tiered storage: switching on again",
+        "All local records are uploaded. Kafka can remove segments that it uploaded before tiering was switched off, "
+        "without uploading them again.",
+        "Those records would be lost before their retention ends.",
+    ),
+    Known(
+        "tiered storage: cleanup policy",
+        "With an empty `cleanup.policy`, retention deletes nothing. Kafka applies it to the remote records. A tiered topic "
+        "is never compacted, also if the broker's default policy becomes `compact`.",
+        "An empty policy means that records stay. Uploaded records cannot be compacted.",
+    ),
+    Known(
+        "tiered storage: internal topics",
+        "`__consumer_offsets`, `__transaction_state` and `_schemas` cannot be tiered, whatever their cleanup policy.",
+        "Coordinators and the schema registry must start while the store is down.",
+    ),
+    Known(
+        "tiered storage: timeouts",
+        "`remote.fetch.max.wait.ms` and `remote.list.offsets.request.timeout.ms` change only with a restart, and the "
+        "timeout in a ListOffsets request has no effect.",
+        "A lookup ends when the client closes its connection.",
+    ),
+    Known(
+        "invalid broker configs",
+        "An invalid value for a dynamic broker config fails with INVALID_CONFIG. Kafka answers INVALID_REQUEST.",
+        "Topics and groups get the same code. No retry can succeed.",
     ),
     Known(
         "consumer protocol: timing",

@@ -17,11 +17,12 @@ _HEAD: Final = """\
 This page lists the known ways in which a [Kafka client](../guides/kafka-clients.md) can tell raftkafka from Apache Kafka 4.4.0. Most applications can notice only
 the first table, and that `acks=all` by default [waits for the disk](../operations/durability.md), which is safer and slower. A test sends
 [random sequences of requests](../internals/histories.md) to both brokers, and fails on any difference that is not listed here.
+Another one does so with fixed steps on tiered topics (`tests/conformance/test_tiered_answers.py`).
 """
 
 _FIRST: Final = (
     "Streams groups, telemetry, Kerberos",
-    "tiered storage, compression levels",
+    "compression levels",
     "delegation tokens",
     "SASL PLAIN",
     "ACLs that cannot match",
@@ -33,7 +34,11 @@ _FIRST: Final = (
 )
 """The areas that an ordinary application is most likely to notice."""
 
-_SECTIONS: Final = {"consumer protocol: ": "The consumer protocol", "share groups: ": "Share groups"}
+_SECTIONS: Final = {
+    "consumer protocol: ": "The consumer protocol",
+    "share groups: ": "Share groups",
+    "tiered storage: ": "Tiered storage",
+}
 """The areas with these prefixes have a table of their own."""
 
 

@@ -53,8 +53,10 @@ class ConfigView:
         if own is None and config.broker_keys and behind[0].source >= ConfigSource.STATIC_BROKER_CONFIG:
             # Use the unit of the topic config, whichever broker key supplied the value.
             value = _text(_field(self.settings, BY_NAME[config.broker_keys[0]]))
+        # Kafka lists a default only as that of a broker key, and it has none for the switches of tiering.
+        synonyms = behind[:-1] if name.startswith("remote.") and not config.broker_keys else behind
         return DescribedConfig(
-            name=name, value=value, source=behind[0].source, config_type=config.kind, synonyms=tuple(behind)
+            name=name, value=value, source=behind[0].source, config_type=config.kind, synonyms=tuple(synonyms)
         )
 
     def group_config(self, name: str, own: str | None) -> DescribedConfig:
@@ -233,6 +235,7 @@ def _derived(settings: Settings, voters: int | None) -> dict[str, int]:
         "group.consumer.heartbeat.interval.ms": _DEFAULTS.groups.consumer.nominal("heartbeat_interval_ms"),
         "group.consumer.assignment.interval.ms": _DEFAULTS.groups.consumer.nominal("assignment_interval_ms"),
         "group.share.heartbeat.interval.ms": _DEFAULTS.groups.share.nominal("heartbeat_interval_ms"),
+        "remote.log.storage.system.enable": settings.object_store.is_enabled,
         "offsets.topic.replication.factor": _DEFAULTS.groups.replication_factor(voters),
         "transaction.state.log.replication.factor": _DEFAULTS.transactions.replication_factor(voters),
         "transaction.state.log.min.isr": min(2, settings.transactions.replication_factor(voters)),
@@ -259,7 +262,7 @@ def _kind(key: Key) -> ConfigType:
     if isinstance(default, bool):
         return ConfigType.BOOLEAN
     if isinstance(default, int):
-        is_long = key.name.endswith((".ms", ".bytes", ".rate", ".hours", ".minutes"))
+        is_long = key.name.endswith((".ms", ".bytes", ".rate", ".hours", ".minutes", ".bytes.per.second"))
         return ConfigType.LONG if is_long and key.section not in ("groups.consumer", "groups.share") else ConfigType.INT
     if isinstance(default, float):
         return ConfigType.DOUBLE

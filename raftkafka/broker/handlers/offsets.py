@@ -49,6 +49,9 @@ from raftkafka.model.slices import sliced
 from raftkafka.storage.log import LogChangedError
 from raftkafka.storage.read.lookup import Finished, Found, HeavySearchError, only_light
 
+SEARCHES_AT_ONCE: Final = 32
+"""In the object store, for one request."""
+_TIMED_OUT: Final = ErrorCode.REQUEST_TIMED_OUT
 _PLACES: Final = frozenset({EARLIEST, EARLIEST_LOCAL, LATEST_TIERED, EARLIEST_NOT_TIERED})
 
 
@@ -106,9 +109,17 @@ class OffsetsHandler:
                     await in_slices(go_on)
                 except HeavySearchError as heavy:
                     finished.update(await asyncio.get_running_loop().run_in_executor(None, heavy.finish))
-        searches = [_search_remote(request.partitions[at], each) for at, each in remote.items()]
-        for at, row in zip(remote, await asyncio.gather(*searches), strict=True):
-            rows[at] = row
+        waiting = iter(remote.items())
+
+        async def search_on() -> None:
+            is_late = False  # after one timeout, the other rows must not add theirs
+            for at, search in waiting:
+                wanted = request.partitions[at]
+                rows[at] = _refusal(wanted, _TIMED_OUT) if is_late else await _search_remote(wanted, search)
+                is_late = rows[at].error_code is _TIMED_OUT
+                await asyncio.sleep(0)
+
+        await asyncio.gather(*[search_on() for _ in range(min(len(remote), SEARCHES_AT_ONCE))])
         return ListOffsetsResponse(partitions=tuple(rows))
 
     def _list_one(
@@ -128,7 +139,7 @@ class OffsetsHandler:
             if partition is not None:
                 partition.take_offline(error)
             code = ErrorCode.KAFKA_STORAGE_ERROR
-        return ListOffsetsPartitionResponse(topic_id=wanted.topic_id, partition=wanted.partition, error_code=code)
+        return _refusal(wanted, code)
 
     def _find(
         self, partition: Partition, wanted: ListOffsetsPartition, *, replica: bool, committed: bool
@@ -202,8 +213,10 @@ def _place(partition: Partition, which: int) -> tuple[Offset, LeaderEpoch]:
         return NO_OFFSET, NO_EPOCH
     if which == LATEST_TIERED:
         return (Offset(head.end - 1), head.last_epoch) if offset < head.end else (NO_OFFSET, NO_EPOCH)
-    if which != EARLIEST:
-        offset = log.log_start_offset if which == EARLIEST_LOCAL else max(offset, head.end)
+    if which == EARLIEST_LOCAL:
+        offset = log.log_start_offset
+    elif which == EARLIEST_NOT_TIERED and (offset := max(offset, head.end)) >= log.log_end_offset:
+        return NO_OFFSET, NO_EPOCH
     return offset, head.start_epoch if partition.is_remote(offset) else log.epochs.epoch_at(offset)
 
 
@@ -212,6 +225,10 @@ def _found(wanted: ListOffsetsPartition, found: Found | None) -> ListOffsetsPart
     return ListOffsetsPartitionResponse(
         topic_id=wanted.topic_id, partition=wanted.partition, timestamp=timestamp, offset=offset, leader_epoch=epoch
     )
+
+
+def _refusal(wanted: ListOffsetsPartition, code: ErrorCode) -> ListOffsetsPartitionResponse:
+    return ListOffsetsPartitionResponse(topic_id=wanted.topic_id, partition=wanted.partition, error_code=code)
 
 
 async def _search_remote(wanted: ListOffsetsPartition, search: _RemoteSearchError) -> ListOffsetsPartitionResponse:
@@ -223,7 +240,7 @@ async def _search_remote(wanted: ListOffsetsPartition, search: _RemoteSearchErro
         if (found := found or local) is not None and found[1] < partition.earliest_offset:
             raise ApiError(ErrorCode.OFFSET_NOT_AVAILABLE)  # it was deleted meanwhile, and the client asks again
     except ApiError as error:
-        return ListOffsetsPartitionResponse(topic_id=wanted.topic_id, partition=wanted.partition, error_code=error.code)
+        return _refusal(wanted, error.code)
     return _found(wanted, found)
 
 

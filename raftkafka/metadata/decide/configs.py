@@ -49,9 +49,7 @@ _DEFAULTS: Final = Settings()
 _Command = AlterTopicConfigs | AlterBrokerConfigs | AlterGroupConfigs
 
 
-def decide_alter_configs(
-    image: Image, request: IncrementalAlterConfigs, *, settings: Settings = _DEFAULTS
-) -> Decision:
+def decide_alter_configs(image: Image, request: IncrementalAlterConfigs, *, settings: Settings = _DEFAULTS) -> Decision:
     """Change configs, or with `validate_only` say whether that is possible. `settings` are the controller's."""
     groups = len(image.group_configs)
     commands: list[_Command] = []

@@ -38,7 +38,9 @@ def why_not_retained(settings: Settings, configs: Mapping[str, str]) -> str | No
         total, local, lag = [int(_value(settings, configs, name)) for name in names]
         local = total if local == -2 else local
         if total >= 0 and not 0 <= local <= total:
-            return f"Invalid value {local} for configuration {names[1]}: it must not exceed {names[0]}, which is {total}"
+            return (
+                f"Invalid value {local} for configuration {names[1]}: it must not exceed {names[0]}, which is {total}"
+            )
         if local != total and configs.get("remote.log.copy.disable") == "true":
             return f"With remote.log.copy.disable=true, {names[1]} must be -2 or equal {names[0]}, which is {total}"
         if lag > local >= 0:

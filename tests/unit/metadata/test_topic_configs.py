@@ -71,7 +71,7 @@ def test_unknown():
 @pytest.mark.parametrize(
     ("key", "value", "why"),
     [
-        ("remote.storage.enable", "true", "there is no tiered storage, only false is possible"),
+        ("max.decompressed.message.bytes", "1", "the limit is fixed, only 2147483639 is possible"),
         ("compression.zstd.level", "23", "expected an integer from -131072 to 22"),
         ("message.format.version", "new", "a version such as 3.0"),
     ],
