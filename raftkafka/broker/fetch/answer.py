@@ -33,6 +33,7 @@ class FetchAnswer:
         "_checks",
         "_committed",
         "_deferred",
+        "_downloads",
         "_held_bytes",
         "_rack_id",
         "_replica",
@@ -64,7 +65,7 @@ class FetchAnswer:
         self._throttle: ReplicaThrottle | None = None
         self._answers: dict[FetchRow, FetchPartitionResponse] = {}
         self._deferred: list[Deferred] = []
-        self._held_bytes = self.offsets = self.size_bytes = 0
+        self._held_bytes = self._downloads = self.offsets = self.size_bytes = 0
         self.leaves_backlog = False
         self.context = context
         self.session = session

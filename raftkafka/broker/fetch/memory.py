@@ -137,7 +137,7 @@ class Account:
     def __init__(self, share: Share, cut: Callable[[str], None] | None) -> None:
         self.share = share
         self.cut = cut
-        self.reservations: dict[Reservation, None] = {}
+        self.reservations: dict[Reservation, Callable[[], None] | None] = {}
         self.held_bytes = 0
         self.batch_bytes = 0
         """The size of a batch that did not fit. The next grant is at least this large."""
@@ -149,6 +149,11 @@ class Account:
         self.streams_until = 0.0
         """A fetch before this time shows that the client has read a large response quickly."""
         self.is_untried = True
+
+    def look_again(self) -> None:
+        """A download has ended. Downloads refer to the account, or they would collect each fetch of a busy client."""
+        for wake in filter(None, self.reservations.values()):
+            wake()
 
     def close(self) -> None:
         # The newest first, so that no fetch of this connection moves up into the queue.
@@ -181,6 +186,12 @@ class Reservation:
     def is_untried(self) -> bool:
         """The connection has had no records yet, so nothing is known about the client's speed."""
         return self._account.is_untried
+
+    def waker(self, wake: Callable[[], None]) -> Callable[[], None]:
+        """A function that calls `wake` until this reservation is released. It is equal for all fetches of a connection."""
+        if not self.is_released:
+            self._account.reservations[self] = wake
+        return self._account.look_again
 
     def take(self, wanted_bytes: int) -> None:
         """Reserve up to `wanted_bytes` without waiting, unless there is a grant already."""

@@ -59,7 +59,7 @@ class FetchRequest(FetchAnswer):
         self._throttle = self._checks.throttle() if self._replica else None
         self._listens = True
         # As in Kafka, the readable bytes up to the limit of each partition count toward `min_bytes`.
-        self._found_bytes = self._held_bytes = self._misses = self.offsets = self.size_bytes = 0
+        self._found_bytes = self._held_bytes = self._misses = self._downloads = self.offsets = self.size_bytes = 0
         self.lacks_memory = self.leaves_backlog = self._is_cut_short = session.has_news = urgent = False
         if session.is_behind:
             session.catch_up(self._checks.store.image)
@@ -83,6 +83,8 @@ class FetchRequest(FetchAnswer):
         self.reservation.shrink(self._held_bytes)
         if urgent or self._is_cut_short or (self.leaves_backlog and self._replica):
             return True
+        if self._downloads and not self._found_bytes:
+            return False
         return self._found_bytes >= request.min_bytes or 0 < limit <= self._found_bytes
 
     def _is_urgent(self, row: FetchRow, response: FetchPartitionResponse) -> bool:
@@ -156,18 +158,25 @@ class FetchRequest(FetchAnswer):
     ) -> FetchPartitionResponse | None:
         """The row stays due while its records are downloaded, and the other partitions do not wait for them (O7)."""
         remote, reservation = partition.remote_tier(), self.reservation
-        read_at_most = partial(remote.read, partition, row.asked.fetch_offset, end=end, wake=row.look_again)
+        wake = reservation.waker(self.session.look_again)
+        read_at_most = partial(remote.read, partition, row.asked.fetch_offset, end=end, wake=wake)
         if self._is_first:
             reservation.take(self._left_bytes)
         room = max(0, reservation.size_bytes - self._held_bytes)
-        read = read_at_most(max_bytes=min(max_bytes, room))
+        had_failed, row.has_failed = row.has_failed, True
+        if (read := read_at_most(max_bytes=min(max_bytes, room))) is None and had_failed:
+            raise ApiError(ErrorCode.KAFKA_STORAGE_ERROR)
+        row.has_failed = False
         if read is not None and read.unfit_bytes and self._is_first:
             if read.unfit_bytes > room and not reservation.grow(read.unfit_bytes):
                 self.lacks_memory = True
                 return None
             read = read_at_most(max_bytes=read.unfit_bytes)
         if read is None:
-            self.max_wait_s = max(self.max_wait_s, remote.fetch_wait_s)
+            self._downloads += 1
+            # Local records below `min_bytes` must not wait longer than their client has asked.
+            if self._request.min_bytes <= 1 or self._downloads == len(self.session.rows):
+                self.max_wait_s = max(self.max_wait_s, remote.fetch_wait_s)
             return None
         self._is_cut_short = self.leaves_backlog = True
         if not (size := len(read.records)):

@@ -73,6 +73,8 @@ class FetchRow:
     sent_log_start: Offset = NO_OFFSET
     noted_epoch: LeaderEpoch = NO_EPOCH
     """The leader epoch in which the follower's fetch offset was recorded as its progress."""
+    has_failed: bool = False
+    """The last download has failed. That is reported until another one succeeds, however long the fetch waits."""
 
     def news(self, *, urgent: bool) -> None:
         session = self.session
@@ -83,12 +85,6 @@ class FetchRow:
             session.has_news = True
             if session.delayed is not None:
                 session.delayed.wake()
-
-    def look_again(self) -> None:
-        """A download that this due row has waited for has ended."""
-        self.session.has_news = True
-        if self.session.delayed is not None:
-            self.session.delayed.wake()
 
     def subscribe(self, partition: Partition) -> None:
         """Subscribe to future changes. The caller is reading the partition's current state."""
@@ -190,6 +186,12 @@ class FetchSession:
         if row is not None:
             row.unsubscribe()
             self.due.pop(row, None)
+
+    def look_again(self) -> None:
+        """A download for a due row has ended."""
+        self.has_news = True
+        if self.delayed is not None:
+            self.delayed.wake()
 
     def move_to_end(self, row: FetchRow) -> None:
         if row in self.due:

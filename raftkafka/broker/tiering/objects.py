@@ -24,7 +24,7 @@ from raftkafka.storage.tier import blocks, formats, names
 from raftkafka.storage.tier.formats import Block, Entry, Index, Manifest
 
 LISTS_BYTES: Final = 32 << 20
-"""The memory for manifests, pages and indexes."""
+"""The least memory for manifests, pages and indexes. They get an eighth of what blocks get, if that is more."""
 ROW_BYTES: Final = 300
 """What an entry or a block takes in memory."""
 PUT_PAUSES_S: Final = (0.1, 0.5, 2.0)
@@ -57,7 +57,7 @@ class Objects:
         self.store = store
         self.prefix = prefix
         self._settings = settings
-        self.blocks, self.lists = Cache(cache_bytes), Cache(LISTS_BYTES)
+        self.blocks, self.lists = Cache(cache_bytes), Cache(max(LISTS_BYTES, cache_bytes // 8))
         self.uploaded, self.downloaded = Traffic(), Traffic()
 
     def directory(self, key: TopicIdPartition) -> str:

@@ -1,13 +1,14 @@
 """Reads the records of a head from the cache, and downloads the next ones before they are asked for.
 
-Layer 3. A reader's lead doubles with each block that it finishes, so a look at one record downloads little. Readers share
-the cache evenly. Invariant (O7): a read that cannot be served never looks like a gap in the log.
+Layer 3. A reader's lead grows with each block that it finishes quickly, so a look at one record downloads one block. No lead
+exceeds the room that is left, so readers share the cache evenly. Invariant (O7): a read that cannot be served
+never looks like a gap in the log.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator
 from contextlib import suppress
+from itertools import islice
 from typing import Final
 
 from raftkafka.broker.partitions.partition import Partition
@@ -17,10 +18,12 @@ from raftkafka.model.ids import Offset
 from raftkafka.ports.object_store import StoreError
 from raftkafka.storage.read.planned_read import ReadResult
 from raftkafka.storage.tier import blocks, formats
-from raftkafka.storage.tier.formats import Entry
 
-DEPTH_MAX: Final = 32
-"""With 50 ms to the first byte, so many blocks on their way carry more than 1 GB/s."""
+DEPTH_MAX: Final = 64
+LEAD_BYTES_MAX: Final = 64 << 20
+"""With 50 ms to the first byte, so much on its way carries more than 1 GB/s."""
+LEAD_S: Final = 0.5
+"""A lead shrinks if its blocks wait longer for their reader."""
 
 
 def read(objects: Objects, partition: Partition, offset: Offset, *, max_bytes: int, end: Offset) -> ReadResult:
@@ -30,32 +33,33 @@ def read(objects: Objects, partition: Partition, offset: Offset, *, max_bytes: i
     index = objects.index(directory, chunk)
     block = next(iter(formats.after(index.blocks, offset)))
     slot = objects.block(key := key_of(directory, chunk, block))
-    if slot.error is None and not slot.is_wanted:
-        slot.is_wanted = True
-        share = objects.blocks.capacity_bytes * 3 // 4 // blocks.BLOCK_BYTES // max(1, objects.blocks.readers())
-        ahead = range(block.end, min(end, partition.log.log_start_offset))
-        with suppress(NotLoadedError, StoreError):
-            chunks = objects.chunks(directory, manifest, block.end)
-            _read_ahead(objects, directory, chunks, ahead, min(slot.depth, share - 1))
     with objects.naming(key[0]):
-        result = blocks.read(index, block, slot.get(), offset, max_bytes=max_bytes, end=end)
+        result, slot.cursor = blocks.read(index, block, slot.get(), offset, slot.cursor, max_bytes=max_bytes, end=end)
     if result.ends_segment:
+        depth, is_quick = slot.depth, objects.blocks.now() - slot.held_at < LEAD_S
         objects.blocks.release(key)
+        if depth := min(depth + depth // 4 + 2, DEPTH_MAX) if depth and is_quick else depth // 2:
+            with suppress(NotLoadedError, StoreError):
+                ahead = range(block.end, min(end, partition.log.log_start_offset))
+                _read_ahead(objects, directory, manifest, ahead, depth)
     return result
 
 
-def _read_ahead(objects: Objects, directory: str, chunks: Iterator[Entry], offsets: range, depth: int) -> None:
-    left = depth
-    for chunk in chunks:
-        if left <= 0 or chunk.start >= offsets.stop:
+def _read_ahead(objects: Objects, directory: str, manifest: str, offsets: range, depth: int) -> None:
+    """Indexes are downloaded twice as far ahead, because a chunk's blocks cannot be asked for without its index."""
+    count = lead_bytes = 0
+    for chunk in objects.chunks(directory, manifest, offsets.start):
+        if count >= 2 * depth or chunk.start >= offsets.stop or not objects.blocks.spare_bytes():
             return
         try:
             index = objects.index(directory, chunk)
         except NotLoadedError:
-            left -= 1 + chunk.size // blocks.BLOCK_BYTES  # the indexes of small chunks are downloaded together
+            count += 1 + chunk.size // blocks.BLOCK_BYTES
             continue
-        for block in formats.after(index.blocks, offsets.start):
-            if left <= 0 or block.start >= offsets.stop:
-                return
-            slot, left = objects.block(key_of(directory, chunk, block)), left - 1
-            slot.depth = max(slot.depth, min(2 * depth, DEPTH_MAX))
+        for block in islice(formats.after(index.blocks, offsets.start), 2 * depth - count):
+            count, lead_bytes = count + 1, lead_bytes + block.size
+            if count <= depth and lead_bytes <= LEAD_BYTES_MAX and block.start < offsets.stop:
+                if lead_bytes > objects.blocks.spare_bytes():
+                    return
+                # A pass after every block would cost more than the reads.
+                objects.block(key_of(directory, chunk, block)).depth = 0 if count <= depth // 16 else depth
