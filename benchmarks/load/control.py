@@ -18,6 +18,7 @@ from raftkafka.model.rights import ITERATIONS_MIN, ScramMechanism
 from raftkafka.security.scram import salted_password
 
 TIMEOUT_S: Final = 120
+_TOPIC: Final = 2
 _PREFIXED: Final = 4
 _ALLOW: Final = 3
 _NO_TAGS: Final = b"\0"
@@ -51,6 +52,10 @@ class Control(ExitStack):
 
     def delete(self, topic: str) -> None:
         self._change_topic(20, 1, topic, pack(">i", 1) + text(topic) + pack(">i", TIMEOUT_S * 1_000))
+
+    def set_config(self, topic: str, key: str, value: str) -> None:
+        body = pack(">ib", 1, _TOPIC) + text(topic) + pack(">i", 1) + text(key) + b"\0" + text(value) + b"\0"
+        self._change("IncrementalAlterConfigs", 44, 0, body, error_at=8)
 
     def stored_records(self, topic: str, leaders: Leaders) -> int:
         """The sum of the high watermarks."""

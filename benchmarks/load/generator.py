@@ -82,6 +82,11 @@ class Load:
         self._topic, self._batches = name, 0
         self._leaders = self._control.create(name, self._shape.partitions, self._brokers.topic_configs)
 
+    def adopt_topic(self, name: str, leaders: script.Leaders) -> None:
+        """Continue a topic that has only batches of this shape."""
+        self._topic, self._leaders = name, leaders
+        self._batches = self._control.stored_records(name, leaders) // self._shape.records
+
     def produce(self, seconds: float, bytes_max: int = script.PRODUCED_BYTES_MAX) -> Sample:
         if not self._topic:
             self.create_topic(f"{rights.PREFIX}{time.monotonic_ns() // 1_000_000}")
