@@ -48,12 +48,11 @@ class AccountedDeliveries(StoredDeliveries):
             deliveries.outcomes.update(self._early)
 
     def drop_deleted(self, deliveries: Deliveries, loss: Loss | None) -> None:
-        """Skip the records below the log start."""
-        log = self._partition.log
-        if log.log_start_offset > deliveries.start_offset:
-            deliveries.skip(range(log.log_start_offset), None if self._is_reset else loss)
+        """Skip the records that neither tier has."""
+        if (earliest := self._partition.earliest_offset) > deliveries.start_offset:
+            deliveries.skip(range(earliest), None if self._is_reset else loss)
             self.store_changes()
-        if self._is_reset and deliveries.next_offset <= log.log_end_offset:
+        if self._is_reset and deliveries.next_offset <= self._partition.log.log_end_offset:
             # The next leader must know that every deletion from here on is a loss.
             self._is_reset = False
             self.demand_write()

@@ -106,7 +106,7 @@ class ShareDescriptions:
         row = DescribedSharePartition(
             topic_id=key.topic_id,
             partition=key.partition,
-            log_start_offset=partition.log.log_start_offset,
+            log_start_offset=partition.earliest_offset,
             end_offset=partition.high_watermark,
         )
         if share is None or (deliveries := share.ready()) is None:

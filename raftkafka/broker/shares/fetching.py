@@ -253,7 +253,9 @@ class ShareFetching:
     def _read(self, row: Row, share: SharePartition) -> None:
         session, count = self._session, len(self._reader.taken)
         try:
-            has_more = self._reader.read(share)
+            has_more = self._reader.read(share, row.look_again)
+            if self._reader.store_error is not None:
+                raise self._reader.store_error
             self._errors.pop(row.key, None)
             row.error = _NONE
         except (ApiError, CorruptionError, StorageError) as error:
@@ -277,7 +279,7 @@ class ShareFetching:
                 session.due[row] = None  # the partitions take turns
             elif not has_more:
                 share.sleep(row)
-            else:
+            elif not self._reader.awaits_store:
                 self._has_news = self._has_news or not (
                     self._reader.is_full or self._reader.has_left_suspect or row.error
                 )

@@ -16,6 +16,7 @@ from typing import Final, cast
 
 from raftkafka.broker.membership.controller_channel import ControllerChannel
 from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.partitions.either_tier import read_cold
 from raftkafka.broker.partitions.replicas import ReplicaTable
 from raftkafka.broker.produce.commits import PendingProduce, PendingProduces
 from raftkafka.broker.requests.pending import Pending
@@ -26,7 +27,7 @@ from raftkafka.model import dead_letters
 from raftkafka.model.api.produce import Produce, ProducePartition, ProducePartitionResponse, ProduceResponse
 from raftkafka.model.api.topics import CreateTopics, CreateTopicsResponse, NewTopic
 from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode, StorageError
-from raftkafka.model.ids import NO_EPOCH, NO_NODE, GroupId, NodeId, Offset, PartitionIndex, TopicId
+from raftkafka.model.ids import NO_EPOCH, NO_NODE, GroupId, NodeId, PartitionIndex, TopicId
 from raftkafka.model.settings.values import ShareGroupSettings
 from raftkafka.model.slices import sliced, sliced_sparsely
 from raftkafka.ports.clock import Clock
@@ -90,6 +91,9 @@ class DeadLetters:
             if await share.stored.synced() is not ErrorCode.NONE:
                 return
             try:
+                if share.settings.dead_letter_topic and share.partition.is_remote(first := failed[0].first):
+                    # A download must not take up one of the steps.
+                    await read_cold(share.partition, first, max_bytes=1, end=share.partition.high_watermark)
                 async with self._steps:
                     has_topic = bool(share.settings.dead_letter_topic)  # an operator may have unset it
                     done = await self._step(share, failed) if has_topic else failed[-1].last
@@ -115,9 +119,9 @@ class DeadLetters:
         topic = await self._topic(share.settings)
         log, first = share.partition.log, failed[0].first
         records: bytes | memoryview = b""
-        last = log.log_start_offset - 1
+        last = share.partition.earliest_offset - 1
         if first > last:
-            read = await log.reads.read_cold(Offset(first), max_bytes=STEP_BYTES, end=share.partition.high_watermark)
+            read = await read_cold(share.partition, first, max_bytes=STEP_BYTES, end=share.partition.high_watermark)
             if not len(read.records) and first >= share.partition.high_watermark and first < log.log_end_offset:
                 raise ApiError(ErrorCode.OFFSET_NOT_AVAILABLE, "the new leader does not serve the record yet")
             records, last = read.records, max(first, read.next_offset - 1)

@@ -12,10 +12,13 @@ from typing import Final
 
 from raftkafka.broker.fetch.memory import Reservation
 from raftkafka.broker.fetch.records import ON_LOOP_BYTES
+from raftkafka.broker.partitions.either_tier import aborted_in
+from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.shares.batches import Batches
 from raftkafka.broker.shares.gaps import pass_over
 from raftkafka.broker.shares.share_partition import SharePartition, Surroundings
 from raftkafka.model.api.share_fetch import BATCH_OPTIMIZED, RESERVE, ShareFetch
+from raftkafka.model.errors import ApiError
 from raftkafka.model.frozen import mutable
 from raftkafka.model.ids import Offset
 from raftkafka.model.settings.values import ShareGroupSettings
@@ -51,8 +54,8 @@ class ColdRead:
 
 
 class ShareReader:
-    """`size_bytes` counts the records that were taken. After `read`, the fetch looks at `cold`, `lacks_memory`
-    and `has_left_suspect`.
+    """`size_bytes` counts the records that were taken. After `read`, the fetch looks at `cold`, `lacks_memory`,
+    `has_left_suspect`, and at `awaits_store` and `store_error`, which hold up only that partition (O7).
     """
 
     __slots__ = (
@@ -61,11 +64,13 @@ class ShareReader:
         "_request",
         "_surroundings",
         "_takes_suspects",
+        "awaits_store",
         "cold",
         "has_left_suspect",
         "lacks_memory",
         "reservation",
         "size_bytes",
+        "store_error",
         "taken",
     )  # fmt: skip
 
@@ -85,7 +90,8 @@ class ShareReader:
         self.taken: list[Taken] = []
         self.size_bytes = 0
         self.cold: ColdRead | None = None
-        self.lacks_memory = self.has_left_suspect = False
+        self.lacks_memory = self.has_left_suspect = self.awaits_store = False
+        self.store_error: ApiError | None = None
 
     @property
     def is_full(self) -> bool:
@@ -98,16 +104,20 @@ class ShareReader:
         end = share.end_offset(settings)
         if deliveries is None or (wanted := deliveries.wanted(0, end, settings)) is None:
             return 0
-        planned = share.partition.log.reads.plan_read(Offset(wanted.start), end)
+        is_remote = share.partition.is_remote(wanted.start)
+        planned = None if is_remote else share.partition.log.reads.plan_read(Offset(wanted.start), end)
         return self._request.min_bytes if planned is None or not planned.reaches_end else planned.available_bytes
 
-    def read(self, share: SharePartition) -> bool:
+    def read(self, share: SharePartition, wake: Callable[[], None]) -> bool:
         """Take what the partition has. Returns False if it is known to have nothing left. May pause.
+
+        `wake` is called after a download that the partition waits for.
 
         Raises:
             ApiError, CorruptionError, StorageError: as `Log.read`.
         """
         request, first, taken, spare = self._request, 0, None, 0
+        self.awaits_store, self.store_error = False, None
         for _ in range(READS_MAX):
             settings, deliveries = share.settings, share.ready()
             end = share.end_offset(settings)
@@ -120,14 +130,17 @@ class ShareReader:
                 break
             if taken is None and request.acquire_mode == BATCH_OPTIMIZED:
                 spare = self._choose_size(share, settings, deliveries.waiting(end))
-            if (read := self._read(share, wanted, end)) is None:
-                break
+            if (read := self._read(share, wanted, end, wake)) is None:
+                if not (self.awaits_store and share.partition.is_remote(wanted.start)):
+                    break
+                first = share.partition.log.log_start_offset  # a remote retry does not hold up local records
+                continue
             if not len(read.records):
                 # Compaction has removed every batch from here to the end.
                 deliveries.skip(range(wanted.start, end), Loss.COMPACTED)
                 continue
             is_committed = settings.isolation_level == "read_committed"
-            aborted = share.partition.log.aborted.between(wanted.start, read.next_offset) if is_committed else ()
+            aborted = aborted_in(share.partition, wanted.start, read) if is_committed else ()
             batches = Batches(read.records, wanted.start, aborted)
             if share.ready() is not deliveries or self.reservation.is_released:
                 break
@@ -177,11 +190,12 @@ class ShareReader:
             taken.pieces += pieces
             self.size_bytes += sum(map(len, pieces))
 
-    def _read(self, share: SharePartition, wanted: range, end: Offset) -> ReadResult | None:
+    def _read(self, share: SharePartition, wanted: range, end: Offset, wake: Callable[[], None]) -> ReadResult | None:
         """None if the records must wait. As in a fetch, only the first batch of a response may exceed its limits."""
         offset, cold, reservation = Offset(wanted.start), self.cold, self.reservation
+        is_remote = share.partition.is_remote(offset)
         if cold is not None and cold.share is share:
-            self.cold, result = None, cold.result
+            self.cold, result = None, None if is_remote else cold.result  # its aborts may have left the disk
             if result is not None and cold.offset <= offset < result.next_offset <= end and not result.unfit_bytes:
                 return result if cold.offset == offset else _from(result, offset)
             if result is not None and cold.offset == offset and not result.unfit_bytes and cold.end == end:
@@ -189,15 +203,18 @@ class ShareReader:
         reservation.take(self._max_bytes)
         room = min(reservation.size_bytes, self._max_bytes) - self.size_bytes
         known = self._surroundings.open_batches.at(share, offset)
+        known = None if known is not None and is_remote and known.header.is_transactional else known
         if known is not None and len(known.batch) <= room and known.header.next_offset <= end:
             first, following = Offset(known.header.base_offset), Offset(known.header.next_offset)
             return ReadResult(records=memoryview(known.batch), first_offset=first, next_offset=following)
         expected = int(min(len(wanted), self._left_records) * share.record_bytes * 1.1)
         # A read returns whole batches. Without room for the last one, the fetch would have to read twice more.
         size = max(0, min(room, expected + max(READ_MIN_BYTES, share.batch_bytes)))
-        planned = share.partition.log.reads.plan_read(offset, end)
+        planned = None if is_remote else share.partition.log.reads.plan_read(offset, end)
         read = None if planned is None else planned.read_cached(size)
-        if read is None and cold is not None and cold.share is share and cold.offset == offset:
+        if is_remote:
+            read = self._read_remote(share.partition, offset, size, end, wake)
+        elif read is None and cold is not None and cold.share is share and cold.offset == offset:
             read = cold.result if cold.result is not None and cold.result.unfit_bytes else None
         if read is not None and read.unfit_bytes:
             size = read.unfit_bytes
@@ -207,9 +224,21 @@ class ShareReader:
             if size > reservation.size_bytes and not reservation.grow(size):
                 self.lacks_memory = True
                 return None
+            if is_remote:
+                return self._read_remote(share.partition, offset, size, end, wake)
             read = planned.read_cached(size) if planned is not None and size <= ON_LOOP_BYTES else None
-        if read is None:
+        if read is None and not is_remote:
             self.cold = ColdRead(share=share, offset=offset, end=end, max_bytes=size)
+        return read
+
+    def _read_remote(
+        self, partition: Partition, offset: Offset, size: int, end: Offset, wake: Callable[[], None]
+    ) -> ReadResult | None:
+        try:
+            read = partition.remote_tier().read(partition, offset, max_bytes=size, end=end, wake=wake)
+        except ApiError as error:
+            read, self.store_error = None, error
+        self.awaits_store = read is None
         return read
 
 

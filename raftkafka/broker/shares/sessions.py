@@ -81,6 +81,11 @@ class Row:
             self.session.tour.miss(self.session)
         return fetch is not None and self.share is not None and fetch.wake(self.share)
 
+    def look_again(self) -> None:
+        """A download has ended. The row may have left its session meanwhile."""
+        if self in self.session.due:
+            self.wake()
+
 
 class Session:
     """`holds` has the share-partitions in which the member may hold records, including those that it has forgotten.

@@ -25,7 +25,7 @@ from raftkafka.broker.shares.outcomes import Outcomes
 from raftkafka.broker.shares.state_exchange import StateLink
 from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.metadata.group_configs import reset_age_ms
-from raftkafka.model.errors import ErrorCode
+from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.frozen import mutable
 from raftkafka.model.ids import GroupId, MemberId, Offset, TimestampMs
 from raftkafka.model.settings.values import ShareGroupSettings
@@ -115,6 +115,8 @@ class SharePartition:
         self._expiry = Loss.DELETED if is_queue else None
         self._asleep: dict[Sleeper, None] = {}
         self._letters: asyncio.Task[None] | None = None
+        self._search: asyncio.Task[None] | None = None
+        self._search_error: ApiError | None = None
 
     @property
     def settings(self) -> ShareGroupSettings:
@@ -165,22 +167,43 @@ class SharePartition:
         stored, settings, leader = self.stored, self.settings, self.partition.leader
         if not (stored.is_loaded and stored.deliveries is None and leader is not None and leader.hw_serves_consumers()):
             return False
+        if self._search is not None and not self._search.done():
+            return False
+        if (error := self._search_error) is not None:
+            self._search_error = None
+            raise error
         # With read_committed, an open transaction belongs to the future.
-        log, start = self.partition.log, int(self.end_offset(settings))
+        partition, start = self.partition, int(self.end_offset(settings))
         if settings.auto_offset_reset == "earliest":
-            start = log.log_start_offset
+            start = partition.earliest_offset
         elif settings.auto_offset_reset != "latest":
             since_ms = max(0, self._surroundings.clock.now_ms() - reset_age_ms(settings.auto_offset_reset))
             try:
-                found = log.reads.offset_for_timestamp(TimestampMs(since_ms), end=Offset(start))
+                found = partition.log.reads.offset_for_timestamp(TimestampMs(since_ms), end=Offset(start))
             except LogChangedError:
                 return False
             start = start if found is None else found[1]
-        if stored.is_open() and stored.deliveries is None:
-            stored.begin_at(start)
-            stored.store_changes()
-            self.changed()
+            if partition.is_remote(partition.head.start) and partition.head.max_timestamp >= since_ms:
+                search = partial(self._search_store, since_ms, Offset(start))
+                self._search = background.start(TaskKind.TIER_DOWNLOAD, search, of=self.name)
+                return False
+        self._begin_at(start)
         return stored.deliveries is not None
+
+    async def _search_store(self, since_ms: int, local_start: Offset) -> None:
+        """No fetch waits for this, because its member may have other partitions (O7)."""
+        try:
+            found = await self.partition.remote_tier().find(self.partition, since_ms, end=local_start)
+        except ApiError as error:
+            self._search_error = ApiError(ErrorCode.KAFKA_STORAGE_ERROR, error.message)
+        else:
+            self._begin_at(max(local_start if found is None else found[1], self.partition.earliest_offset))
+
+    def _begin_at(self, start: int) -> None:
+        if self.stored.is_open() and self.stored.deliveries is None:
+            self.stored.begin_at(start)
+            self.stored.store_changes()
+            self.changed()
 
     # Waiting members
 
@@ -253,8 +276,8 @@ class SharePartition:
             return
         self.partition.waiting_fetches.leave(self)
         self._surroundings.open_batches.drop(self)
-        if self._letters is not None:
-            self._letters.cancel()
+        for task in filter(None, (self._letters, self._search)):
+            task.cancel()
         asleep, self._asleep = self._asleep, {}
         for sleeper in asleep:
             sleeper.wake()

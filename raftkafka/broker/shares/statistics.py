@@ -89,7 +89,7 @@ def _offset(
     lag = None
     if replica is not None and replica.offline is None and replica.state is not None:
         # A follower's high watermark lags by one fetch, so it may be below records that were delivered.
-        lag = snapshot.lag(stored, replica.log.log_start_offset, max(replica.high_watermark, summary.next_offset))
+        lag = snapshot.lag(stored, replica.earliest_offset, max(replica.high_watermark, summary.next_offset))
     return ShareOffsetStatistics(
         group=group_id,
         topic=topic.name,

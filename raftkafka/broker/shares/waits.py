@@ -12,16 +12,17 @@ from collections.abc import Iterable
 from contextlib import suppress
 from typing import Final
 
+from raftkafka.broker.partitions.either_tier import aborted_in, read_cold
 from raftkafka.broker.shares.batches import Batches
 from raftkafka.broker.shares.gaps import batch_at, pass_over
 from raftkafka.broker.shares.share_partition import Oldest, SharePartition
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.errors import ApiError, CorruptionError, StorageError
-from raftkafka.model.ids import Offset
 from raftkafka.model.slices import sliced, sliced_sparsely
 from raftkafka.ports.clock import Clock
 from raftkafka.record.header import iter_headers
 from raftkafka.record.iterate import decode_records
+from raftkafka.replica.aborted import Aborted
 from raftkafka.share.losses import Loss
 from raftkafka.storage.read.planned_read import ReadResult
 
@@ -41,23 +42,23 @@ def age_ms(share: SharePartition, now_ms: int) -> int:
 
 
 async def measure(shares: Iterable[SharePartition], clock: Clock, *, within_s: float) -> int:
-    """Bring `oldest` up to date, the stalest first. Returns the number of share-partitions for which no time was left."""
+    """Bring `oldest` up to date, local records and the stalest first. Returns for how many no time was left."""
     now = asyncio.get_running_loop().time
     deadline, stale = now() + within_s, await in_slices(_stale, shares, clock)
     for done, share in enumerate(stale):
         if now() > deadline:
             return len(stale) - done
         try:
-            await _measure(share, clock)
-        except ApiError:
-            continue  # the log start or the leader has changed
+            await _measure(share, clock, deadline)
+        except (ApiError, TimeoutError):
+            continue  # the log start or the leader has changed, or the object store holds the record back
         except (CorruptionError, StorageError) as error:
             share.partition.take_offline(error)
     return 0
 
 
 def _stale(shares: Iterable[SharePartition], clock: Clock) -> list[SharePartition]:
-    stale: list[tuple[int, int, SharePartition]] = []
+    stale: list[tuple[bool, int, int, SharePartition]] = []
     for share in sliced(shares):
         oldest, offset = share.oldest, share.first_waiting()
         if offset is None:
@@ -65,19 +66,23 @@ def _stale(shares: Iterable[SharePartition], clock: Clock) -> list[SharePartitio
         elif oldest is not None and oldest.offset == offset and oldest.since_ms is not None:
             share.oldest = oldest._replace(measured_ms=clock.now_ms())
         else:
-            stale.append((0 if oldest is None else oldest.measured_ms, len(stale), share))
-    return [share for _, _, share in sorted(stale)]
+            measured_ms = 0 if oldest is None else oldest.measured_ms
+            stale.append((share.partition.is_remote(offset), measured_ms, len(stale), share))
+    return [share for *_, share in sorted(stale)]
 
 
-async def _measure(share: SharePartition, clock: Clock) -> None:
+async def _measure(share: SharePartition, clock: Clock, deadline: float) -> None:
     # A member would pass offsets without records, so they are skipped only if the last call has seen them too.
     may_skip = share.oldest is not None and share.oldest.offset == share.first_waiting()
     for _ in range(READS_MAX):
         if share.ready() is None or (offset := share.first_waiting()) is None:
             return
         end = share.end_offset(share.settings)
-        read = await share.partition.log.reads.read_cold(Offset(offset), max_bytes=READ_BYTES, end=end)
-        since_ms, now_ms = await in_slices(_timestamp, share, range(offset, end), read, may_skip), clock.now_ms()
+        async with asyncio.timeout_at(deadline if share.partition.is_remote(offset) else None):
+            read = await read_cold(share.partition, offset, max_bytes=READ_BYTES, end=end)
+        aborted = aborted_in(share.partition, offset, read) if share.settings.isolation_level == "read_committed" else []
+        since_ms = await in_slices(_timestamp, share, range(offset, end), read, aborted, may_skip)
+        now_ms = clock.now_ms()
         if since_ms is not None and not 0 < since_ms < now_ms:
             since_ms = now_ms  # the record has no timestamp, or one from a clock that is ahead
         share.oldest = Oldest(offset, since_ms, now_ms)
@@ -87,14 +92,12 @@ async def _measure(share: SharePartition, clock: Clock) -> None:
         share.changed()
 
 
-def _timestamp(share: SharePartition, offsets: range, read: ReadResult, may_skip: bool) -> int | None:
+def _timestamp(share: SharePartition, offsets: range, read: ReadResult, aborted: list[Aborted], may_skip: bool) -> int | None:
     """Of the first record to deliver. None if the read has none."""
     if not len(read.records):
         if may_skip and (deliveries := share.ready()) is not None:
             deliveries.skip(offsets, Loss.COMPACTED)
         return None
-    is_committed = share.settings.isolation_level == "read_committed"
-    aborted = share.partition.log.aborted.between(offsets.start, read.next_offset) if is_committed else ()
     batches = Batches(read.records, offsets.start, aborted)
     for stretch, has_records in batches.stretches:
         if has_records:
