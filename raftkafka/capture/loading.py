@@ -40,9 +40,10 @@ _NOT_LOADED: Final = frozenset(
         "leader.replication.throttled.replicas",
         "max.compaction.lag.ms",
         "min.insync.replicas",
+        "remote.storage.enable",
     }
 )
-"""These describe the brokers of the source cluster, or would force a compaction."""
+"""These describe the brokers or the object store of the source cluster, or would force a compaction."""
 
 
 async def load(

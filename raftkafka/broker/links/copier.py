@@ -11,6 +11,7 @@ from asyncio.tasks import sleep
 from collections.abc import Iterable
 from contextlib import suppress
 from functools import partial
+from itertools import islice
 from typing import Final
 
 from raftkafka.broker import background
@@ -36,6 +37,7 @@ _log = logging.getLogger("raftkafka.links")
 
 ROUTE_INTERVAL_S: Final = 0.05
 """The least time between two requests for metadata."""
+HEADS_AT_ONCE: Final = 200
 LOOK_S: Final = 1.0
 HELD_LOOK_S: Final = 2.0
 """How often the source is asked for the log starts of copies that wait for their replicas."""
@@ -56,6 +58,8 @@ class LinkCopier:
         self._watched: dict[Copy, tuple[Pace, Standstill]] = {}
         self._held: list[Copy] = []
         """The copies that have waited for their replicas since the look before the last."""
+        self._unraised: dict[Copy, None] = {}
+        self._raising = background.Single(TaskKind.LINK_COPIER, self._raise_heads, of=remote.link.name)
         self._work = asyncio.Event()
         self._now = asyncio.get_running_loop().time
         self._advanced_at = self._now()
@@ -70,6 +74,7 @@ class LinkCopier:
         for copy in self.copies.values():
             copy.is_over = True
         self._tasks.cancel()
+        self._raising.cancel()
         self._log_starts.stop()
         self.remote.close()
 
@@ -165,7 +170,7 @@ class LinkCopier:
             self._give_back(copy, "the source's metadata is out of date")
             return
         if end is None:
-            self._give_back(copy, "its log here cannot be read")
+            self._give_back(copy, "its last batch here cannot be read; check the disk, or the object store if it is tiered")
             return
         fetcher = self._fetchers.get(leader.node_id) or self._new_fetcher(leader.node_id)
         del self._waiting[copy]
@@ -177,11 +182,23 @@ class LinkCopier:
             partial(self.remote.source.stream, node_id),
             throttle=lambda: self._throttle,
             give_back=self._give_back,
-            start_moved=lambda copy: self._log_starts.durable(copy.partition),
+            start_moved=self._start_moved,
         )
         fetch, ended = partial(self._fetch, node_id, fetcher), partial(self._fetcher_ended, node_id)
         self._tasks.start(TaskKind.LINK_FETCHER, fetch, of=self.remote.link.name, on_failure=ended)
         return fetcher
+
+    def _start_moved(self, copy: Copy) -> None:
+        self._log_starts.durable(copy.partition)
+        if copy.partition.log.config.is_tiered:
+            self._unraised[copy] = None
+            self._raising.start()
+
+    async def _raise_heads(self) -> None:
+        while copies := list(islice(self._unraised, HEADS_AT_ONCE)):
+            await asyncio.gather(*[each.raise_head() for each in copies])
+            for each in copies:
+                del self._unraised[each]
 
     async def _fetch(self, node_id: int, fetcher: SourceFetcher) -> None:
         await fetcher.run()

@@ -188,7 +188,7 @@ class Copiers:
         known, mirror = self._completeness.get(partition), partition.mirror
         is_doubted = known is not None and known.is_doubted and mirror is not None and not mirror.misses_tombstones
         problem = (None if copy is None else self._problem(copy)) or (MISSES_TOMBSTONES if is_doubted else None)
-        leader, start = partition.leader, partition.log.log_start_offset
+        leader, start = partition.leader, partition.earliest_offset
         if leader is not None and not leader.can_commit:
             problem = FEW_REPLICAS
         if leader is not None and start and final is None:

@@ -88,7 +88,7 @@ class Copy:
 
     @property
     def is_behind_start(self) -> bool:
-        return self.partition.log.log_start_offset < self._start_to_follow
+        return self.partition.earliest_offset < self._start_to_follow
 
     @property
     def _start_to_follow(self) -> int:
@@ -184,14 +184,27 @@ class Copy:
         """Raise the log start towards the source's. True if it has moved. Raises as `take`."""
         if not self.is_behind_start or self.is_over:
             return False
-        partition, log, start = self.partition, self.partition.log, self._start_to_follow
+        log, start = self.partition.log, self._start_to_follow
         # Before any append, which a full disk refuses.
-        has_moved = partition.raise_log_start(Offset(min(start, partition.high_watermark)))
+        has_moved = self._raise_start()
         # If the source has records, the first of them moves the end. Its batch may begin below the start.
         if log.log_end_offset < start == self.source_end:
             self._extension.fill(start, source_start=start)
             self._awaited_end = log.log_end_offset if self._extension.is_bridging else self._awaited_end
-        return partition.raise_log_start(Offset(min(start, partition.high_watermark))) or has_moved
+        return self._raise_start() or has_moved
+
+    def _raise_start(self) -> bool:
+        start = Offset(min(self._start_to_follow, self.partition.high_watermark))
+        return not self.partition.log.config.is_tiered and self.partition.raise_log_start(start)
+
+    async def raise_head(self) -> None:
+        """A tiered log follows the source's start through its head. `is_behind_start` stays true after a failure."""
+        partition, start = self.partition, Offset(min(self._start_to_follow, self.partition.high_watermark))
+        try:
+            if not self.is_over:
+                await partition.remote_tier().raise_start(partition, start)
+        except ApiError as error:
+            self.problem = f"its start cannot follow the source's: {error.message}"
 
     def _after_overlap(self, piece: memoryview) -> memoryview:
         """Skip the batches that the log has, and compare the last of them. Fillers may follow that one here."""

@@ -64,9 +64,11 @@ class EndGap:
         if leader is None or leader.epoch != self._copy.source_epoch:
             return False
         try:
-            log = self._copy.partition.log
+            partition, log = self._copy.partition, self._copy.partition.log
             newest = await in_slices(lambda: log.reads.max_timestamp_offset(log.log_end_offset))
             newest_ms, self._newest_offset = (-1, -1) if newest is None else newest[:2]
+            if partition.is_remote(partition.head.start) and partition.head.max_timestamp >= newest_ms:
+                newest_ms, self._newest_offset = partition.head.max_timestamp, -1
             if await self._offset_at(min(max(newest_ms + 1, 0), INT64_MAX)) >= self._first:
                 return False
             with closing(self._source.stream(leader.node_id)) as stream:

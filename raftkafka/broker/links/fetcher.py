@@ -170,7 +170,7 @@ class SourceFetcher:
     def _ask_for(self, copy: Copy, share: int) -> None:
         place, pace = copy.place, self._intake.paces[copy]
         # A copy that waits for its replicas reads only its last batch, and only if it has records to delete (L7).
-        verifies = not copy.is_verified and copy.partition.log.log_start_offset < copy.source_start
+        verifies = not copy.is_verified and copy.partition.earliest_offset < copy.source_start
         if not (copy.is_ready or verifies):
             self._leave_session(copy)
             self._stream.forget(place)

@@ -48,8 +48,8 @@ def is_behind(copy: Copy) -> bool:
 class Intake:
     """The copies that come from one broker of the source.
 
-    `give_back` receives a copy that has failed here, with the reason. `start_moved` is called for a log start, and
-    `removed` for each copy that leaves.
+    `give_back` receives a copy that has failed here, with the reason. `start_moved` is called for a log start that has
+    moved or needs `Copy.raise_head`, and `removed` for each copy that leaves.
     """
 
     def __init__(
@@ -119,7 +119,7 @@ class Intake:
             copy.follow_start()
         except Exception as error:  # noqa: BLE001 - the other copies continue
             self.fail(copy, _problem(copy, error))
-        if log.log_start_offset > before:
+        if log.log_start_offset > before or (log.config.is_tiered and copy.is_behind_start):
             self._start_moved(copy)
 
 

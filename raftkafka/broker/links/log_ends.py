@@ -2,20 +2,25 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from typing import Final, NamedTuple
+from weakref import WeakKeyDictionary
 
+from raftkafka.broker.partitions.either_tier import read_cold
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.turns import in_slices
+from raftkafka.model.api.links import MirrorState
 from raftkafka.model.errors import ApiError, CorruptionError, StorageError
 from raftkafka.model.ids import Offset
 from raftkafka.model.slices import sliced
 from raftkafka.record.copying import is_filler
 from raftkafka.record.header import HEADER_BYTES, Buffer, read_header
-from raftkafka.storage.log import Log
 
 FILLERS_MAX: Final = 16
+DOWNLOADS_MAX: Final = 32
+STORE_WAIT_S: Final = 1.0
 
 
 class LogEnd(NamedTuple):
@@ -28,10 +33,18 @@ class LogEnd(NamedTuple):
     header: bytes
 
 
+_IN_STORE: Final[WeakKeyDictionary[Partition, LogEnd]] = WeakKeyDictionary()
+"""The ends that were downloaded. Uploaded batches never change, and a promotion needs more ends than the cache holds."""
+
+
 async def log_ends(partitions: Sequence[Partition]) -> dict[Partition, LogEnd]:
-    """A partition is missing if it no longer leads, or if its log cannot be read."""
+    """A partition is missing if it no longer leads, or if its log cannot be read. Downloads go on for the next call.
+
+    A promotion by force compares no batch, so it does not depend on the object store.
+    """
     found: dict[Partition, LogEnd] = {}
     uncached: list[Partition] = []
+    tiered: list[Partition] = []
 
     def read_cached() -> None:
         for partition in sliced(partitions):
@@ -39,31 +52,45 @@ async def log_ends(partitions: Sequence[Partition]) -> dict[Partition, LogEnd]:
             if partition.leader is None:
                 continue
             with _reading(partition):
-                if log.log_start_offset == end:
+                has_remote = partition.is_remote(partition.head.start)
+                is_forced = partition.mirror is not None and partition.mirror.state is MirrorState.FORCING
+                if partition.earliest_offset == end or (has_remote and is_forced):
                     found[partition] = LogEnd(end, b"")
+                elif (known := _IN_STORE.get(partition)) is not None and known.offset == end:
+                    found[partition] = known
+                elif partition.is_remote(end - 1):
+                    tiered.append(partition)
                 elif (read := log.reads.read(Offset(end - 1), max_bytes=1, end=end)) is None or _is_filler(
                     read.records
                 ):
-                    uncached.append(partition)
+                    (tiered if has_remote else uncached).append(partition)
                 else:
                     found[partition] = LogEnd(end, bytes(read.records[:HEADER_BYTES]))
 
+    async def read_all(left: list[Partition]) -> None:
+        while left:
+            with _reading(partition := left.pop()):
+                found[partition] = await _end_of(partition)
+
     await in_slices(read_cached)
-    for partition in uncached:
-        end = partition.log.log_end_offset
-        with _reading(partition):
-            found[partition] = LogEnd(end, await _last_header(partition.log, end))
+    await read_all(uncached)
+    with suppress(TimeoutError):
+        async with asyncio.timeout(STORE_WAIT_S if tiered else None):
+            await asyncio.gather(*[read_all(tiered) for _ in tiered[:DOWNLOADS_MAX]])
     return found
 
 
-async def _last_header(log: Log, end: Offset) -> bytes:
+async def _end_of(partition: Partition) -> LogEnd:
+    end = partition.log.log_end_offset
     offset = end - 1
     for _ in range(FILLERS_MAX):
-        header = bytes((await log.reads.read_cold(Offset(offset), max_bytes=1, end=end)).records[:HEADER_BYTES])
-        if not _is_filler(header) or not log.log_start_offset < read_header(header).base_offset <= offset:
+        header = bytes((await read_cold(partition, offset, max_bytes=1, end=end)).records[:HEADER_BYTES])
+        if not _is_filler(header) or not partition.earliest_offset < read_header(header).base_offset <= offset:
             break
         offset = read_header(header).base_offset - 1
-    return header
+    if partition.is_remote(end - 1):
+        _IN_STORE[partition] = LogEnd(end, header)
+    return LogEnd(end, header)
 
 
 def _is_filler(records: Buffer) -> bool:
@@ -77,4 +104,4 @@ def _reading(partition: Partition) -> Iterator[None]:
     except (CorruptionError, StorageError) as error:
         partition.take_offline(error)
     except ApiError:
-        return  # the log was closed or trimmed meanwhile
+        return  # the log was closed or trimmed meanwhile, or the object store has failed

@@ -10,6 +10,7 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from functools import partial
 from typing import Final, NamedTuple
 
+from raftkafka.broker.links import tiering
 from raftkafka.broker.links.configs import mirrored_configs
 from raftkafka.broker.links.lacking import is_lacking
 from raftkafka.broker.links.progress import Progress, places_of
@@ -35,7 +36,7 @@ KEEPS_ALL: Final = {"cleanup.policy": "delete", "retention.bytes": "-1", "retent
 """These stand in for values of the source that are unknown. Our defaults could delete records after a promotion."""
 
 _FOR_WRITERS: Final = ("max.message.bytes", "min.insync.replicas")
-_NEWER: Final = [name for name, each in TOPIC_CONFIGS.items() if each.since_level > LINKS]
+_NEWER: Final = [name for name, each in TOPIC_CONFIGS.items() if each.since_level > LINKS and name not in tiering.DEFAULTS]
 """`mirrored_configs` leaves these out, because a cluster with links may be too old for them."""
 _WORD: Final = re.compile(r"\w+(?:\.\w+)+")
 
@@ -136,10 +137,19 @@ class TopicConfigs:
 
     def for_new(self, name: str, told: Told, held: Mapping[str, str]) -> dict[str, str]:
         """The configs of a topic that becomes a mirror. Raises ApiError."""
-        return self._noted(name, self._translated(told, held, is_new=True))
+        return self._noted(name, self._translated(name, told, held, is_new=True))
 
-    def _translated(self, told: Told, held: Mapping[str, str], *, is_new: bool) -> Translation:
-        return translated(told, self._site.live.log, held, level=self._site.store.image.feature_level, is_new=is_new)
+    def _translated(self, name: str, told: Told, held: Mapping[str, str], *, is_new: bool) -> Translation:
+        site, others = self._site, {key: value for key, value in held.items() if key not in tiering.DEFAULTS}
+        result = translated(told, site.live.log, others, level=site.store.image.feature_level, is_new=is_new)
+        added, why = tiering.tiering_of(site, name, {} if isinstance(told, ApiError) else told, held, result.configs)
+        result.configs.update(added)
+        if why and added:
+            result.configs.update(KEEPS_ALL)
+            result.problems.append(f"it stays tiered here, and keeps all records after a promotion: {why}")
+        elif why:
+            result.notes.append(tiering.stays_on_disk(why))
+        return result
 
     def _noted(self, name: str, translation: Translation) -> dict[str, str]:
         self.forget([name])
@@ -187,7 +197,7 @@ class TopicConfigs:
         for topic in sliced(topics):
             name, ours, theirs = topic.name, image.topics.get(topic.topic_id), cluster.topics[topic.name]
             try:
-                translation = self._translated(told[name], (ours or topic).configs, is_new=False)
+                translation = self._translated(name, told[name], (ours or topic).configs, is_new=False)
             except ApiError as error:
                 unread[name], self.problems[name] = error, str(error)
                 continue

@@ -11,6 +11,7 @@ from raftkafka.broker.links.lacking import is_lacking
 from raftkafka.broker.links.site import Site
 from raftkafka.broker.links.survey.findings import Findings
 from raftkafka.broker.links.survey.topics import OLD_FORMAT
+from raftkafka.broker.links.tiering import stays_on_disk, tiering_of
 from raftkafka.metadata.decide.mirror_replicas import broker_count
 from raftkafka.model.api.configs import ResourceType
 from raftkafka.model.errors import ApiError, ErrorCode
@@ -18,7 +19,6 @@ from raftkafka.model.settings.values import NetworkSettings
 from raftkafka.model.slices import sliced
 from raftkafka.ports.source import SourceConfig, SourceTopic
 
-_TIERED: Final = "remote.storage.enable"
 _BY_HAND: Final = "set them here after the promotion (rk config set)"
 
 _Configs = Mapping[str, SourceConfig]
@@ -30,18 +30,19 @@ async def read(names: Collection[str], follower: Follower) -> _ByTopic:
     return await follower.remote.source.configs(ResourceType.TOPIC, sorted(names))
 
 
-def examine(found: Findings, site: Site, topics: Sequence[SourceTopic], answer: _ByTopic | ApiError) -> None:
-    """May pause."""
-    brokers = broker_count(site.store.image)
+def examine(found: Findings, site: Site, topics: Sequence[SourceTopic], answer: _ByTopic | ApiError) -> set[str]:
+    """Returns the topics that are tiered here. May pause."""
+    brokers, tiered = broker_count(site.store.image), set[str]()
     for topic in sliced(topics):
         theirs = answer if isinstance(answer, ApiError) else answer[topic.name]
         if isinstance(theirs, ApiError):
             _unread(found, topic.name, theirs, is_of_all=theirs is answer)
-        else:
-            _configs(found, site, topic.name, theirs)
+        elif _configs(found, site, topic.name, theirs):
+            tiered.add(topic.name)
         if 0 < brokers < topic.replication_factor:
             least = 0 if isinstance(theirs, ApiError) else number_of(theirs, "min.insync.replicas")
             found.note("replicas", _fewer_replicas(brokers, topic.replication_factor, least), topic=topic.name)
+    return tiered
 
 
 def _unread(found: Findings, name: str, error: ApiError, *, is_of_all: bool) -> None:
@@ -52,16 +53,16 @@ def _unread(found: Findings, name: str, error: ApiError, *, is_of_all: bool) -> 
         found.note("config", f"{text} of sizes and timestamps do not follow; {_BY_HAND}", topic=name)
 
 
-def _configs(found: Findings, site: Site, name: str, theirs: _Configs) -> None:
-    others = {key: each for key, each in theirs.items() if key != _TIERED}
-    for refusal in mirrored_configs(others, site.live.log)[1]:
+def _configs(found: Findings, site: Site, name: str, theirs: _Configs) -> bool:
+    others, refusals = mirrored_configs(theirs, site.live.log)
+    for refusal in refusals:
         found.note("config", f"a config is left out: {refusal}", topic=name)
     if untold := untold_configs(theirs):
         text = f"some configs do not follow, because the source does not tell them: {', '.join(untold)}; {_BY_HAND}"
         found.note("config", text, topic=name)
-    if _TIERED in theirs and theirs[_TIERED].value == "true":
-        text = f"has tiered storage ({_TIERED}); its whole history is copied to the disks here, and stays there"
-        found.note("config", text, topic=name)
+    tiering, why = tiering_of(site, name, theirs, {}, others)
+    if why is not None:
+        found.note("config", stays_on_disk(why), topic=name)
     most = site.live.file.network.request_max_bytes
     # With Kafka's default or more here, a larger request needs a higher limit at the source too, which `limits` reports.
     if most < min(number_of(theirs, "max.message.bytes"), NetworkSettings().request_max_bytes):
@@ -69,6 +70,7 @@ def _configs(found: Findings, site: Site, name: str, theirs: _Configs) -> None:
     version = theirs.get("message.format.version")
     if version is not None and version.value.startswith(("0.8", "0.9", "0.10")):
         found.note("format", OLD_FORMAT, topic=name)
+    return bool(tiering)
 
 
 def _fewer_replicas(ours: int, theirs: int, least: int) -> str:

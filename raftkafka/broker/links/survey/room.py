@@ -1,6 +1,7 @@
 """Whether the logs of the selected topics fit on the disks here.
 
-Layer 3. It reports only what cannot fit: tiered segments do not count, and disks that share their space count twice.
+Layer 3. It reports only what cannot fit: the source does not tell the size of its remote records, and disks that share their
+space count twice.
 """
 
 from __future__ import annotations
@@ -11,7 +12,6 @@ from collections.abc import Mapping, Sequence
 from raftkafka.broker.links.follower import Follower
 from raftkafka.broker.links.site import Site
 from raftkafka.broker.links.survey.findings import Findings
-from raftkafka.broker.turns import in_slices
 from raftkafka.metadata.decide.available_brokers import available_brokers
 from raftkafka.metadata.disks.readings import Reading
 from raftkafka.model.disk_room import size_text
@@ -20,16 +20,15 @@ from raftkafka.model.slices import sliced, sliced_rows
 from raftkafka.ports.source import Place, SourceTopic
 
 
-async def examine(found: Findings, topics: Sequence[SourceTopic], follower: Follower) -> None:
-    """Raises ApiError."""
+async def read(follower: Follower) -> tuple[Mapping[int, Mapping[Place, int]], Reading]:
+    """The sizes of the source's logs by broker, and the disks here. Raises ApiError."""
     remote = follower.remote
     brokers = list((await remote.metadata([])).brokers)
     answers = await asyncio.gather(*map(remote.source.log_sizes, brokers))
-    reading = await follower.site.disks.read()
-    await in_slices(_compare, found, follower.site, topics, dict(zip(brokers, answers, strict=True)), reading)
+    return dict(zip(brokers, answers, strict=True)), await follower.site.disks.read()
 
 
-def _compare(
+def examine(
     found: Findings,
     site: Site,
     topics: Sequence[SourceTopic],

@@ -97,7 +97,7 @@ class Survey:
             self._apart(brokers, USUAL_S, rights.read_users),
             # Only a broker itself describes its configs.
             self._apart([cluster.brokers[first]], SHORT_S, partial(limits.read, first)),
-            self._apart(brokers, SHORT_S, partial(room.examine, found, selected)),
+            self._apart(brokers, SHORT_S, room.read),
         )
         try:
             await self._required(cluster, selected)
@@ -105,8 +105,10 @@ class Survey:
             optional.cancel()
             await asyncio.gather(optional, return_exceptions=True)
             raise
-        of_topics, (reading, seconds, round_trip_s), of_rights, users, settings, _ = await optional
-        await in_slices(configs.examine, found, site, selected, of_topics)
+        of_topics, (reading, seconds, round_trip_s), of_rights, users, settings, sizes = await optional
+        tiered = await in_slices(configs.examine, found, site, selected, of_topics)
+        if not isinstance(sizes, ApiError):  # a tiered topic gives up its room when a disk fills
+            await in_slices(room.examine, found, site, [each for each in selected if each.name not in tiered], *sizes)
         await in_slices(rights.examine, found, follower, of_rights, users)
         if not isinstance(settings, ApiError):
             limits.examine(found, site, settings, kinds={each.kind for each in reading.groups.values()})
