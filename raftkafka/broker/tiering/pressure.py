@@ -1,83 +1,121 @@
-"""Frees a disk that fills up, by removing uploaded segments before their local retention does.
+"""Keeps tiered logs from filling a disk, whatever their segment size and local retention.
 
-Layer 3. It begins at twice the disk's reserve, well before a write is refused. If nothing is uploaded, it closes the
-largest active segment and hurries the uploads.
+Layer 3. Uploaded segments go at twice the disk's reserve, well before a write is refused. Records are uploaded early once
+they take a third as much as is free, here or on a follower: only the leader can make room for its followers.
 """
 
 from __future__ import annotations
 
+import asyncio
 from asyncio.tasks import sleep
-from collections.abc import Awaitable, Callable, Iterable, Mapping
+from collections.abc import Mapping
 from contextlib import suppress
+from functools import partial
 from typing import Final
 
+from raftkafka.broker import background
 from raftkafka.broker.logs.disk_space import DiskSpace
 from raftkafka.broker.partitions.partition import Partition
+from raftkafka.broker.requests.services import Services
+from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.broker.tiering.leaders import Leaders
 from raftkafka.broker.turns import in_slices
+from raftkafka.model.api.log_dirs import DescribeLogDirs, DescribeLogDirsResponse
 from raftkafka.model.disk_room import DiskRoom
-from raftkafka.model.errors import CorruptionError, StorageError
+from raftkafka.model.errors import ApiError, CorruptionError, StorageError
+from raftkafka.model.ids import NodeId
 from raftkafka.model.slices import sliced
+from raftkafka.ports.peer import SIZES, PeerUnavailableError
 
 FILL_BYTES_PER_S: Final = 2 << 30
 """The next look comes before a disk could fill at this rate."""
-PAUSES_S: Final = (0.05, 1.0)
-ROLL_SHARE: Final = 200
-"""An active segment is closed early only if it takes 1 / ROLL_SHARE of the disk's room."""
 
 
 class Pressure:
     """`partitions` are the tiered replicas by disk. `freed_bytes` counts since the start."""
 
-    def __init__(
-        self,
-        partitions: Mapping[DiskSpace, Mapping[Partition, None]],
-        leaders: Leaders,
-        save_starts: Callable[[Iterable[Partition]], Awaitable[None]],
-    ) -> None:
-        self._partitions = partitions
-        self._leaders = leaders
-        self._save_starts = save_starts
+    def __init__(self, partitions: Mapping[DiskSpace, Mapping[Partition, None]], leaders: Leaders, services: Services):
+        self._partitions, self._leaders = partitions, leaders
+        self._log_dirs, self._peers, self._node_id = services.log_dirs, services.peers, services.settings.node_id
+        self._now = asyncio.get_running_loop().time
+        self._followers: dict[NodeId, list[DiskRoom]] = {}
+        self._due_at: dict[DiskSpace | NodeId, float] = {}
+        """When failed uploads are tried again, and when a follower is asked again."""
         self.freed_bytes = 0
 
     async def run(self) -> None:
         """It ends when the node has no tiered replica."""
-        while self._partitions:
-            pause_s = PAUSES_S[1]
-            for space, partitions in list(self._partitions.items()):
-                with suppress(StorageError):  # the directory reports it
-                    room = space.room()
-                    pause_s = min(
-                        pause_s, max(PAUSES_S[0], room.free_bytes / FILL_BYTES_PER_S, len(partitions) / 2_000)
-                    )
-                    if (
-                        room.free_bytes
-                        < 2 * room._replace(log_bytes=room.capacity_bytes - room.free_bytes).reserve_bytes
-                    ):
-                        await self._save_starts(await in_slices(self._relieve, room, list(partitions)))
-            await sleep(pause_s)
+        asking = background.Tasks()
+        try:
+            while self._partitions:
+                pause_s, spent_s, followers = 1.0, 0.0, set[NodeId]()
+                for space, partitions in list(self._partitions.items()):
+                    with suppress(StorageError):  # the directory reports it
+                        began = self._now()
+                        free_bytes, moved = await in_slices(self._look, space, list(partitions), followers)
+                        pause_s, spent_s = min(pause_s, free_bytes / FILL_BYTES_PER_S), spent_s + self._now() - began
+                        await self._log_dirs.save_log_starts(moved)
+                for node_id in sorted(followers - {self._node_id}):
+                    if self._is_due(node_id):
+                        asking.start(TaskKind.TIER_PRESSURE, partial(self._ask, node_id), of=node_id)
+                await sleep(max(0.05, pause_s, 5 * spent_s))
+        finally:
+            asking.cancel()
 
-    def _relieve(self, room: DiskRoom, partitions: list[Partition]) -> list[Partition]:
-        """Raise local log starts, in the largest logs first, and return the partitions whose start has moved."""
-        sizes = {each: each.log.size_bytes for each in sliced(partitions) if each.log.config.uploads}
-        room = room._replace(log_bytes=sum(sizes.values()))
-        lacking, moved = 2 * room.reserve_bytes - room.free_bytes, list[Partition]()
-        if lacking <= 0:
-            return moved
-        for partition in sliced(sorted(sizes, key=sizes.__getitem__, reverse=True)):
-            if partition.offline is not None or partition.state is None:
-                continue
-            self._leaders.visit(partition, hurries=True)
-            if lacking > 0:
-                offset, size = partition.log.cleanup.uploaded(at_least=lacking)
-                if size:
-                    partition.raise_log_start(offset)
-                    moved.append(partition)
-                    lacking, self.freed_bytes = lacking - size, self.freed_bytes + size
-        for partition in sliced(sizes if lacking > 0 else ()):
-            if partition.offline is None and partition.state is not None:
+    def _is_due(self, key: DiskSpace | NodeId) -> bool:
+        if is_due := self._now() >= self._due_at.get(key, 0):
+            self._due_at[key] = self._now() + 1
+        return is_due
+
+    async def _ask(self, node_id: NodeId) -> None:
+        rooms = list[DiskRoom]()
+        with suppress(PeerUnavailableError, ApiError):
+            answer = await self._peers.request(node_id, DescribeLogDirs(topics=()), timeout_s=5, purpose=SIZES)
+            assert isinstance(answer, DescribeLogDirsResponse)
+            rooms = [each.of_logs_only() for each in map(DiskRoom.of, answer.log_dirs) if each is not None]
+        self._followers[node_id] = rooms
+        self._due_at[node_id] += min(30, min([each.free_bytes for each in rooms], default=0) / FILL_BYTES_PER_S)
+
+    def _look(self, space: DiskSpace, every: list[Partition], followers: set[NodeId]) -> tuple[int, list[Partition]]:
+        """Add to `followers`. Return the least free space, and the partitions whose local start has moved."""
+        room, tiered = space.room(), [each for each in sliced(every) if each.log.config.uploads]
+        if room.free_bytes < 3 * room.of_logs_only().reserve_bytes:
+            here = (each for each in sliced(self._log_dirs.online_partitions()) if each.space is space)
+            room = room._replace(log_bytes=sum(each.log.size_bytes for each in here))
+        followers.update(node for each in sliced(tiered) if each.leader is not None for node in each.leader.replicas)
+        rooms = [room, *[each for node_id in sorted(followers) for each in self._followers.get(node_id, ())]]
+        # The lower limit keeps a nearly full disk from cutting tiny segments.
+        limit = min([max(each.free_bytes // 3, each.reserve_bytes // 8) for each in rooms])
+        self._close_largest(tiered, limit)
+        if sum(each.log.cleanup.unsent_bytes() for each in sliced(tiered)) > limit:
+            hurries, retries = any(each.free_bytes < 3 * each.reserve_bytes for each in rooms), self._is_due(space)
+            for partition in sliced(tiered):
+                if retries or partition not in self._leaders.waiting_since:
+                    self._leaders.visit(partition, hurries=hurries)
+        return min([each.free_bytes for each in rooms]), self._evict(room, tiered)
+
+    def _close_largest(self, partitions: list[Partition], limit: int) -> None:
+        if (total := sum(each.log.cleanup.active_bytes for each in sliced(partitions))) > limit:
+            for partition in filter(_is_served, sliced(partitions)):
                 try:
-                    partition.log.cleanup.close_active(at_least=room.usable_bytes // ROLL_SHARE)
+                    partition.log.cleanup.close_active(at_least=total // len(partitions))
                 except (CorruptionError, StorageError) as error:
                     partition.take_offline(error)
+
+    def _evict(self, room: DiskRoom, partitions: list[Partition]) -> list[Partition]:
+        """The largest logs go first. It frees more than is lacking, because each round writes a checkpoint."""
+        if room.free_bytes >= 2 * room.reserve_bytes:
+            return []
+        lacking, moved = room.reserve_bytes * 5 // 2 - room.free_bytes, list[Partition]()
+        sizes = {each: each.log.size_bytes for each in sliced(partitions)}
+        for partition in filter(_is_served, sliced(sorted(sizes, key=sizes.__getitem__, reverse=True))):
+            offset, size = partition.log.cleanup.uploaded(at_least=lacking)
+            if size:
+                partition.raise_log_start(offset)
+                moved.append(partition)
+                lacking, self.freed_bytes = lacking - size, self.freed_bytes + size
         return moved
+
+
+def _is_served(partition: Partition) -> bool:
+    return partition.offline is None and partition.state is not None

@@ -7,9 +7,10 @@ Layer 1, pure; may pause. Invariant: a move begins only above the reserve and a 
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Container
+from collections.abc import Container, Mapping
 from typing import Final, NamedTuple
 
+from raftkafka.metadata.applying.tiers import is_tiered
 from raftkafka.metadata.balancing import Room
 from raftkafka.metadata.disks.readings import Reading
 from raftkafka.metadata.image import Image, PartitionState
@@ -44,6 +45,10 @@ class Forecast:
         self.reading = reading
         self.copies: list[Copy] = []
         self._growth = {key: rate * ahead_s for key, rate in sliced((reading.rates or {}).items())}
+        for key, size in sliced(reading.sizes.items()):
+            if (partition := image.partition(key)) and _uploads(image.topics[key.topic_id].configs):
+                # A tiered log shrinks under disk pressure, by at most what the store has.
+                self._growth[key] = -min(size, partition.head.size_bytes)
         self._disks = {(node, at): disk for node, each in reading.reports.items() for at, disk in enumerate(each.disks)}
         self._entries = {node: roomiest(each.disks) for node, each in reading.reports.items() if each.disks}
         self._written: Counter[_Place] = Counter()
@@ -62,12 +67,14 @@ class Forecast:
         directory = next((at for at, each in enumerate(held) if key in each), None)
         if directory is None:
             directory = self._entry(node)[1]
-        self._written[node, directory] += self._growth.get(key, 0)
-        if is_behind:
-            left = max(0, self.reading.sizes.get(key, 0) - held[directory].get(key, 0))
-            self._copied[node, directory] += left
-            if node in partition.adding and node not in partition.isr and partition.leader != NO_NODE:
-                self.copies.append(Copy(key, node, directory, left))
+        size, growth = held[directory].get(key, 0), self._growth.get(key, 0)
+        left = max(0, self.reading.sizes.get(key, 0) - size) if is_behind else 0
+        # A disk whose reserve is in use has no uploaded segment left.
+        freed = 0 if self._disks[node, directory].lacks_room else min(max(0, -growth), size + left)
+        self._written[node, directory] += max(0, growth) - max(0, freed - left)
+        self._copied[node, directory] += (left := max(0, left - freed))
+        if node in partition.adding and node not in partition.isr and partition.leader != NO_NODE:
+            self.copies.append(Copy(key, node, directory, left))
 
     def _room(self, place: _Place) -> int:
         return self._disks[place].room_bytes - self._written[place] - self._copied[place]
@@ -122,9 +129,13 @@ class Forecast:
         freed: Counter[_Place] = Counter()
         found = []
         for copy in sliced(sorted(self.copies, key=lambda each: -each.left_bytes)):
-            place, disk = (copy.node_id, copy.directory), self.disk_of(copy)
+            place, disk, size = (copy.node_id, copy.directory), self.disk_of(copy), self.reading.sizes.get(copy.key, 0)
             free = disk.free_bytes - self._written[place] - self._copied[place] + freed[place]
-            if free < disk.reserve_bytes and copy.key in among and (needed := self._needed(copy.key)):
+            if free < disk.reserve_bytes and copy.key in among and (needed := self._needed(copy.key) or size):
                 freed[place] += needed
                 found.append(copy)
         return found
+
+
+def _uploads(configs: Mapping[str, str]) -> bool:
+    return is_tiered(configs) and configs.get("remote.log.copy.disable") != "true"
