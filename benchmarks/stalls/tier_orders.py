@@ -62,16 +62,19 @@ class TierOrders:
     async def abort(self, topic: str, producers: int, each: int, now_ms: int) -> None:
         """Append aborted transactions of one tiny batch. Clients would need many minutes for so many."""
         partition, marker = self._partition(topic), Marker(commits=False, coordinator_epoch=0)
-        log = partition.log
+        log, run = partition.log, bytearray()
+        first = log.log_end_offset
         for number in range(producers * each):
             producer = {"producer_id": _FIRST_PRODUCER + number % producers, "producer_epoch": 0}
             batch = encode_records([(None, b"", now_ms, ())], **producer, base_sequence=number // producers)
             set_attributes(batch, 0, TRANSACTIONAL)
             ending = encode_marker(marker, **producer, timestamp_ms=now_ms)
-            for offset, stored in enumerate((batch, ending), log.log_end_offset):
+            for offset, stored in enumerate((batch, ending), first + 2 * number):
                 stamp(stored, 0, offset, partition.leader_epoch)
-            log.append_as_follower(bytes(batch + ending), now_ms=now_ms)
-            if not number % 100:
+            run += batch + ending
+            if (number + 1) % 500 == 0 or number + 1 == producers * each:
+                log.append_as_follower(bytes(run), now_ms=now_ms)
+                run.clear()
                 await asyncio.sleep(0)
 
     async def producers(self, topic: str) -> int:

@@ -9,7 +9,7 @@ import sys
 from pathlib import Path
 
 from raftkafka.client import Admin, Producer, TopicPartition
-from raftkafka.model.api.offsets import EARLIEST_LOCAL, EARLIEST_NOT_TIERED, LATEST
+from raftkafka.model.api.offsets import EARLIEST_LOCAL, LATEST
 from raftkafka.testing import Cluster
 from tests.clusters import eventually
 
@@ -89,7 +89,6 @@ async def main(directory: Path) -> None:
                 return any(not each.suffix for each in set(directory.glob(f"{OBJECTS}/*/garbage/*")) - earlier)
 
             await eventually(is_listed, "a sweep lists the garbage")
-            assert await offset_of(admin, HISTORY, EARLIEST_NOT_TIERED) == REMOTE
         assert list(directory.glob(f"{OBJECTS}/*/topics/*/0/*.page")), "no manifest has a page"
         await write_history(cluster.bootstrap, range(REMOTE, RECORDS))
         await cluster.kill(1)

@@ -10,9 +10,16 @@ from raftkafka.broker.requests.dispatch import error_of
 from raftkafka.metadata import snapshot
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
-from raftkafka.model.settings.values import AuthorizerSettings, GroupSettings, LogSettings, TransactionSettings
+from raftkafka.model.settings.values import (
+    AuthorizerSettings,
+    GroupSettings,
+    LogSettings,
+    ObjectStoreSettings,
+    TransactionSettings,
+)
 from tests.extremes.messages import REQUESTS, built, delivered, kafka_versions
 from tests.extremes.values import Values
+from tests.memory_store import MemoryStore
 from tests.simulation.world import World
 
 PATIENCE_S = 12
@@ -56,6 +63,17 @@ class Site:
                 node.settings,
                 transactions=TransactionSettings(topic_num_partitions=1),
                 authorizer=AuthorizerSettings(class_name="StandardAuthorizer", super_users=("User:ANONYMOUS",)),
+            )
+
+    def add_store(self) -> None:
+        """Before the start. Segments are uploaded, and leave the disks, within a second."""
+        store = MemoryStore()
+        for node in self.world.nodes.values():
+            node.object_store = store
+            node.settings = replace(
+                node.settings,
+                object_store=ObjectStoreSettings(url="file:///objects", task_interval_ms=200, delete_delay_ms=8_000),
+                log=replace(node.settings.log, retention_check_interval_ms=200),
             )
 
     @property

@@ -10,21 +10,21 @@ from tests.simulation.world import EPOCH_MS
 STORIES = {}
 
 
-def story(apis: str, *, rounds: int = 8):
+def story(apis: str, *, rounds: int = 8, has_store: bool = False):
     """Each of `apis` must succeed in some round."""
 
     def register(play):
-        play.apis, play.rounds = set(apis.split()), rounds
+        play.apis, play.rounds, play.has_store = set(apis.split()), rounds, has_store
         STORIES[play.__name__] = play
         return play
 
     return register
 
 
-async def new_topic(site, replicas=(1,)):
+async def new_topic(site, replicas=(1,), configs=()):
     """Its name, and the fields that name its only partition."""
     name = site.values.name()
-    assert await site.ask("CreateTopics", topics={"name": name, "assignments": ((0, replicas),)}), (
+    assert await site.ask("CreateTopics", topics={"name": name, "assignments": ((0, replicas),), "configs": configs}), (
         "no topic can be created"
     )
     await asyncio.sleep(0.1)

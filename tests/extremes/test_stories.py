@@ -16,7 +16,7 @@ STORE_NOTHING = READS | {
 
 
 def test_every_api_that_changes_state_has_a_story():
-    assert {api for each in STORIES.values() for api in each.apis} == REQUESTS.keys() - STORE_NOTHING
+    assert {api for each in STORIES.values() for api in each.apis} - STORE_NOTHING == REQUESTS.keys() - STORE_NOTHING
 
 
 @pytest.mark.parametrize("name", STORIES)

@@ -11,6 +11,7 @@ from raftkafka.client import Admin, Consumer, Producer, ShareConsumer, TopicPart
 from raftkafka.testing import Cluster
 from tests.clusters import PATIENCE_S
 from tests.heap import dead_cycles, paths_to, without_collector
+from tests.tiers import TIERED, objects_in, offset_of, until_remote, with_store
 
 pytestmark = pytest.mark.integration
 
@@ -96,3 +97,39 @@ async def test_nothing_is_left_of_topics_groups_transactions_and_shards():
                 node.transactions.stop()
             await cluster.advance(0)
             assert not dead_cycles(*[f"raftkafka.{each}" for each in PACKAGES])
+
+
+async def test_nothing_is_left_of_a_tiered_topic(tmp_path, monkeypatch):
+    monkeypatch.setattr("raftkafka.broker.tiering.cache.IDLE_S", 1.0)
+    gone, stays = TopicPartition(GONE, 0), TopicPartition(STAYS, 0)
+    async with Cluster(nodes=3, properties=with_store(tmp_path)) as cluster, Admin(cluster.bootstrap) as admin:
+        nodes = [each.node.parts for each in cluster._nodes._running.values()]
+        with without_collector():
+            async with Producer(cluster.bootstrap) as producer:
+                for partition in (gone, stays):
+                    await cluster.create_topic(partition.topic, configs=TIERED)
+                    for _ in range(3):
+                        await producer.send_and_wait(partition.topic, bytes(3_000))
+            await until_remote(admin, gone, 3)
+            assert (len(await cluster.records(GONE)), await offset_of(admin, gone, 1)) == (3, 0)
+            await admin.delete_records({gone: 1})
+            topic_id = nodes[0].store.image.topic_ids[GONE]
+
+            def is_gone(each: object) -> bool:
+                if isinstance(each, str):
+                    return GONE in each or topic_id.hex() in each
+                return isinstance(each, bytes) and each == topic_id
+
+            def holders() -> set[str]:
+                series = {line for node in nodes for line in node.probe.expose().decode().splitlines() if GONE in line}
+                objects = filter(is_gone, map(str, objects_in(tmp_path)))
+                return {*series, *objects, *paths_to(nodes, is_gone, not_through=BOUNDED)}
+
+            assert any("Cache" in each for each in holders())
+            await admin.delete_topics([GONE])
+            deadline = time.monotonic() + PATIENCE_S
+            while left := holders():
+                assert time.monotonic() < deadline, "\n".join(sorted(left))
+                await asyncio.sleep(1)
+            assert not dead_cycles(*[f"raftkafka.{each}" for each in (*PACKAGES, "broker.tiering")])
+        assert len(await cluster.records(STAYS)) == 3

@@ -21,7 +21,7 @@ from benchmarks.stalls.scene import OBJECTS, PATIENCE_MS, Scene, until
 from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.broker.tiering.upload import PAGE_CHUNKS
 from raftkafka.model.api.fetch import READ_COMMITTED, Fetch, FetchPartition
-from raftkafka.model.api.offsets import EARLIEST, EARLIEST_LOCAL, EARLIEST_NOT_TIERED, LATEST, MAX_TIMESTAMP
+from raftkafka.model.api.offsets import EARLIEST, EARLIEST_LOCAL, LATEST, LATEST_TIERED, MAX_TIMESTAMP
 from raftkafka.model.api.tiers import AlterTiers
 from raftkafka.model.api.topics import CreateTopics, NewTopic
 from raftkafka.model.tiers import Head, HeadChange
@@ -69,7 +69,7 @@ async def _with_aborts(step: Callable[[Scene, _Log], Awaitable[None]], scene: Sc
 async def _upload(scene: Scene, log: _Log) -> None:
     async with scene.measured():
         await scene.node.order("tier", "round", log.topic)
-    demand(await log.offset(scene, EARLIEST_NOT_TIERED) >= 2 * TIMES * scene.size, "the records are not uploaded")
+    demand(await log.offset(scene, LATEST_TIERED) >= 2 * TIMES * scene.size, "the records are not uploaded")
 
 
 async def _read(scene: Scene, log: _Log) -> None:
@@ -124,7 +124,7 @@ async def _history(scene: Scene, log: _Log) -> Path:
     await (await scene.as_node(1)).ask(AlterTiers(broker_id=1, changes=(change,)))
 
     async def is_committed() -> bool:
-        return await log.offset(scene, EARLIEST_NOT_TIERED) == await log.offset(scene, LATEST)
+        return await log.offset(scene, LATEST_TIERED) + 1 == await log.offset(scene, LATEST)
 
     await until(is_committed)
     return directory

@@ -17,19 +17,23 @@ from raftkafka.model.api.fetch import Fetch
 from raftkafka.model.api.offsets import (
     EARLIEST,
     EARLIEST_LOCAL,
-    EARLIEST_NOT_TIERED,
     LATEST,
+    LATEST_TIERED,
     MAX_TIMESTAMP,
     ListOffsets,
     OffsetForLeaderEpoch,
     OffsetForLeaderEpochPartition,
 )
-from raftkafka.model.api.tiers import AlterTiers
+from raftkafka.model.api.tiers import AlterTiers, DescribeTiers
 from raftkafka.model.tiers import Head, HeadChange
 
 
 async def _all_reach_the_end(scene: Scene, which: int) -> bool:
     return await offsets_at(scene, which) == await offsets_at(scene, LATEST)
+
+
+async def _all_are_uploaded(scene: Scene) -> bool:
+    return [each + 1 for each in await offsets_at(scene, LATEST_TIERED)] == await offsets_at(scene, LATEST)
 
 
 async def _close_segments(scene: Scene) -> None:
@@ -101,13 +105,15 @@ ROWS = [
         only="kafka",
         **_REMOTE,
     ),
+    *ask(DescribeTiers, lambda s: DescribeTiers(wait_ms=1_000), **_REMOTE),
+    *ask(DescribeTiers, lambda s: DescribeTiers(topics=tuple(s.topics)), "by name", **_REMOTE),
     ordered(TaskKind.TIER_ROUNDS, "tier", "round", **_REMOTE),
     ordered(
         TaskKind.TIER_UPLOAD,
         "tier",
         "round",
         before=_close_segments,
-        check=lambda s: _all_reach_the_end(s, EARLIEST_NOT_TIERED),
+        check=_all_are_uploaded,
         **_TIERS,
     ),
     job(TaskKind.TIER_PRESSURE, _relieve, **_TIERS),
