@@ -157,6 +157,10 @@ class LogCleanup:
 
     # A tiered log
 
+    @property
+    def active_bytes(self) -> int:
+        return self._segments.active.size
+
     def close_active(self, *, at_least: int) -> None:
         """Roll the active segment if it has so many bytes, and the disk has space. Raises StorageError."""
         if self._segments.active.size >= max(1, at_least):

@@ -57,7 +57,7 @@ def unsent(segments: Segments, state: Appender, *, stable: int, now_ms: int) -> 
 
 def _has_waited(config: LogConfig, age_ms: int, later_bytes: int) -> bool:
     lag_ms, lag_bytes = config.copy_lag_ms, config.copy_lag_bytes
-    return 0 <= lag_ms <= max(0, age_ms) or 0 <= lag_bytes <= later_bytes or max(lag_ms, lag_bytes) < 0
+    return 0 <= lag_ms <= max(0, age_ms) or 0 <= lag_bytes <= later_bytes
 
 
 def removable(segments: Segments, state: Appender, *, now_ms: int, most: int | None) -> tuple[int, bool]:
