@@ -390,6 +390,11 @@ class ProducerTable(Sequences):
         self._heard_from = min(self._heard_from, end)
         return True
 
+    def without_transactions(self) -> ProducerTable:
+        """A copy in which none is open. Those of an uploaded chunk are decided, but an election may lose their markers."""
+        closed = {each: pack(unpack(self.packed[each])._replace(open_from=-1)) for each in self._open}
+        return ProducerTable(self.end, (self.packed | closed).items())
+
     def clear(self, end: int) -> None:
         """Reset the table for an empty log that starts at `end`."""
         self._checkpoints = ()

@@ -12,6 +12,7 @@ from tests.simulation.journal import mutations as journal
 from tests.simulation.links import mutations as links
 from tests.simulation.shares import mutations as shares
 from tests.simulation.standby import mutations as standby
+from tests.simulation.tiers import mutations as tiers
 from tests.simulation.transactions import mutations as transactions
 from tests.simulation.upkeep import mutations as upkeep
 
@@ -28,6 +29,7 @@ HUNTS = {
     "containment": containment.HUNTS,
     "zookeeper": zookeeper.HUNTS,
     "journal": journal.HUNTS,
+    "tiers": tiers.HUNTS,
     "everything": everything.HUNTS,
 }
 SCENARIOS = {name: each.scenario for name, each in HUNTS.items()}

@@ -28,9 +28,9 @@ class Storm(Feature):
 
     warm_up_s = 1.0
 
-    def __init__(self, run: Run) -> None:
+    def __init__(self, run: Run, without: tuple[str, ...] = ()) -> None:
         super().__init__(run)
-        without = run.without
+        without += run.without
         if self.world.nodes[1].settings.log.flush_policy is not FlushPolicy.GROUP:
             without += UNSYNCED_WRITES_VANISH
         self.faults = Faults(self.world, self.new_random(), names=run.faults, without=without)

@@ -35,6 +35,7 @@ from raftkafka.model.settings.values import (
     Voter,
 )
 from raftkafka.node.lifecycle import Node
+from raftkafka.ports.object_store import ObjectStore
 from raftkafka.storage.log import Log
 from tests.simulation import observers
 from tests.simulation.disk import ProcessDisk, SimDisk
@@ -73,6 +74,7 @@ class SimNode:
     node: Node | None = None
     features: FeatureRange = SUPPORTED
     """The feature levels that the version on this host supports."""
+    object_store: ObjectStore | None = None
     has_power: bool = True
     started: asyncio.Event = field(default_factory=asyncio.Event)
     stopping: bool = False
@@ -233,6 +235,7 @@ class World:
             clock=node.clock,
             random=random,
             features=node.features,
+            object_store=node.object_store,
         )
         try:
             await running.start()

@@ -1,4 +1,4 @@
-"""Makes the log of a new leader continue its head. Layer 3.
+"""Makes the log of a replica continue its head. Layer 3.
 
 Invariant (O3): the object store is never truncated. A leader that lacks what was uploaded, as after an unclean election,
 gives up its own records instead.
@@ -25,6 +25,15 @@ def continue_head(log: Log, head: Head) -> None:
         )
         log.truncation.truncate_fully_and_start_at(head.end)
     log.cleanup.advance_log_start(head.start)
+
+
+def may_follow(log: Log, head: Head, leader_start: Offset) -> bool:
+    """False if a follower must start again with the producers of a chunk."""
+    end = log.log_end_offset
+    if head.start < end <= head.end and log.cleanup.lacks_producers:
+        return False
+    # The leader has no epochs below its local start, so only the head can vouch for uncommitted records there.
+    return not end == leader_start > log.appender.high_watermark or (end == head.end and _continues(log, head))
 
 
 def _continues(log: Log, head: Head) -> bool:

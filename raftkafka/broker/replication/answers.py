@@ -12,6 +12,7 @@ from typing import Any, Final
 
 from raftkafka.broker import background
 from raftkafka.broker.logs.journal_writer import JournalWriter
+from raftkafka.broker.partitions.head_rules import may_follow
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.replication.followed import BEYOND_END, Followed
 from raftkafka.broker.replication.truncations import Truncations
@@ -87,12 +88,8 @@ class Answers:
     def _append(self, partition: Partition, response: FetchPartitionResponse, now_ms: TimestampMs) -> int:
         followed, log, records = self._followed, partition.log, response.records
         appended, size = 0, len(records)
-        if (
-            log.appender.log_end_offset == response.log_start_offset > log.appender.high_watermark
-            and partition.head.manifest
-        ):
-            # The leader has no epochs below its local start, so the uncommitted records here may be other ones.
-            self._start_in_tier(partition, response.log_start_offset)
+        if partition.head.manifest and not may_follow(log, partition.head, response.log_start_offset):
+            self._start_in_tier(partition, log.appender.log_end_offset)
             return 0
         if size:
             for piece in (records,) if size <= self._whole_bytes else _pieces(records):

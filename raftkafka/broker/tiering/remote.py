@@ -112,7 +112,8 @@ class Remote:
                 except BadObjectError as error:
                     self._problems.note(Work.READ, partition, str(error))  # the next chunk serves as well
                 else:
-                    return snapshots.decode(content, chunk.end)
+                    table = snapshots.decode(content, chunk.end)
+                    return None if table is None else table.without_transactions()
         return None
 
     async def _load_producers(self, name: str) -> tuple[bytes, int]:

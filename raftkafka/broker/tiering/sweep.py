@@ -7,6 +7,7 @@ out once it is older than the grace period. Invariants: an object is deleted onl
 
 from __future__ import annotations
 
+from collections import deque
 from collections.abc import Callable, Sequence
 from random import Random
 from typing import Final
@@ -26,6 +27,8 @@ SWEEPS: Final = 4
 """The sweeps in one grace period."""
 NAMES_MAX: Final = 5_000
 """Of one list."""
+LISTS_KEPT: Final = 20
+"""The names of so many lists are remembered, and are not listed again while they wait."""
 
 
 class Sweep:
@@ -41,6 +44,7 @@ class Sweep:
         self._random = random
         self._grace_ms = grace_ms
         self._swept_ms: int | None = None
+        self._listed: deque[tuple[int, set[str]]] = deque(maxlen=LISTS_KEPT)
         self._reached: tuple[TopicIdPartition, Head, set[str] | None] | None = None
         self._unreadable: BadObjectError | None = None
         self.deleted = 0
@@ -63,11 +67,12 @@ class Sweep:
             raise self._unreadable
 
     async def _sweep(self, prefix: str, is_active: Callable[[], bool]) -> None:
-        garbage: list[str] = []
+        garbage, now_ms = list[str](), self._clock.now_ms()
+        waiting = [listed for at_ms, listed in self._listed if 0 <= now_ms - at_ms < self._grace_ms * 3 // 2]
         async for page in self._objects.store.list(f"{prefix}/{names.TOPICS}"):
             if not is_active():
                 return
-            garbage += await self._garbage(page)
+            garbage += await self._garbage([name for name in page if not any(name in each for each in waiting)])
             if len(garbage) >= NAMES_MAX:
                 await self._store_list(prefix, garbage)
                 garbage = []
@@ -80,6 +85,7 @@ class Sweep:
         if garbage := await self._garbage(garbage):
             name = f"{prefix}/{names.GARBAGE}/{names.new_stem(self._clock.now_ms(), self._random.getrandbits)}"
             await self._objects.put(name, formats.seal(name, garbage))
+            self._listed.append((self._clock.now_ms(), set(garbage)))
 
     async def _carry_out(self, name: str) -> None:
         try:

@@ -60,9 +60,13 @@ class LogTruncation:
         base = Offset(self._segments[-most].base_offset)
         return base if max(offset, self._state.log_start_offset) < base < self._state.log_end_offset else offset
 
+    def _lowest_cut(self) -> int:
+        """Below it, the log starts again. A tiered log keeps the producers of the records before its start."""
+        return self._state.log_start_offset + (not self._state.config.is_tiered)
+
     def is_ready_to_truncate(self, offset: Offset) -> bool:
         """Whether `truncate_to` can restore the producer state without reading the log. See `prepare_truncation`."""
-        if not self._state.log_start_offset < offset < self._state.log_end_offset:
+        if not self._lowest_cut() <= offset < self._state.log_end_offset:
             return True
         return self._state.producers.can_undo(offset) or (self._prepared is not None and self._prepared[0] == offset)
 
@@ -110,7 +114,7 @@ class LogTruncation:
             DiskFullError: nothing was changed, unless the log is `offline` now.
             StorageError: a disk operation failed, and the log takes no more appends.
         """
-        if offset <= self._state.log_start_offset and offset < self._state.log_end_offset:
+        if offset < min(self._lowest_cut(), self._state.log_end_offset):
             self.truncate_fully_and_start_at(offset)
             return
         with self._changing_whole():
@@ -118,6 +122,8 @@ class LogTruncation:
                 self._cut(offset)
             else:
                 self._epoch_file.cut(self._state.log_end_offset)
+        if self._state.log_end_offset < self._state.log_start_offset:
+            self.truncate_fully_and_start_at(offset)  # the log began within the batch that was removed
 
     @contextmanager
     def _changing_whole(self) -> Iterator[None]:
@@ -191,8 +197,10 @@ class LogTruncation:
                 self._producers.save(producers)
             self._epoch_file.clear()
             self._half_cut = True
-            self._producers.clear(offset, producers)
+            # A crash may leave the old segments, and those of a tiered log need their snapshots.
+            self._producers.drop_above(-1 if producers is None else offset)
             self._segments.begin_anew(offset)
+            self._producers.clear(offset, producers)
             self._disk.sync_dir(self._directory)
             self._state.log_start_offset = offset
             self._state.log_end_offset = offset

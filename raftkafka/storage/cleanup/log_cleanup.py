@@ -18,9 +18,11 @@ from raftkafka.storage.cleanup.cleanable import Cleanable
 from raftkafka.storage.cleanup.cleaning_reader import Workers
 from raftkafka.storage.cleanup.compaction import Cleaned, Compactor
 from raftkafka.storage.epoch_file import EpochFile
+from raftkafka.storage.producers import replay
 from raftkafka.storage.producers.state import ProducerState
 from raftkafka.storage.read import lookup
 from raftkafka.storage.read.log_reads import LogChangedError, LogReads
+from raftkafka.storage.segment.segment import Segment
 from raftkafka.storage.segment.segments import Segments
 
 VERIFIED_AT_ONCE: Final = 8
@@ -95,7 +97,7 @@ class LogCleanup:
         return True
 
     def prepare_retention(self, *, now_ms: TimestampMs, most: int) -> None:
-        """Rebuild, with pauses, the damaged indexes that `delete_old_segments` would have to rebuild without any.
+        """Rebuild, with pauses, the indexes and snapshots that `delete_old_segments` would have to rebuild without any.
 
         Raises:
             CorruptionError, StorageError: as `LogReads.read`.
@@ -105,6 +107,12 @@ class LogCleanup:
                 for segment in timed:
                     lookup.between_reads(segment)
                     lookup.newest_is_true(segment)
+        if self._state.config.is_tiered:
+            count, _ = tiered.removable(self._segments, self._state, now_ms=now_ms, most=most)
+            with suppress(LogChangedError, ApiError), self._reads.searching():
+                for segment in list(islice(self._segments, count)):
+                    lookup.between_reads(segment)
+                    self._keep_producers(segment)
 
     def delete_old_segments(self, *, now_ms: TimestampMs, high_watermark: Offset, most: int | None = None) -> int:
         """Remove whole segments that are past retention, oldest first and at most `most`. Return their number.
@@ -148,6 +156,8 @@ class LogCleanup:
             assert following is not None
             if retention.is_expired(oldest, config, now_ms) and not lookup.newest_is_true(oldest):
                 return removed
+            if config.is_tiered:
+                self._keep_producers(oldest)
             self._reads.forget()
             self.advance_log_start(Offset(following.base_offset))
             segments.remove_first()
@@ -156,6 +166,20 @@ class LogCleanup:
         return count
 
     # A tiered log
+
+    def _keep_producers(self, leaving: Segment) -> None:
+        """Its records stay in the store, so a retry of them must still be recognized after a crash."""
+        if leaving is not self._segments.active and not self._producers.has_snapshot(leaving.next_offset, synced=True):
+            table = self._producers.newest_table(leaving.next_offset)
+            replay.replay(self._segments, table, leaving.next_offset)
+            table.end = leaving.next_offset
+            with suppress(DiskFullError):  # retention must work on a full disk
+                self._producers.save(table)
+
+    @property
+    def lacks_producers(self) -> bool:
+        """Whether the log is empty, and knows nothing of the records before it."""
+        return not self._segments.size_bytes and not self._producers.has_snapshot(self._state.log_end_offset)
 
     @property
     def active_bytes(self) -> int:

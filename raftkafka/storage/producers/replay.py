@@ -31,12 +31,13 @@ class InSlices(Protocol):
 
 
 def replay(segments: Segments, table: ProducerTable, end: int) -> None:
-    """Apply the batches that end below the offset `end`, without a pause."""
+    """Apply the batches that end below the offset `end`. It pauses only as `lookup.between_reads` does."""
     for segment in _overlapping(segments, table, end):
         segments.touch(segment)
         lookup.require_indexes(segment)
         position: int | None = lookup.search_from(segment, table.end)
         while position is not None and position < segment.size:
+            lookup.between_reads(segment)
             chunk = segment.opened().read(position, min(CHUNK_BYTES, segment.size - position))
             position = _apply(segment, position, chunk, table, end, may_pause=False)
 

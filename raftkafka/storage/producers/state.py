@@ -229,14 +229,17 @@ class ProducerState:
 
     def _remove(self, offsets: list[int]) -> None:
         for offset in offsets:
-            if offset in self._syncing:
-                self._syncing.pop(offset).close()
-            if offset in self._unsynced:
-                self._unsynced.remove(offset)
+            self._forget_sync(offset)
             self._disk.remove(self._path(offset))
             at = bisect_left(self._offsets, offset)
             if self._offsets[at : at + 1] == [offset]:
                 del self._offsets[at]
+
+    def _forget_sync(self, offset: int) -> None:
+        if offset in self._syncing:
+            self._syncing.pop(offset).close()
+        if offset in self._unsynced:
+            self._unsynced.remove(offset)
 
     def _path(self, offset: int) -> str:
         return f"{self._directory}/{file_name(offset, SNAPSHOT_SUFFIX)}"
@@ -281,22 +284,25 @@ class ProducerState:
                 return table
         return self.table.checkpoint(0, upto) or ProducerTable(0)
 
+    def has_snapshot(self, offset: int, *, synced: bool = False) -> bool:
+        return offset in self._offsets and not (synced and offset in self._unsynced)
+
     def snapshot_at(self, offset: int) -> bytes | None:
         """The content of the snapshot at this offset, if there is a whole one."""
         content = self._disk.read_file(self._path(offset)) if offset in self._offsets else b""
         return None if rows(content) is None else content
 
     def save(self, table: ProducerTable) -> None:
-        """Durably write the snapshot with which an empty log is about to start."""
-        self._remove([table.end])
+        """Durably write a snapshot with which the log is about to start."""
         self._disk.write_atomic(self._path(table.end), encode(table))
+        self._forget_sync(table.end)
+        self._offsets = sorted({*self._offsets, table.end})
 
     def clear(self, end: int, saved: ProducerTable | None = None) -> None:
         """Reset the state for an empty log that starts at `end`, with no producers or with those that `save` was given."""
-        self.drop_above(-1)
+        self.drop_below(end)
         self.table.clear(end)
         if saved is not None:
-            self._offsets = [end]
             self.table.restore(saved)
         self.aborted.truncate(0)
 

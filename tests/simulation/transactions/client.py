@@ -98,10 +98,10 @@ class Links:
         [found] = answer.coordinators
         return int(found.node_id)
 
-    def leader(self, partition: int) -> int:
+    def leader(self, partition: int, name: str = TOPIC) -> int:
         """The leader in the newest metadata of any node, which a client would eventually learn from Metadata."""
         image = self.world.newest_image
-        topic = image.topic_by_name(TOPIC)
+        topic = image.topic_by_name(name)
         return -1 if topic is None else int(topic.partitions[partition].leader)
 
     def close(self) -> None:
@@ -120,6 +120,7 @@ class Client:
         self.label = label
         self.kind = kind
         self.links = Links(world, kind, random)
+        self.topic = TOPIC
         self.partitions = PARTITIONS
         self.keys = 0
         """The number of different keys; with 0, records have none, or in a compacted topic each has its own."""
@@ -244,7 +245,7 @@ class Client:
             await self._add(partition)
         sequence = self._sequences.get(partition, 0)
         now_ms = int(self.world.client_clock.now_ms())
-        unique = value if TOPIC in self.world.history.compacted else None
+        unique = value if self.topic in self.world.history.compacted else None
         key = b"%d" % self.random.randrange(self.keys) if self.keys else unique
         batch = encode_records(
             [(key, value, now_ms, ())],
@@ -255,8 +256,8 @@ class Client:
         set_attributes(batch, 0, TRANSACTIONAL)
 
         async def send() -> E:
-            leader = self.links.leader(partition)
-            topic = self.world.newest_image.topic_by_name(TOPIC)
+            leader = self.links.leader(partition, self.topic)
+            topic = self.world.newest_image.topic_by_name(self.topic)
             if leader < 0 or topic is None:
                 return E.LEADER_NOT_AVAILABLE
             one = ProducePartition(
@@ -276,7 +277,7 @@ class Client:
             transactional_id=self.name,
             producer_id=self.producer[0],  # type: ignore[arg-type]
             producer_epoch=self.producer[1],
-            topics=(TxnTopic(name=TOPIC, partitions=(partition,)),),  # type: ignore[arg-type]
+            topics=(TxnTopic(name=self.topic, partitions=(partition,)),),  # type: ignore[arg-type]
         )
 
         self._has_asked = True
@@ -305,7 +306,7 @@ class Client:
         committed = OffsetCommitPartition(partition=0, committed_offset=number)  # type: ignore[arg-type]
         request = TxnOffsetCommit(
             **producer,
-            topics=(OffsetCommitTopic(name=TOPIC, partitions=(committed,)),),
+            topics=(OffsetCommitTopic(name=self.topic, partitions=(committed,)),),
             transaction_version=self.kind.version,
         )
 

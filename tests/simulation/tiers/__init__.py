@@ -1,0 +1,1 @@
+"""Tiered storage on a store that fails: the invariants O1 to O10."""

@@ -1,0 +1,3 @@
+from tests.simulation.detection import Hunts
+from tests.simulation.tiers.scenario import SCENARIO
+HUNTS = Hunts(SCENARIO)
