@@ -254,10 +254,11 @@ class ShareFetching:
         session, count = self._session, len(self._reader.taken)
         try:
             has_more = self._reader.read(share, row.look_again)
-            if self._reader.store_error is not None:
+            if self._reader.store_error is None:
+                self._errors.pop(row.key, None)
+                row.error = _NONE
+            elif not row.error:  # only once, because clients pause all partitions of a broker after an error
                 raise self._reader.store_error
-            self._errors.pop(row.key, None)
-            row.error = _NONE
         except (ApiError, CorruptionError, StorageError) as error:
             self._fail(row, error)
             has_more = True

@@ -42,10 +42,11 @@ def test_inherited_configs_move_only_if_they_matter_and_differ():
         "leader.replication.throttled.replicas": SourceConfig("0:7", True),
         "message.format.version": SourceConfig("2.4-IV1", True),
         "remote.storage.enable": SourceConfig("true", True),
+        "vendor.tier.enable": SourceConfig("true", True),
     }
     configs, [refusal] = mirrored_configs(theirs, LogSettings())
     assert configs == {"retention.ms": "-1", "segment.ms": "5"}
-    assert "remote.storage.enable" in refusal
+    assert "vendor.tier.enable" in refusal
 
 
 @pytest.mark.parametrize("value", ["-1", "-5", "-1000"])
