@@ -253,9 +253,12 @@ class ShareFetching:
     def _read(self, row: Row, share: SharePartition) -> None:
         session, count = self._session, len(self._reader.taken)
         try:
-            has_more = self._reader.read(share)
-            self._errors.pop(row.key, None)
-            row.error = _NONE
+            has_more = self._reader.read(share, row.look_again)
+            if self._reader.store_error is None:
+                self._errors.pop(row.key, None)
+                row.error = _NONE
+            elif not row.error:  # only once, because clients pause all partitions of a broker after an error
+                raise self._reader.store_error
         except (ApiError, CorruptionError, StorageError) as error:
             self._fail(row, error)
             has_more = True
@@ -277,7 +280,7 @@ class ShareFetching:
                 session.due[row] = None  # the partitions take turns
             elif not has_more:
                 share.sleep(row)
-            else:
+            elif not self._reader.awaits_store:
                 self._has_news = self._has_news or not (
                     self._reader.is_full or self._reader.has_left_suspect or row.error
                 )
