@@ -142,7 +142,7 @@ class Reading:
             self._consumer.seek(partition, low)
         now = asyncio.get_running_loop().time
         while windows:
-            if now() >= self._budget.until:
+            if now() >= self._budget.until or self._consumer.why_unreadable(lanes[0].partition.topic):
                 return min(windows)
             polled = await self._consumer.poll(_POLL_MS, _ROUND)
             positions = {each: records[-1].offset + 1 for each, records in polled.items()}

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import json
 import re
+import sys
 from urllib.request import urlopen
 
 import pytest
@@ -37,7 +38,7 @@ async def with_history(cluster, admin, **options):
 
 def hide_first_object(directory):
     """Return its path, and a function that puts it back."""
-    path = objects_in(directory, "*.0")[0]
+    [path] = [each for each in objects_in(directory, "*.0") if b"%500d" % 0 in each.read_bytes()]
     content = path.read_bytes()
     path.unlink()
     return path, lambda: path.write_bytes(content)
@@ -110,6 +111,14 @@ async def test_rk_and_the_metrics_show_tiers_and_failures(new_cluster, tmp_path)
         assert metrics["tier_uploaded_bytes_total"] > metrics["tier_remote_bytes"] == row.remote_bytes
 
         path, _ = hide_first_object(store)
+        command = [sys.executable, "-m", "raftkafka", "consume", "t", "--from-beginning", "--until-end"]
+        pipes = {"stdout": asyncio.subprocess.PIPE, "stderr": asyncio.subprocess.PIPE}
+        reader = await asyncio.create_subprocess_exec(*command, "--bootstrap-server", cluster.bootstrap, **pipes)
+        try:
+            assert f"{path.name} is missing".encode() in await reader.stderr.readline()
+        finally:
+            reader.terminate()
+        assert (await reader.communicate())[0] == b""
         async with Consumer(cluster.bootstrap, group_id="g", enable_auto_commit=False) as consumer:
             consumer.assign([T0])
             await consumer.commit({T0: 0})
@@ -140,7 +149,8 @@ async def test_a_reader_learns_only_why_its_own_topic_cannot_be_read(tmp_path):
     try:
         cluster.start()
         await cluster.ready()
-        async with Admin(cluster.bootstrap, **cluster.options(user=SUPER)) as admin:
+        async with cluster.admin() as admin:
+            await admin.set_password(SUPER, PASSWORD)
             await with_history(cluster, admin, **cluster.options(user=SUPER))
             path, _ = hide_first_object(store)
             reading = asyncio.create_task(admin.first_committed_record(T0, 0))

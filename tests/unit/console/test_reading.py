@@ -35,6 +35,9 @@ class Consumer:
         self._silent = silent
         self._positions: dict[TopicPartition, int] = {}
 
+    def why_unreadable(self, topic: str) -> None:
+        return None
+
     def assign(self, partitions: Iterable[TopicPartition]) -> None:
         self._positions = {each: self._positions.get(each, -1) for each in partitions}
 

@@ -96,7 +96,7 @@ export default {
   "address": "Address",
   "rack": "Rack",
   "tier.local_bytes": "On disk",
-  "tier.remote_bytes": "In the object store",
+  "tier.remote_bytes": "Object store",
   "tier.waiting_bytes": "To upload",
   "size": "Size",
   "path": "Path",
