@@ -111,7 +111,7 @@ async def test_rk_and_the_metrics_show_tiers_and_failures(new_cluster, tmp_path)
         assert metrics["tier_uploaded_bytes_total"] > metrics["tier_remote_bytes"] == row.remote_bytes
 
         path, _ = hide_first_object(store)
-        command = [sys.executable, "-m", "raftkafka", "consume", "t", "--from-beginning", "--until-end"]
+        command = [sys.executable, "-m", "raftkafka.cli.main", "consume", "t", "--from-beginning", "--until-end"]
         pipes = {"stdout": asyncio.subprocess.PIPE, "stderr": asyncio.subprocess.PIPE}
         reader = await asyncio.create_subprocess_exec(*command, "--bootstrap-server", cluster.bootstrap, **pipes)
         try:

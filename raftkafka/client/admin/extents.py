@@ -41,10 +41,10 @@ async def sizes_of(admin: Admin, topics: Sequence[TopicMetadata], wait_s: float)
     return sizes
 
 
-async def tiers_of(admin: Admin, topics: Sequence[TopicMetadata], wait_s: float) -> dict[tuple[str, int], Any]:
+async def tiers_of(admin: Admin, topics: Sequence[TopicMetadata], wait_s: float) -> dict[TopicPartition, Any]:
     """The fields of each `TieredPartition`, other than its name. Needs DESCRIBE on the cluster."""
     rows = map(asdict, (await ask_tiers(admin, [each.name for each in topics], wait_s)).partitions)
-    return {(row.pop("topic"), row.pop("partition")): row for row in rows}
+    return {TopicPartition(row.pop("topic"), row.pop("partition")): row for row in rows}
 
 
 async def ask_tiers(admin: Admin, topics: Iterable[str], wait_s: float) -> DescribeTiersResponse:
