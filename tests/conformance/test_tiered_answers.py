@@ -13,6 +13,7 @@ from typing import Any, Final, NamedTuple
 
 import pytest
 
+import tests.kafka_messages  # noqa: F401 - it imports kafka-python without the warning that would fail the test
 from tests.clusters import Cluster
 from tests.conformance import tiered_stories as stories
 from tests.conformance.apache_kafka import JARS, JAVA, MISSING, ApacheKafka

@@ -21,6 +21,8 @@ RECORD_BYTES: Final = 100_000
 START_MS: Final = time.time_ns() // 1_000_000 - 36_000_000
 """Stories count their times from here, ten hours ago."""
 MINUTE_MS: Final = 60_000
+_CLOCK: Final = "clock"
+"""A topic that only shows how far a broker has come."""
 
 Configs = Mapping[str, str | None]
 
@@ -109,12 +111,17 @@ class TieredBroker:
         what = f"offset {which} of {topic} to reach {offset} on {'Kafka' if self.is_kafka else 'the node'}"
         await settled(what, lambda: self.offset(topic, which), lambda found: found[1] >= offset)
 
-    async def pass_rounds(self, name: str) -> None:
-        """Wait until uploads and both kinds of retention have had their turns, on a topic that only serves for that."""
-        await self.create(topic := f"{name}-clock", ON | {"local.retention.ms": "1"})
-        for end in (3, 6):
-            await self.write(topic, range(3))
-            await self.until(topic, LOCAL, end)
+    async def catch_up(self) -> None:
+        """Wait until the broker has applied all earlier changes of configs."""
+        await self.create(_CLOCK, ON | {"local.retention.ms": "1"})
+        await self.alter(_CLOCK, {"flush.ms": str(time.time_ns())})
+
+    async def pass_rounds(self) -> None:
+        """Wait until uploads and both kinds of retention have had their turns."""
+        await self.catch_up()
+        for _ in range(2):
+            _, offset, _ = await self.write(_CLOCK, [0])
+            await self.until(_CLOCK, LOCAL, offset + 1)
 
     async def fetch(self, topic: str, offset: int, *, committed: bool = False) -> tuple[Any, ...]:
         """The error, the three bounds, and the first batch with its epoch."""

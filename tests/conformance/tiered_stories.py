@@ -86,14 +86,14 @@ async def changed_topics(broker: TieredBroker) -> None:
                     f"{key}, validated", await broker.alter(name, change, replaces=replaces, validate_only=True)
                 )
                 broker.note(key, await broker.alter(name, change, replaces=replaces))
-                await broker.create(f"{name}-{len(broker.answers)}", {})  # the broker has applied all earlier changes
+                await broker.catch_up()
                 broker.note(f"{key}, afterwards", await broker.own(name))
                 assert await broker.alter(name, {ENABLE: "false", DROP: "true"}, replaces=True) == "NONE"
                 assert await broker.alter(name, start, replaces=True) == "NONE"
 
 
 async def _note_configs(broker: TieredBroker, when: str) -> None:
-    await broker.create(f"defaults-{len(broker.answers)}", {})
+    await broker.catch_up()
     for name, kind in (("defaults", 2), ("1", BROKER), ("", BROKER)):
         for each in await broker.described(name, kind):
             is_of_topic = kind != BROKER and each.name.startswith(("remote.", "local."))
@@ -144,7 +144,7 @@ async def two_tiers(broker: TieredBroker) -> None:
         broker.note(f"write {turn}", await broker.write(topic, [39 + turn]))
     for offset in (4, 2, 9, 20, 28, 37, 99, -1):
         broker.note(f"delete below {offset}", await broker.delete(topic, offset))
-        await broker.pass_rounds(f"two{offset}")
+        await broker.pass_rounds()
         await broker.look(f"deleted below {offset}", topic, minutes=(0, 21), offsets=(0, 3, 4, 19, 20, 28, 36, 37))
         if offset == 4:
             broker.note("write after a deletion", await broker.write(topic, [42]))
@@ -205,7 +205,7 @@ async def transactions(broker: TieredBroker) -> None:
     await run("a.init b.init a.begin a.send b.begin b.send b.send b.commit a.send b.begin b.send b.send b.send a.abort")
     await run("b.commit a.begin a.send a.send b.begin b.send b.send b.send b.send b.commit")
     await broker.until(topic, TIERED, 6)
-    await broker.pass_rounds(topic)
+    await broker.pass_rounds()
     await look("open")
     await run("a.abort b.begin b.send b.commit")
     await broker.alter(topic, {"local.retention.ms": "1"})
@@ -223,7 +223,7 @@ async def retention_by_size(broker: TieredBroker) -> None:
     for size, start in ((3_500_000, 9), (1_300_000, 27), (1_000_000, 36)):
         await broker.alter(topic, {"retention.bytes": str(size)})
         await broker.until(topic, EARLIEST, start)
-        await broker.pass_rounds(f"size{size}")
+        await broker.pass_rounds()
         await broker.look(f"{size} bytes", topic, minutes=(0,), offsets=(start - 1, start))
 
 
@@ -238,7 +238,7 @@ async def retention_by_time(broker: TieredBroker) -> None:
     for minutes, start in ((400, 18), (1, 30)):
         await broker.alter(topic, {"retention.ms": str(minutes * MINUTE_MS)})
         await broker.until(topic, EARLIEST, start)
-        await broker.pass_rounds(f"time{minutes}")
+        await broker.pass_rounds()
         await broker.look(f"{minutes} minutes", topic, minutes=(0,), offsets=(start - 1, start))
 
 
@@ -258,7 +258,7 @@ async def copy_lag(broker: TieredBroker) -> None:
         await broker.write(f"lag-{name}", range(0, 300, 10))
     for name, (_, uploaded) in cases.items():
         await broker.until(f"lag-{name}", TIERED, uploaded)
-    await broker.pass_rounds("lag")
+    await broker.pass_rounds()
     for name in cases:
         await broker.look(name, f"lag-{name}")
 
@@ -268,12 +268,12 @@ async def pausing_and_switching(broker: TieredBroker) -> None:
 
     async def change(when: str, configs: dict[str, str], minutes: range, *waits: tuple[int, int]) -> None:
         broker.note(when, await broker.alter(topic, configs))
-        await broker.pass_rounds(f"{topic}-{when}-before")
+        await broker.pass_rounds()
         if minutes:
             broker.note(f"{when}: write", (await broker.write(topic, minutes))[:2])
         for which, offset in waits:
             await broker.until(topic, which, offset)
-        await broker.pass_rounds(f"{topic}-{when}")
+        await broker.pass_rounds()
         await broker.look(when, topic, minutes=(0, 20), offsets=(0, 9, 27))
 
     await change("untiered", {}, range(21))
@@ -290,11 +290,11 @@ async def paused_retention(broker: TieredBroker) -> None:
     await broker.until(topic, LOCAL, 9)
     await broker.until(topic, TIERED, 17)
     await broker.alter(topic, {PAUSE: "true", "local.retention.bytes": "-2"})
-    await broker.pass_rounds("paused-before")
+    await broker.pass_rounds()
     await broker.write(topic, range(21, 39))
     await broker.alter(topic, {"retention.bytes": "1000000"})
     await broker.until(topic, EARLIEST, 27)
-    await broker.pass_rounds(topic)
+    await broker.pass_rounds()
     await broker.look("retention goes on", topic, minutes=(0,), offsets=(26, 27))
 
 
@@ -304,7 +304,7 @@ async def empty_policy(broker: TieredBroker) -> None:
     await broker.until(topic, LOCAL, 27)
     await broker.until(topic, TIERED, 35)
     await broker.alter(topic, {"retention.bytes": "2000000"})
-    await broker.pass_rounds(topic)
+    await broker.pass_rounds()
     await broker.look("above retention.bytes", topic, minutes=(0,), offsets=(0,))
     broker.note("delete", await broker.delete(topic, 20))
 
@@ -343,7 +343,7 @@ async def after_restart(broker: TieredBroker) -> None:
     broker.note("end of the new epoch", await broker.epoch_end(topic, broker.epochs[1]))
     for offset in (20, 22):
         await broker.delete(topic, offset)
-        await broker.pass_rounds(f"epochs{offset}")
+        await broker.pass_rounds()
         await broker.look(f"deleted below {offset}", topic, minutes=(0,))
 
 

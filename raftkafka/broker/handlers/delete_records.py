@@ -36,6 +36,7 @@ from raftkafka.model.topics import INTERNAL_TOPICS
 POLL_S: Final = 0.1
 """Polling interval. No event signals that a replica went down and need not be waited for."""
 COMMIT_S: Final = 1.0
+HEADS_AT_ONCE: Final = 200
 
 
 class DeleteRecordsHandler:
@@ -59,17 +60,24 @@ class DeleteRecordsHandler:
         deadline = loop.time() + min(max(0, request.timeout_ms) / 1000, WAIT_MAX_S)
         answers: list[DeleteRecordsPartitionResponse | None] = [None] * len(request.partitions)
         raised: dict[int, tuple[Partition, Offset]] = {}
-        tiered: dict[int, asyncio.Future[ApiError | None]] = {}
+        tiered: list[int] = []
 
         def raise_all() -> None:
             for at, wanted in enumerate(sliced(request.partitions)):
                 try:
-                    partition, offset = raised[at] = self._raise(wanted)
+                    partition, _ = raised[at] = self._raise(wanted)
                 except ApiError as error:
                     answers[at] = _refusal(wanted, error)
                 else:
                     if partition.log.config.is_tiered:
-                        tiered[at] = asyncio.ensure_future(_raise_head(partition, offset, deadline))
+                        tiered.append(at)
+
+        async def raise_heads(until: float) -> None:
+            while tiered:
+                if (refusal := await _raise_head(*raised[at := tiered.pop()], until)) is not None:
+                    answers[at] = _refusal(request.partitions[at], refusal)
+                    del raised[at]
+                await asyncio.sleep(0)
 
         def answer_from(first: int, failure: ApiError | None) -> int | None:
             """Answer the rows in order. Return the first one that has to wait."""
@@ -82,10 +90,9 @@ class DeleteRecordsHandler:
             return None
 
         await in_slices(raise_all)
-        for at, outcome in tiered.items():
-            if (refusal := await outcome) is not None:
-                answers[at] = _refusal(request.partitions[at], refusal)
-                del raised[at]
+        # A client that does not want to wait for the followers still expects the leader to delete.
+        until = max(deadline, loop.time() + COMMIT_S)
+        await asyncio.gather(*[raise_heads(until) for _ in range(min(len(tiered), HEADS_AT_ONCE))])
         failure = None
         try:
             await self._save(dict.fromkeys([partition for partition, _ in raised.values()]))
@@ -146,8 +153,7 @@ class DeleteRecordsHandler:
 async def _raise_head(partition: Partition, offset: Offset, deadline: float) -> ApiError | None:
     """The start of a tiered partition is in the metadata. The leader's log follows it."""
     try:
-        # A client that does not want to wait for the followers still expects the leader to delete.
-        async with asyncio.timeout_at(max(deadline, asyncio.get_running_loop().time() + COMMIT_S)):
+        async with asyncio.timeout_at(deadline):
             await partition.remote_tier().raise_start(partition, offset)
         partition.check_leader(NO_EPOCH)
     except TimeoutError:
