@@ -201,6 +201,7 @@ class SeaweedFS(Server):
         return [
             program("weed"), "server", f"-dir={self.directory / 'data'}", f"-ip={HOST}", "-master.telemetry=false",
             "-master.volumeSizeLimitMB=1024", "-volume.max=32", "-volume.preStopSeconds=0", "-volume.minFreeSpace=0",
+            "-master.electionTimeout=1s", "-master.heartbeatInterval=100ms",
             "-s3", f"-s3.port={self.port}", "-s3.port.iceberg=0", *self._ports,
         ]  # fmt: skip
 

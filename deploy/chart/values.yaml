@@ -47,6 +47,24 @@ users:
   # If any are listed, all other users need ACLs.
   superUsers: []
 
+# The store for tiered topics.
+objectStore:
+  # s3://BUCKET/PREFIX, gs://BUCKET/PREFIX or az://CONTAINER/PREFIX.
+  url: ""
+  # For a service other than Amazon's, Google's or Azure's own, such as https://minio.example.com:9000.
+  endpoint: ""
+  # S3: the region of the bucket.
+  region: ""
+  # Azure: the storage account.
+  account: ""
+  # A Secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, GOOGLE_SERVICE_ACCOUNT_KEY, or AZURE_STORAGE_ACCOUNT_KEY.
+  # Default: the identity of the service account.
+  existingSecret: ""
+
+serviceAccount:
+  # These give the pods an identity in the cloud, such as eks.amazonaws.com/role-arn.
+  annotations: {}
+
 racks:
   # Spread pods and replicas over the values of a label of the Kubernetes nodes.
   enabled: false

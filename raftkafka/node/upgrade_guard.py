@@ -1,4 +1,4 @@
-"""Refuses a start with settings that admit more than they did in release 0.2.0. Layer 5, reads only.
+"""Refuses a start with settings that admit more than they did in release 0.2.0, or lack a needed store. Layer 5, reads only.
 
 The metadata tells what ran before: the feature level is that of the cluster's release, and a broker's registration has
 the levels of the release that it last ran. A refused node does not register, so the next start is refused as well, and
@@ -11,6 +11,7 @@ import logging
 from collections.abc import Iterator
 from typing import Final, NoReturn
 
+from raftkafka.metadata.applying.tiers import is_tiered
 from raftkafka.metadata.image import Image
 from raftkafka.model.errors import StartupError, StorageError, UnfitSettingsError
 from raftkafka.model.rights import USER_PREFIX, AclPermission
@@ -44,6 +45,12 @@ def check_upgrade(settings: Settings, disk: Disk, raft_directory: str) -> None:
 def check_cluster(settings: Settings, image: Image) -> None:
     """Check the current metadata, which is the first that a node with an empty disk sees. Raises UnfitSettingsError."""
     _check_dropped_guards(settings, image)
+    if not settings.object_store.is_enabled:
+        for topic in (each for each in image.topics.values() if is_tiered(each.configs)):
+            remedy = (
+                "remove remote.log.storage.system.enable=false" if settings.object_store.url else "set object.store.url"
+            )
+            raise UnfitSettingsError(f"the topic {topic.name} is tiered, but this node has no object store; {remedy}")
     # This node has replaced its own registration by now, so those of the others must tell.
     old = [key for key, each in image.brokers.items() if not each.fenced and each.features.highest <= _LEVEL_OF_0_2_0]
     if old and settings.node_id not in old and (wider := _unaccepted(settings)):

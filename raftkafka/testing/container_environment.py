@@ -57,7 +57,7 @@ def properties_of(
             protocol = dict(re.findall(r"(\w+)\s*:\s*(\w+)", value.text)).get(listener, protocol)
         elif is_provider_key(key) or key in NODE_IDS:
             continue
-        elif _applies(key, prefix):
+        elif _applies(key, prefix) and not (key == "object.store.url" and value.text.startswith("file:")):
             text = _resolved(providers, value.origin, value.text) if is_read(key) else value.text
             found[key.replace(prefix, _OWN_PREFIX)] = files.on_host(text)
         else:

@@ -37,6 +37,8 @@ VALUES: Final[dict[str, dict[str, Any]]] = {
         "image": {"repository": "team/raftkafka", "digest": f"sha256:{'0' * 64}"},
         "imagePullSecrets": [{"name": "pull"}],
         "config": {"log.retention.bytes": 50_000_000_000, "log.cleanup.policy": ["compact", "delete"]},
+        "objectStore": {"url": "s3://history/kafka", "region": "eu-west-1", "existingSecret": "store"},
+        "serviceAccount": {"annotations": {"eks.amazonaws.com/role-arn": "arn:aws:iam::123456789012:role/kafka"}},
         "persistence": {"size": "1Ti", "storageClass": "fast"},
         "external": {
             "enabled": True,

@@ -36,6 +36,28 @@ def test_replication_fits_the_replicas(replicas, factor, in_sync, tmp_path):
     assert (settings.default_replication_factor, settings.log.min_insync_replicas) == (factor, in_sync)
 
 
+def test_the_object_store_gets_its_credentials_from_a_secret_or_the_service_account(tmp_path):
+    store = {"url": "s3://history/a", "endpoint": "https://minio:9000", "region": "r-1", "existingSecret": "store"}
+    values = {"objectStore": store, "serviceAccount": {"annotations": {"example.com/role": "kafka"}}}
+    found = settings_of(values, tmp_path).object_store
+    assert (found.url, found.endpoint, found.region) == ("s3://history/a", "https://minio:9000", "r-1")
+    manifests = rendered(values)
+    [container] = the("StatefulSet", manifests)["spec"]["template"]["spec"]["containers"]
+    assert container["envFrom"] == [{"secretRef": {"name": "store"}}]
+    accounts = [each["metadata"].get("annotations") for each in manifests if each["kind"] == "ServiceAccount"]
+    assert {"example.com/role": "kafka"} in accounts
+    # An upgrade with --reuse-values lacks both values.
+    assert not settings_of({"objectStore": None, "serviceAccount": None}, tmp_path).object_store.is_enabled
+
+
+@pytest.mark.parametrize(
+    "values", [{"config": {"object.store.secret.key": "made-up"}}, {"objectStore": {"url": "s3://key:made-up@history"}}]
+)
+def test_credentials_of_a_store_stay_out_of_the_config_map(values):
+    with pytest.raises(AssertionError, match="objectStore"):
+        rendered(values)
+
+
 def test_config_overrides_defaults_with_values_of_any_type():
     config = {
         "cluster.auto.balance.enable": False,

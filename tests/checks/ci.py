@@ -24,6 +24,7 @@ PARTS = with_pytest(
         Part("integration", tests="integration"),
         Part("image-and-chart", tests="containers chart", needs=".tools/compose .tools/kubernetes"),
         Part("long", tests="."),
+        Part("stores", tests="stores", needs=".tools/stores"),
         Part("clients", tests=" ".join(f"conformance/test_{each}.py" for each in _CLIENTS), needs="clients-ci"),
         Part(
             "histories",

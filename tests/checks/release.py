@@ -46,6 +46,8 @@ PARTS = with_pytest(
         Part("integration-2", tests="integration/test_[g-q]*.py"),
         Part("integration-3", tests="integration"),
         Part("other-tests", tests="."),
+        Part("stores", tests="stores", needs=".tools/stores"),
+        Part("chaos-tests", tests="chaos", needs=".tools/stores jars-kafka-4.4"),
         Part("demo", commands=("make demo",)),
         Part("pages", tests="pages", needs="jars-kafka-4.4"),
         Part("examples", tests="examples platforms"),

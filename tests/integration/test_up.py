@@ -230,3 +230,17 @@ def test_fewer_nodes_than_the_cluster_has_are_refused(tmp_path):
     )
     assert done.returncode == 1
     assert "has a cluster of 3 nodes: start it with --nodes 3, or choose another --data-dir" in done.stderr
+
+
+def test_the_object_store_moves_with_the_directory(tmp_path):
+    (before := tmp_path / "before").mkdir()
+    with Up(before):
+        rk("topic", "create", "history", "--config", "remote.storage.enable=true")
+        rk("produce", "history", data=b"one\n")
+    after = before.rename(tmp_path / "after")
+    assert list((after / "data" / "objects").glob("*/owner"))
+    with Up(after):
+        assert f"file://{after}/data/objects" in rk("config", "get", "--broker", "1")
+        assert rk("consume", "history", "--from-beginning", "--count", "1") == "one\n"
+    assert not before.exists()
+    assert "ERROR" not in (after / "data" / "node-1.log").read_text(encoding="utf-8")

@@ -22,6 +22,14 @@
 {{- if hasKey .Values.config "schema.registry.listener" -}}
   {{- fail "config: the chart sets schema.registry.listener itself; use schemaRegistry.enabled" -}}
 {{- end -}}
+{{- range $name, $value := pick (.Values.objectStore | default dict) "url" "endpoint" "region" "account" -}}
+  {{- if $value }}{{ $_ := set $fixed (print "object.store." $name) $value }}{{ end -}}
+{{- end -}}
+{{- if hasKey .Values.config "object.store.secret.key" -}}
+  {{- if not (contains "${" (get .Values.config "object.store.secret.key" | toString)) -}}
+    {{- fail "config: a ConfigMap would show object.store.secret.key; use objectStore.existingSecret" -}}
+  {{- end -}}
+{{- end -}}
 {{- $ofOneNode := list "node.id" "broker.id" "broker.rack" "broker.machine" "advertised.listeners" "process.roles"
   "controller.listener" "controller.quorum.voters" "log.dir" "log.dirs" "metadata.log.dir" "ssl.keystore.location" -}}
 

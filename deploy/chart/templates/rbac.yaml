@@ -3,6 +3,10 @@ apiVersion: v1
 kind: ServiceAccount
 metadata:
   {{- include "raftkafka.metadata" (list . "") | nindent 2 }}
+  {{- with (.Values.serviceAccount).annotations }}
+  annotations:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
 ---
 # A stopping pod reads its StatefulSet to tell a scale-down from a restart. A new pod reads that and the claim of
 # pod 0 to tell an installation from a growing cluster. In a rollout, pods read each other and replace those that are down.

@@ -9,6 +9,7 @@ from __future__ import annotations
 import asyncio
 import re
 from collections.abc import AsyncIterator, Awaitable, Sequence
+from contextlib import suppress
 from datetime import timedelta
 from typing import Any, Final, TypeVar
 
@@ -17,18 +18,20 @@ from obstore.exceptions import AlreadyExistsError, BaseError, PreconditionError
 from obstore.store import AzureStore, GCSStore, S3Store
 
 from raftkafka.adapters.stores.probe import probe
-from raftkafka.model.errors import ConfigurationError
 from raftkafka.model.settings.values import ObjectStoreSettings
 from raftkafka.ports.object_store import BadObjectError, Content, StoreError, Versioned
 
 TIMEOUT_S: Final = 30.0
 """Of one call, with its retries."""
+SWAP_ATTEMPTS: Final = 4
+"""MinIO closes a connection after a refused swap, and obstore does not repeat a swap that meets such a connection."""
 PAGE_NAMES: Final = 1_000
 DELETE_NAMES: Final = {"s3": 250, "az": 250, "gs": 30}
 """Of one call. Google has no request that deletes several objects."""
 
 _KEY: Final = "check object.store.access.key and object.store.secret.key"
 _ENDPOINT: Final = "check object.store.endpoint"
+_BROKEN: Final = f"the store has closed the connection; {_ENDPOINT}"
 _CAUSES: Final = {
     "NoSuchBucket|ContainerNotFound|InvalidBucketName": "the bucket does not exist; check object.store.url",
     "RequestTimeTooSkewed": "this host's clock differs from the store's",
@@ -43,25 +46,32 @@ _CAUSES: Final = {
     "InvalidMessage": f"the endpoint does not speak TLS; {_ENDPOINT}",
     "dns error": f"the host name is unknown; {_ENDPOINT}",
     "TimedOut": f"no answer in time; {_ENDPOINT}",
+    "ConnectionReset|BrokenPipe|IncompleteMessage": _BROKEN,
     "ConnectError|kind: Connect": f"no connection can be made; {_ENDPOINT}",
     "": f"the answer is broken or not that of an object store; {_ENDPOINT}",
 }
 """The first pattern that is found in obstore's message explains the failure."""
 
 _T = TypeVar("_T")
+_Client = S3Store | GCSStore | AzureStore
 
 
 class BucketStore:
     def __init__(self, settings: ObjectStoreSettings, *, secret: str, authorities: str) -> None:
-        """`authorities` is PEM text, or empty. Raises ConfigurationError."""
+        """`authorities` is PEM text, or empty. A malformed key fails each call, as a wrong one does."""
         self._url, self._endpoint = settings.url.rstrip("/"), settings.endpoint
-        try:
-            self._client = _client(settings, secret, authorities)
-        except (BaseError, ValueError):
-            raise ConfigurationError(
-                f"object.store.url {self._url}: the secret key, object.store.ca.file or the platform's variables are "
-                "malformed or incomplete; gs:// takes a service account's JSON, and az:// needs object.store.account"
-            ) from None
+        self._opened: _Client | None = None
+        with suppress(BaseError, OSError, ValueError):
+            self._opened = _open(settings, secret, authorities)
+
+    @property
+    def _client(self) -> _Client:
+        if self._opened is None:
+            raise StoreError(
+                f"{self._url}: the secret key, object.store.ca.file or the platform's variables are malformed or "
+                "incomplete; gs:// takes a service account's JSON, and az:// needs object.store.account"
+            )
+        return self._opened
 
     def describe(self, name: str) -> str:
         return f"{self._url}/{name}"
@@ -109,11 +119,17 @@ class BucketStore:
         return Versioned(bytes(content), version)
 
     async def swap(self, name: str, content: bytes, version: Any) -> bool:
-        try:
-            await self._call(name, obstore.put_async(self._client, name, content, mode=version or "create"))
-        except _ConflictError:
-            return False
-        return True
+        attempts = SWAP_ATTEMPTS
+        while True:
+            try:
+                await self._call(name, obstore.put_async(self._client, name, content, mode=version or "create"))
+            except _ConflictError:
+                return False
+            except StoreError as error:
+                if not (attempts := attempts - 1) or not str(error).endswith(_BROKEN):
+                    raise
+            else:
+                return True
 
     async def list(self, directory: str) -> AsyncIterator[Sequence[str]]:
         pages = obstore.list(self._client, directory, chunk_size=PAGE_NAMES)
@@ -144,7 +160,7 @@ class _RangeError(StoreError):
     """A range begins after the object's end."""
 
 
-def _client(settings: ObjectStoreSettings, secret: str, authorities: str) -> S3Store | GCSStore | AzureStore:
+def _open(settings: ObjectStoreSettings, secret: str, authorities: str) -> _Client:
     """obstore reads the platform's variables for whatever is not given."""
     endpoint = settings.endpoint.rstrip("/")
     bucket, _, prefix = settings.url.partition("://")[2].partition("/")

@@ -10,16 +10,18 @@ import fcntl
 import os
 import secrets
 from collections.abc import AsyncIterator, Callable, Sequence
-from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from pathlib import Path
 from typing import Final, TypeVar
 
 from raftkafka.adapters.stores.probe import probe
+from raftkafka.adapters.system.thread_pool import ThreadPool
 from raftkafka.ports.object_store import BadObjectError, Content, StoreError, Versioned
 
 THREADS: Final = 8
 TIMEOUT_S: Final = 30.0
+CANCEL_S: Final = 1.0
+"""A cancelled call waits this long for its thread, so that a node that has stopped writes no file."""
 PAGE_NAMES: Final = 1_000
 LOCK: Final = ".lock"
 ATTEMPTS: Final = 5
@@ -30,17 +32,25 @@ _T = TypeVar("_T")
 class DirectoryStore:
     def __init__(self, root: Path) -> None:
         self._root = root
-        self._threads = ThreadPoolExecutor(THREADS, thread_name_prefix="store")
+        self._threads = ThreadPool(THREADS, "store")
 
     def describe(self, name: str) -> str:
         return f"file://{self._root / name}"
 
     async def _run(self, name: str, work: Callable[[Path], _T]) -> _T:
+        job = asyncio.get_running_loop().run_in_executor(self._threads, work, self._root / name)
         try:
-            async with asyncio.timeout(TIMEOUT_S):
-                return await asyncio.get_running_loop().run_in_executor(self._threads, work, self._root / name)
+            await asyncio.wait([job], timeout=TIMEOUT_S)
+            if not job.done():
+                raise TimeoutError
+            return job.result()
         except OSError as error:
             raise StoreError(f"{self.describe(name)}: {error.strerror or 'no answer in time'}") from None
+        except asyncio.CancelledError:
+            await asyncio.wait([job], timeout=CANCEL_S)
+            raise
+        finally:
+            job.cancel()
 
     async def put(self, name: str, content: Content) -> None:
         await self._run(name, lambda path: _write(path, content))
@@ -67,12 +77,12 @@ class DirectoryStore:
         return await self._run(name, swap)
 
     async def list(self, directory: str) -> AsyncIterator[Sequence[str]]:
-        for name, is_directory in _pages(await self._run(directory, _entries)):
-            if is_directory:
-                async for page in self.list(f"{directory}/{name[0]}"):
-                    yield page
-            else:
-                yield [f"{directory}/{each}" for each in name]
+        files, directories = await self._run(directory, _entries)
+        for at in range(0, len(files), PAGE_NAMES):
+            yield [f"{directory}/{each}" for each in files[at : at + PAGE_NAMES]]
+        for each in directories:
+            async for page in self.list(f"{directory}/{each}"):
+                yield page
 
     async def delete(self, names: Sequence[str]) -> None:
         def delete(root: Path) -> None:
@@ -92,16 +102,13 @@ class DirectoryStore:
         self._threads.shutdown(wait=False, cancel_futures=True)
 
 
-def _entries(path: Path) -> list[tuple[str, bool]]:
+def _entries(path: Path) -> tuple[list[str], list[str]]:
+    """The names of the files, and of the directories."""
+    found: tuple[list[str], list[str]] = [], []
     with suppress(FileNotFoundError), os.scandir(path) as entries:
-        return sorted([(each.name, each.is_dir()) for each in entries])
-    return []
-
-
-def _pages(entries: list[tuple[str, bool]]) -> list[tuple[list[str], bool]]:
-    files = [name for name, is_directory in entries if not is_directory]
-    pages = [(files[at : at + PAGE_NAMES], False) for at in range(0, len(files), PAGE_NAMES)]
-    return pages + [([name], True) for name, is_directory in entries if is_directory]
+        for each in entries:
+            found[each.is_dir()].append(each.name)
+    return found
 
 
 def _read(path: Path, span: range | None = None) -> bytes | None:

@@ -19,9 +19,10 @@ from raftkafka.cli.conflicts import one_value_each
 from raftkafka.cli.output import as_json, line, printable, say
 from raftkafka.model.frozen import frozen
 from raftkafka.model.settings.files.findings import Finding, Level
-from raftkafka.model.settings.files.properties import natural_lines
+from raftkafka.model.settings.files.properties import natural_lines, scan
 from raftkafka.model.settings.parsers import integer, listener
 from raftkafka.model.settings.repair import Draft, Known, Repair, repair
+from raftkafka.model.settings.security_keys import is_secret
 
 
 @frozen
@@ -121,8 +122,19 @@ def _show(found: Sequence[Finding], repaired: Repair, left: Sequence[Finding]) -
 
 
 def _diff(draft: Draft) -> list[str]:
-    before, after = natural_lines(draft.original), natural_lines(draft.text)
-    return list(difflib.unified_diff(before, after, draft.name, draft.name, lineterm=""))
+    """A file with a store's credentials gets no context, which `patch` would not find once they are hidden."""
+    before, after = _hiding_credentials(draft.original), _hiding_credentials(draft.text)
+    context = 3 if before == natural_lines(draft.original) else 0
+    return list(difflib.unified_diff(before, after, draft.name, draft.name, lineterm="", n=context))
+
+
+def _hiding_credentials(text: str) -> list[str]:
+    lines = natural_lines(text)
+    for each in scan(text)[0]:
+        is_of_store = "object." in each.key or each.key.startswith("rsm.config.")
+        if is_of_store and (is_secret(each.key) or ".key" in each.key or {"@", "?"} & set(each.value)):
+            lines[each.line - 1 : each.last_line] = [f"{each.key}=[hidden]"] + [""] * (each.last_line - each.line)
+    return lines
 
 
 def _say_outcome(

@@ -102,7 +102,7 @@ def up(
         raise StartupError(f"port {taken} is in use; choose others with {options}")
     voters = voters_in(directory) if there else frozenset(place.node_id for place in places)
     more = partial(security.properties, directory, nodes=len(places)) if secure else _nothing
-    prepare(directory, places, voters=voters, more=more)
+    prepare(directory, places, voters=voters, more=more, has_store=True)
     if secure:
         security.secure(directory, places)
     stop_on_term()
@@ -117,7 +117,7 @@ def up(
                 security.create_user(directory, places[0])
             if len(voters) < nodes:
                 _grow(places, there, security.client_options(directory) if secure else {})
-                prepare(directory, places, more=more)
+                prepare(directory, places, more=more, has_store=True)
             if capture is not None:
                 _load(capture, directory, places, security.client_options(directory) if secure else {})
             _print_addresses(places)

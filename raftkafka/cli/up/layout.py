@@ -114,6 +114,7 @@ def prepare(
     *,
     voters: Container[int] | None = None,
     more: Callable[[NodePlace], Sequence[str]] = lambda place: (),
+    has_store: bool = False,
 ) -> None:
     """Write the settings of all nodes, and their shared secret if it does not exist yet.
 
@@ -126,8 +127,13 @@ def prepare(
         write_secret(secret)
     voting = [place for place in places if voters is None or place.node_id in voters]
     for place in places:
-        text = properties_of(place, places, secret, voting=voting, more=more(place))
+        text = properties_of(place, places, secret, voting=voting, more=more(place), has_store=has_store)
         place.properties.write_text(text, encoding="utf-8")
+
+
+def store_url(directory: Path) -> str:
+    """The object store that the nodes under `directory` share."""
+    return f"file://{directory / 'objects'}"
 
 
 def write_secret(path: Path) -> None:
@@ -144,6 +150,7 @@ def properties_of(
     *,
     voting: Sequence[NodePlace] | None = None,
     more: Sequence[str] = (),
+    has_store: bool = False,
 ) -> str:
     """The `server.properties` of one node. `voting` are the voters; None means all nodes."""
     nodes = len(places)
@@ -155,6 +162,8 @@ def properties_of(
         f"default.replication.factor={min(3, nodes)}",
         f"min.insync.replicas={2 if nodes >= 3 else 1}",
     ]
+    if has_store:
+        lines.append(f"object.store.url={store_url(place.directory.parent)}")
     if place.registry is not None:
         lines.append(f"schema.registry.listener={place.registry}")
     if nodes > 1:

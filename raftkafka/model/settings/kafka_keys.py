@@ -76,7 +76,9 @@ UNENFORCED: Final = {
 
 _EVENT_LOOP: Final = "one event loop serves a node, without such threads and queues"
 _RAFT: Final = "this Raft implementation has its own intervals and sizes"
-_TIERED: Final = "there is no tiered storage, logs stay on the disks of the brokers"
+_TIERED: Final = "tiered storage is built in, and sizes its own tasks and caches"
+_PLUGIN: Final = "tiered storage needs no plug-in: the keys object.store.* describe the store"
+_MANIFESTS: Final = "the list of remote segments is kept in Raft and in the object store, without a topic or a plug-in"
 _METRICS: Final = "metrics are served for Prometheus at http.listener"
 _JAVA: Final = "Java classes cannot be loaded, so their checks do not run"
 _VERSIONS: Final = "nodes agree on versions among themselves"
@@ -107,7 +109,7 @@ _REASONS: Final = {
     "eligible.leader.replicas.enable": "eligible leader replicas are always kept",
     "fetch.max.bytes": "the consumer's own limit applies",
     "fetch.purgatory.": _PURGATORY,
-    "follower.fetch.last.tiered.": _TIERED,
+    "follower.fetch.last.tiered.": "a new replica copies what the leader has on disk",
     "group.consumer.assignor.offload.enable": "large groups are always assigned in the background",
     "group.consumer.regex.refresh.interval.ms": "a regular expression is matched again whenever the topics change",
     "group.coordinator.": _EVENT_LOOP,
@@ -128,11 +130,9 @@ _REASONS: Final = {
     "internal.metadata.": _RAFT,
     "kafka.metrics.": _METRICS,
     "log.cleaner.": "the cleaner has no such threads, buffers and limits",
-    "log.local.": _TIERED,
     "log.message.downconversion.enable": "records go to consumers as they are stored",
     "log.message.format.version": _VERSIONS,
     "log.preallocate": "segments grow as they are written",
-    "log.remote.": _TIERED,
     "max.decompressed.message.bytes": "the limit is fixed",
     "metadata.": _RAFT,
     "metric.": _METRICS,
@@ -147,12 +147,14 @@ _REASONS: Final = {
     "quota.consumer.default": "rk config set consumer_byte_rate=N --default-client-id sets it",
     "quota.producer.default": "rk config set producer_byte_rate=N --default-client-id sets it",
     "remote.": _TIERED,
+    "remote.log.metadata.": _MANIFESTS,
+    "remote.log.storage.manager.": _PLUGIN,
     "replica.alter.log.dirs.": _MOVES,
     "replica.lag.max.messages": "use replica.lag.time.max.ms instead",
     "replica.socket.": "the operating system sizes the socket buffers",
     "reserved.broker.max.id": "ids are not generated",
-    "rlmm.config.": _TIERED,
-    "rsm.config.": _TIERED,
+    "rlmm.config.": _MANIFESTS,
+    "rsm.config.": _PLUGIN,
     "server.max.startup.": _PATIENCE,
     "share.coordinator.": _SHARE_STATE,
     "share.fetch.max.fetch.records": "the consumer's max.poll.records applies",

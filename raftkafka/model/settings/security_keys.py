@@ -191,7 +191,7 @@ FAMILIES: Final = (
 """Every key of Kafka that begins like this has a row."""
 
 _SECRET_WORDS: Final = (
-    "password", "passphrase", "secret", "jaas", "credential", "keystore.key", "certificate", "master.key",
+    "password", "passphrase", "secret", "jaas", "credential", "keystore.key", "certificate", "master.key", "access.key",
 )  # fmt: skip
 _OF_PLUGINS: Final = ("rlmm.config.", "rsm.config.")
 

@@ -13,7 +13,7 @@ from itertools import combinations
 
 from raftkafka.model.errors import ConfigurationError
 from raftkafka.model.frozen import frozen
-from raftkafka.model.settings.keys import consumer_groups
+from raftkafka.model.settings.keys import consumer_groups, tiering
 from raftkafka.model.settings.sasl import PLAIN
 from raftkafka.model.settings.tls import ClientAuth, TlsSettings
 from raftkafka.model.settings.values import Listener, Settings
@@ -69,6 +69,8 @@ def faults(settings: Settings) -> Iterator[Fault]:
     """All faults for which `validate` rejects these settings."""
     for check in (_listeners, _registry_port, _exposure, _voters, _sizes, _times):
         yield from check(settings)
+    for key, text in tiering.faults(settings.object_store):
+        yield Fault(key=key, text=text, others=("object.store.secret.key", "object.store.secret.key.file"))
     if settings.schema_registry_url and settings.schema_registry_listener is not None:
         text = "schema.registry.url: this node has a registry of its own; remove this key or schema.registry.listener"
         yield Fault(key="schema.registry.url", text=text, others=("schema.registry.listener",))
@@ -255,6 +257,10 @@ def _times(settings: Settings) -> Iterator[Fault]:
 def advise(settings: Settings) -> Iterator[tuple[str, str]]:
     """(key, message) pairs for settings that are valid but probably unintended."""
     yield from consumer_groups.advise(settings)
+    if settings.object_store.url and not settings.object_store.is_enabled:
+        yield tiering.URL, f"'{tiering.URL}' is ignored: {tiering.ENABLE} is false"
+    if settings.object_store.url.startswith("file:") and not all(is_loopback(each.host) for each in settings.voters):
+        yield tiering.URL, f"{tiering.URL}: all nodes must reach this same directory, as on a network file system"
     voters, replicas = len(settings.voters) or 1, settings.default_replication_factor
     if voters % 2 == 0:
         yield "controller.quorum.voters", f"{voters} voters survive no more failures than {voters - 1} would"

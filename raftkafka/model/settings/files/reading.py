@@ -13,12 +13,13 @@ from typing import Any, Final
 
 from raftkafka.model.errors import ConfigurationError
 from raftkafka.model.settings import kafka_keys, parsers
+from raftkafka.model.settings.files import aiven
 from raftkafka.model.settings.files.findings import Finding, Level
 from raftkafka.model.settings.files.properties import Property, natural_lines, scan
 from raftkafka.model.settings.files.recognition import is_read, nearest, note_on
 from raftkafka.model.settings.files.roles import with_roles
 from raftkafka.model.settings.files.surroundings import NOTHING, Surroundings, UnavailableError
-from raftkafka.model.settings.keys import KEYS
+from raftkafka.model.settings.keys import KEYS, tiering
 from raftkafka.model.settings.keys.key import Key
 from raftkafka.model.settings.providers import Providers, has_placeholder
 from raftkafka.model.settings.security_keys import is_secret
@@ -78,9 +79,14 @@ class Reading:
         self._providers = Providers({name: each.value for name, each in self.found.items()}, surroundings)
         for name, text in self._providers.mistakes():
             self.error(name, text)
+        self.settings = self._assemble(self._field_values())
+        translated = self._choose_store()
         for name in self.found:
-            self._recognise(name)
-        self.settings = with_roles(self._assemble(self._field_values()), self)
+            if name in translated:
+                self.note(name, f"'{name}' is used for {translated[name]}")
+            else:
+                self._recognise(name)
+        self.settings = with_roles(self.settings, self)
         given = tuple((each.key, each.value) for each in self.found.values())
         self.settings = replace(
             self.settings,
@@ -262,6 +268,28 @@ class Reading:
                 fields["election_timeout_max_ms"] = 2 * fields["election_timeout_min_ms"]
             top[section] = replace(getattr(settings, section), **fields)
         return replace(settings, **top)
+
+    def _choose_store(self) -> dict[str, str]:
+        """Follow Aiven's keys if Kafka would use them and no URL is set. Return our key for each that was used."""
+
+        def text_of(name: str) -> str:
+            return self._providers.resolve(self.found[name].value).strip() if name in self.found else ""
+
+        store = self.settings.object_store
+        if not store.system_enable or store.url or self.is_wrong(tiering.URL):
+            return {}
+        try:
+            if aiven.BACKEND not in self.found:
+                raise ValueError(f"{tiering.ENABLE} needs no plug-in here, but a URL")
+            store, used = aiven.translated(store, text_of, self.surroundings.read)
+            for _, text in tiering.faults(store):
+                raise ValueError(text)
+        except (ValueError, UnavailableError) as error:
+            self.warning(tiering.ENABLE, f"no topic can be tiered: {error}; set {tiering.URL}")
+            return {}
+        self.settings = replace(self.settings, object_store=store)
+        self.note(aiven.BACKEND, f"the object store is {store.url}; objects that the plug-in has written are not read")
+        return used
 
     def _judge(self) -> None:
         for fault in () if self._unavailable - {""} else faults(self.settings):

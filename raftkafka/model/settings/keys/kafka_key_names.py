@@ -30,8 +30,8 @@ inter.broker.protocol.version internal.listener internal.metadata.delete.delay.m
 internal.metadata.max.batch.size.in.bytes internal.metadata.max.fetch.size.in.bytes kafka.metrics.polling.interval.secs
 kafka.metrics.reporters log.cleaner.io.buffer.load.factor log.cleaner.io.buffer.size log.cleaner.io.max.bytes.per.second log.cleaner.threads
 log.deletion.delay.ms log.dir.failure.timeout.ms log.flush.offset.checkpoint.interval.ms log.flush.start.offset.checkpoint.interval.ms
-log.initial.task.delay.ms log.local.retention.bytes log.local.retention.ms log.max.id.map.snapshots log.message.downconversion.enable
-log.message.format.version log.preallocate log.remote.copy.lag.bytes log.remote.copy.lag.ms log.segment.delete.delay.ms
+log.initial.task.delay.ms log.max.id.map.snapshots log.message.downconversion.enable
+log.message.format.version log.preallocate log.segment.delete.delay.ms
 max.decompressed.message.bytes max.id.map.snapshots max.request.partition.size.limit
 metadata.log.max.record.bytes.between.snapshots metadata.log.max.snapshot.interval.ms metadata.log.segment.bytes
 metadata.log.segment.min.bytes metadata.log.segment.ms metadata.max.idle.interval.ms metadata.max.retention.bytes metadata.max.retention.ms
@@ -39,19 +39,19 @@ metric.reporters metrics.num.samples metrics.recording.level metrics.sample.wind
 num.recovery.threads.per.data.dir num.replica.alter.log.dirs.threads offsets.commit.required.acks offsets.load.buffer.size
 offsets.topic.compression.codec password.encoder.cipher.algorithm password.encoder.iterations password.encoder.key.length
 password.encoder.keyfactory.algorithm password.encoder.old.secret password.encoder.secret producer.purgatory.purge.interval.requests
-queued.max.request.bytes queued.max.requests quota.consumer.default quota.producer.default remote.fetch.max.wait.ms
-remote.list.offsets.request.timeout.ms remote.log.index.file.cache.total.size.bytes remote.log.index.file.cache.ttl.ms
-remote.log.manager.copier.thread.pool.size remote.log.manager.copy.max.bytes.per.second remote.log.manager.copy.quota.window.num
+queued.max.request.bytes queued.max.requests quota.consumer.default quota.producer.default
+remote.log.index.file.cache.total.size.bytes remote.log.index.file.cache.ttl.ms
+remote.log.manager.copier.thread.pool.size remote.log.manager.copy.quota.window.num
 remote.log.manager.copy.quota.window.size.seconds remote.log.manager.expiration.thread.pool.size
-remote.log.manager.fetch.max.bytes.per.second remote.log.manager.fetch.quota.window.num remote.log.manager.fetch.quota.window.size.seconds
-remote.log.manager.follower.thread.pool.size remote.log.manager.task.interval.ms remote.log.manager.task.retry.backoff.max.ms
+remote.log.manager.fetch.quota.window.num remote.log.manager.fetch.quota.window.size.seconds
+remote.log.manager.follower.thread.pool.size remote.log.manager.task.retry.backoff.max.ms
 remote.log.manager.task.retry.backoff.ms remote.log.manager.task.retry.jitter remote.log.manager.thread.pool.size
 remote.log.metadata.consume.wait.ms remote.log.metadata.custom.metadata.max.bytes remote.log.metadata.initialization.retry.interval.ms
 remote.log.metadata.initialization.retry.max.timeout.ms remote.log.metadata.manager.class.name remote.log.metadata.manager.class.path
 remote.log.metadata.manager.impl.prefix remote.log.metadata.manager.listener.name remote.log.metadata.topic.num.partitions
 remote.log.metadata.topic.replication.factor remote.log.metadata.topic.retention.ms remote.log.reader.max.pending.tasks
 remote.log.reader.threads remote.log.storage.manager.class.name remote.log.storage.manager.class.path remote.log.storage.manager.impl.prefix
-remote.log.storage.system.enable replica.alter.log.dirs.io.max.bytes.per.second replica.fetch.response.min.bytes replica.lag.max.messages
+replica.alter.log.dirs.io.max.bytes.per.second replica.fetch.response.min.bytes replica.lag.max.messages
 replica.socket.receive.buffer.bytes replica.socket.timeout.ms replication.quota.window.num replication.quota.window.size.seconds
 request.timeout.ms reserved.broker.max.id server.max.startup.time.ms share.coordinator.append.linger.ms
 share.coordinator.cached.buffer.max.bytes share.coordinator.cold.partition.snapshot.interval.ms share.coordinator.load.buffer.size

@@ -3,11 +3,16 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Iterator
 from dataclasses import replace
 from typing import Final
 
 from raftkafka.model.settings.keys.key import MS, Key, row
-from raftkafka.model.settings.parsers import INT64_MAX, Parser, boolean, integer, path
+from raftkafka.model.settings.parsers import INT64_MAX, Parser, boolean, integer, path, word
+from raftkafka.model.settings.values import ObjectStoreSettings
+
+URL: Final = "object.store.url"
+ENABLE: Final = "remote.log.storage.system.enable"
 
 
 def _matching(pattern: str, form: str) -> Parser:
@@ -47,13 +52,18 @@ KEYS: Final = (
     _ours("region", _NAME, "the region of an S3 bucket"),
     _ours("account", _NAME, "the storage account of an Azure container"),
     _ours("access.key", _matching("[!-~]+", "ASCII without spaces"), "the id of an S3 key"),
-    _ours("secret.key", str.strip, "S3's secret key, Google's JSON key, or Azure's key or SAS; unset: the platform's"),
+    _ours("secret.key", word, "S3's secret key, Google's JSON key, or Azure's key or SAS; unset: the platform's"),
     _ours("secret.key.file", path, "file with the value of object.store.secret.key"),
     _ours("ca.file", path, "PEM file with further authorities for the endpoint's certificate"),
     _ours("cache.bytes", integer(1 << 20, INT64_MAX), "memory for the records that consumers read from the store"),
     _ours("delete.delay.ms", integer(100, INT64_MAX), "how long an object stays after nothing refers to it any more"),
-    _ours("takeover", str.strip, "the token of another cluster whose objects this one takes over"),
-    _kafkas("remote.log.storage.system.enable", "object_store.system_enable", boolean, "false turns the store off"),
+    _ours(
+        "takeover",
+        _matching("(adopt|keep):([0-9a-f]+|none)", "adopt:TOKEN or keep:TOKEN"),
+        "`adopt:TOKEN` or `keep:TOKEN`: take over the objects from the cluster with that token, and continue its "
+        "history or this cluster's own",
+    ),
+    _kafkas(ENABLE, "object_store.system_enable", boolean, "false turns the store off"),
     _kafkas(
         "remote.log.manager.task.interval.ms",
         "object_store.task_interval_ms",
@@ -80,3 +90,14 @@ KEYS: Final = (
         for way, meaning in (("copy", "limit of a node's uploads"), ("fetch", "limit of a node's downloads"))
     ),
 )
+
+
+def faults(store: ObjectStoreSettings) -> Iterator[tuple[str, str]]:
+    """(key, message) pairs. With half of a key, the platform's credentials would apply unnoticed."""
+    key, secret = "object.store.access.key", "object.store.secret.key"
+    if store.secret_key and store.secret_key_file:
+        yield secret, f"{secret}: {secret}.file sets it too; remove one of them"
+    if store.url.startswith("s3:") and bool(store.access_key) != bool(store.secret_key or store.secret_key_file):
+        yield key, f"{key}: set it together with {secret} or {secret}.file, or neither for the platform's credentials"
+    if store.url.startswith(("gs:", "az:")) and store.access_key:
+        yield key, f"{key}: only S3 has one; Azure's account is object.store.account"

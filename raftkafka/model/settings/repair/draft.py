@@ -10,6 +10,7 @@ from typing import Final
 
 from raftkafka.model.frozen import frozen
 from raftkafka.model.settings.files.properties import Property, scan
+from raftkafka.model.settings.security_keys import is_secret
 from raftkafka.model.text_files import decode
 
 _LINE: Final = re.compile(r"[^\r\n]*(?:\r\n|\r|\n|$)")
@@ -105,6 +106,8 @@ class Draft:
         self.text = "".join(lines)
 
     def _note(self, key: str, written: str, why: str) -> None:
+        if (name := written.partition("=")[0]) != written and is_secret(name):
+            written = f"{name}=[hidden]"
         self._why[key] = (written, [*self._why.get(key, ("", []))[1], why])
 
 

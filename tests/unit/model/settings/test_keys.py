@@ -62,6 +62,7 @@ def test_every_field_has_a_key() -> None:
         settings.zookeeper,
         settings.tracing,
         settings.authorizer,
+        settings.object_store,
     ]
     wanted = {field.name for part in parts for field in fields(part)} - NOT_FROM_A_KEY
     wanted -= {config.field for config in GROUP_CONFIGS.values() if not config.broker_key}
