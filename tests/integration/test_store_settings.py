@@ -8,7 +8,8 @@ import sys
 import pytest
 
 from raftkafka.client import Admin, Producer, TopicPartition
-from raftkafka.model.api.configs import ConfigResource, ResourceType
+from raftkafka.client.admin.configs import ConfigResource
+from raftkafka.model.api.configs import ResourceType
 from raftkafka.testing import Cluster
 from tests.clusters import PATIENCE_S, ROOT
 from tests.object_stores import isolated
@@ -80,7 +81,7 @@ async def test_a_wrong_endpoint_is_one_line_and_credentials_are_not_described(ne
     await cluster.ready(1)
     assert "s3://b at http://127.0.0.1:1: no connection can be made" in await cluster.logged(1, "object.store.endpoint")
     async with Admin(cluster.bootstrap) as admin:
-        described = repr(await admin.describe_configs([ConfigResource(resource_type=ResourceType.BROKER, name="1")]))
+        described = repr(await admin.describe_configs([ConfigResource(ResourceType.BROKER, "1")]))
     await cluster.stop(1)
     assert "s3://b" in described
     assert "made-up" not in described + cluster.node_log(1)

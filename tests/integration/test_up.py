@@ -240,7 +240,7 @@ def test_the_object_store_moves_with_the_directory(tmp_path):
     after = before.rename(tmp_path / "after")
     assert list((after / "data" / "objects").glob("*/owner"))
     with Up(after):
-        assert f"file://{after}/data/objects" in rk("config", "get", "--broker", "1")
-        assert rk("consume", "history", "--from-beginning", "--count", "1") == "one\n"
+        assert f"file://{after}/data/objects" in rk("config", "describe", "--broker", "1")
+        assert rk("consume", "history", "--from-beginning", "--until-end") == "one\n"
     assert not before.exists()
     assert "ERROR" not in (after / "data" / "node-1.log").read_text(encoding="utf-8")

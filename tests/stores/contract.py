@@ -26,8 +26,8 @@ async def why_unfit(properties: Mapping[str, str]) -> str:
     with pytest.raises(StoreError) as caught:
         await opened(properties).probe()
     assert caught.value.__cause__ is None
-    assert "\n" not in (text := str(caught.value))
-    return text
+    assert "\n" not in str(caught.value)
+    return str(caught.value)
 
 
 async def check(store: ObjectStore, *, many: int) -> None:

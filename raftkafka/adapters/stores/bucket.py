@@ -8,9 +8,10 @@ from __future__ import annotations
 
 import asyncio
 import re
-from collections.abc import AsyncIterator, Awaitable, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from contextlib import suppress
 from datetime import timedelta
+from functools import partial
 from typing import Any, Final, TypeVar
 
 import obstore
@@ -23,15 +24,14 @@ from raftkafka.ports.object_store import BadObjectError, Content, StoreError, Ve
 
 TIMEOUT_S: Final = 30.0
 """Of one call, with its retries."""
-SWAP_ATTEMPTS: Final = 4
-"""MinIO closes a connection after a refused swap, and obstore does not repeat a swap that meets such a connection."""
+REPEATS: Final = 3
 PAGE_NAMES: Final = 1_000
 DELETE_NAMES: Final = {"s3": 250, "az": 250, "gs": 30}
 """Of one call. Google has no request that deletes several objects."""
 
 _KEY: Final = "check object.store.access.key and object.store.secret.key"
 _ENDPOINT: Final = "check object.store.endpoint"
-_BROKEN: Final = f"the store has closed the connection; {_ENDPOINT}"
+_CLOSED: Final = f"the store has closed the connection; {_ENDPOINT}"
 _CAUSES: Final = {
     "NoSuchBucket|ContainerNotFound|InvalidBucketName": "the bucket does not exist; check object.store.url",
     "RequestTimeTooSkewed": "this host's clock differs from the store's",
@@ -46,7 +46,7 @@ _CAUSES: Final = {
     "InvalidMessage": f"the endpoint does not speak TLS; {_ENDPOINT}",
     "dns error": f"the host name is unknown; {_ENDPOINT}",
     "TimedOut": f"no answer in time; {_ENDPOINT}",
-    "ConnectionReset|BrokenPipe|IncompleteMessage": _BROKEN,
+    "ConnectionReset|BrokenPipe|IncompleteMessage": _CLOSED,
     "ConnectError|kind: Connect": f"no connection can be made; {_ENDPOINT}",
     "": f"the answer is broken or not that of an object store; {_ENDPOINT}",
 }
@@ -88,10 +88,10 @@ class BucketStore:
         if is_missing:
             raise BadObjectError(f"the object {self.describe(name)} is missing")
         cause = next(said for pattern, said in _CAUSES.items() if re.search(pattern, text))
-        status = re.search(r"status code: (\d{3})(?:.*?<Code>([A-Za-z]{1,40})<)?", text, re.DOTALL)
-        if status:
+        kind = _ConflictError if is_conflict else _ClosedError if cause is _CLOSED else StoreError
+        if status := re.search(r"status code: (\d{3})(?:.*?<Code>([A-Za-z]{1,40})<)?", text, re.DOTALL):
             cause += f" (HTTP {' '.join(filter(None, status.groups()))})"
-        kind = _ConflictError if is_conflict else _RangeError if status and status[1] == "416" else StoreError
+            kind = _RangeError if status[1] == "416" else kind
         raise kind(f"{self.describe(name)}{self._endpoint and ' at '}{self._endpoint}: {cause}")
 
     async def put(self, name: str, content: Content) -> None:
@@ -119,17 +119,18 @@ class BucketStore:
         return Versioned(bytes(content), version)
 
     async def swap(self, name: str, content: bytes, version: Any) -> bool:
-        attempts = SWAP_ATTEMPTS
-        while True:
-            try:
-                await self._call(name, obstore.put_async(self._client, name, content, mode=version or "create"))
-            except _ConflictError:
-                return False
-            except StoreError as error:
-                if not (attempts := attempts - 1) or not str(error).endswith(_BROKEN):
-                    raise
-            else:
-                return True
+        try:
+            await self._repeating(name, partial(obstore.put_async, self._client, name, content, mode=version or "create"))
+        except _ConflictError:
+            return False
+        return True
+
+    async def _repeating(self, name: str, request: Callable[[], Awaitable[object]]) -> object:
+        """obstore repeats no swap or deletion on a closed connection, and MinIO closes one after each refused swap."""
+        for _ in range(REPEATS):
+            with suppress(_ClosedError):
+                return await self._call(name, request())
+        return await self._call(name, request())
 
     async def list(self, directory: str) -> AsyncIterator[Sequence[str]]:
         pages = obstore.list(self._client, directory, chunk_size=PAGE_NAMES)
@@ -138,8 +139,9 @@ class BucketStore:
 
     async def delete(self, names: Sequence[str]) -> None:
         for at in range(0, len(names), step := DELETE_NAMES[self._url[:2]]):
+            some = names[at : at + step]
             try:
-                await self._call(names[at], obstore.delete_async(self._client, some := names[at : at + step]))
+                await self._repeating(some[0], partial(obstore.delete_async, self._client, some))
             except BadObjectError:
                 # Google and Azure report a missing object, and obstore then skips the others.
                 for each in some if len(some) > 1 else ():
@@ -154,6 +156,10 @@ class BucketStore:
 
 class _ConflictError(StoreError):
     """The condition of a write does not hold."""
+
+
+class _ClosedError(StoreError):
+    """The connection was closed before the answer."""
 
 
 class _RangeError(StoreError):

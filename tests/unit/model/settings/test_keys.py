@@ -27,7 +27,7 @@ NOT_FROM_A_KEY = {
     "tracing",
     "consumer",
     "share",
-    "authorizer",
+    "authorizer", "object_store",
     "tls",
     "sasl",
     "given",
