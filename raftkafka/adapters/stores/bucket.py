@@ -8,8 +8,10 @@ from __future__ import annotations
 
 import asyncio
 import re
-from collections.abc import AsyncIterator, Awaitable, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
+from contextlib import suppress
 from datetime import timedelta
+from functools import partial
 from typing import Any, Final, TypeVar
 
 import obstore
@@ -17,18 +19,19 @@ from obstore.exceptions import AlreadyExistsError, BaseError, PreconditionError
 from obstore.store import AzureStore, GCSStore, S3Store
 
 from raftkafka.adapters.stores.probe import probe
-from raftkafka.model.errors import ConfigurationError
 from raftkafka.model.settings.values import ObjectStoreSettings
 from raftkafka.ports.object_store import BadObjectError, Content, StoreError, Versioned
 
 TIMEOUT_S: Final = 30.0
 """Of one call, with its retries."""
+REPEATS: Final = 3
 PAGE_NAMES: Final = 1_000
 DELETE_NAMES: Final = {"s3": 250, "az": 250, "gs": 30}
 """Of one call. Google has no request that deletes several objects."""
 
 _KEY: Final = "check object.store.access.key and object.store.secret.key"
 _ENDPOINT: Final = "check object.store.endpoint"
+_CLOSED: Final = f"the store has closed the connection; {_ENDPOINT}"
 _CAUSES: Final = {
     "NoSuchBucket|ContainerNotFound|InvalidBucketName": "the bucket does not exist; check object.store.url",
     "RequestTimeTooSkewed": "this host's clock differs from the store's",
@@ -43,25 +46,32 @@ _CAUSES: Final = {
     "InvalidMessage": f"the endpoint does not speak TLS; {_ENDPOINT}",
     "dns error": f"the host name is unknown; {_ENDPOINT}",
     "TimedOut": f"no answer in time; {_ENDPOINT}",
+    "ConnectionReset|BrokenPipe|IncompleteMessage": _CLOSED,
     "ConnectError|kind: Connect": f"no connection can be made; {_ENDPOINT}",
     "": f"the answer is broken or not that of an object store; {_ENDPOINT}",
 }
 """The first pattern that is found in obstore's message explains the failure."""
 
 _T = TypeVar("_T")
+_Client = S3Store | GCSStore | AzureStore
 
 
 class BucketStore:
     def __init__(self, settings: ObjectStoreSettings, *, secret: str, authorities: str) -> None:
-        """`authorities` is PEM text, or empty. Raises ConfigurationError."""
+        """`authorities` is PEM text, or empty. A malformed key fails each call, as a wrong one does."""
         self._url, self._endpoint = settings.url.rstrip("/"), settings.endpoint
-        try:
-            self._client = _client(settings, secret, authorities)
-        except (BaseError, ValueError):
-            raise ConfigurationError(
-                f"object.store.url {self._url}: the secret key, object.store.ca.file or the platform's variables are "
-                "malformed or incomplete; gs:// takes a service account's JSON, and az:// needs object.store.account"
-            ) from None
+        self._opened: _Client | None = None
+        with suppress(BaseError, OSError, ValueError):
+            self._opened = _open(settings, secret, authorities)
+
+    @property
+    def _client(self) -> _Client:
+        if self._opened is None:
+            raise StoreError(
+                f"{self._url}: the secret key, object.store.ca.file or the platform's variables are malformed or "
+                "incomplete; gs:// takes a service account's JSON, and az:// needs object.store.account"
+            )
+        return self._opened
 
     def describe(self, name: str) -> str:
         return f"{self._url}/{name}"
@@ -78,10 +88,10 @@ class BucketStore:
         if is_missing:
             raise BadObjectError(f"the object {self.describe(name)} is missing")
         cause = next(said for pattern, said in _CAUSES.items() if re.search(pattern, text))
-        status = re.search(r"status code: (\d{3})(?:.*?<Code>([A-Za-z]{1,40})<)?", text, re.DOTALL)
-        if status:
+        kind = _ConflictError if is_conflict else _ClosedError if cause is _CLOSED else StoreError
+        if status := re.search(r"status code: (\d{3})(?:.*?<Code>([A-Za-z]{1,40})<)?", text, re.DOTALL):
             cause += f" (HTTP {' '.join(filter(None, status.groups()))})"
-        kind = _ConflictError if is_conflict else _RangeError if status and status[1] == "416" else StoreError
+            kind = _RangeError if status[1] == "416" else kind
         raise kind(f"{self.describe(name)}{self._endpoint and ' at '}{self._endpoint}: {cause}")
 
     async def put(self, name: str, content: Content) -> None:
@@ -110,10 +120,17 @@ class BucketStore:
 
     async def swap(self, name: str, content: bytes, version: Any) -> bool:
         try:
-            await self._call(name, obstore.put_async(self._client, name, content, mode=version or "create"))
+            await self._repeating(name, partial(obstore.put_async, self._client, name, content, mode=version or "create"))
         except _ConflictError:
             return False
         return True
+
+    async def _repeating(self, name: str, request: Callable[[], Awaitable[object]]) -> object:
+        """obstore repeats no swap or deletion on a closed connection, and MinIO closes one after each refused swap."""
+        for _ in range(REPEATS):
+            with suppress(_ClosedError):
+                return await self._call(name, request())
+        return await self._call(name, request())
 
     async def list(self, directory: str) -> AsyncIterator[Sequence[str]]:
         pages = obstore.list(self._client, directory, chunk_size=PAGE_NAMES)
@@ -122,8 +139,9 @@ class BucketStore:
 
     async def delete(self, names: Sequence[str]) -> None:
         for at in range(0, len(names), step := DELETE_NAMES[self._url[:2]]):
+            some = names[at : at + step]
             try:
-                await self._call(names[at], obstore.delete_async(self._client, some := names[at : at + step]))
+                await self._repeating(some[0], partial(obstore.delete_async, self._client, some))
             except BadObjectError:
                 # Google and Azure report a missing object, and obstore then skips the others.
                 for each in some if len(some) > 1 else ():
@@ -140,11 +158,15 @@ class _ConflictError(StoreError):
     """The condition of a write does not hold."""
 
 
+class _ClosedError(StoreError):
+    """The connection was closed before the answer."""
+
+
 class _RangeError(StoreError):
     """A range begins after the object's end."""
 
 
-def _client(settings: ObjectStoreSettings, secret: str, authorities: str) -> S3Store | GCSStore | AzureStore:
+def _open(settings: ObjectStoreSettings, secret: str, authorities: str) -> _Client:
     """obstore reads the platform's variables for whatever is not given."""
     endpoint = settings.endpoint.rstrip("/")
     bucket, _, prefix = settings.url.partition("://")[2].partition("/")
