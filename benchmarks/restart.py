@@ -29,7 +29,7 @@ _TOPIC: Final = "restart"
 _ENTRY_BYTES: Final = 48
 """An allowance for what a journal adds to each batch. Without it, the load would cause a checkpoint before the kill."""
 _POLL_S: Final = 0.02
-_CACHES_BYTECODE: Final = ("env", "-u", "PYTHONDONTWRITEBYTECODE")
+CACHES_BYTECODE: Final = ("env", "-u", "PYTHONDONTWRITEBYTECODE")
 """A node that had to compile its modules at every start would mostly measure that."""
 
 
@@ -63,7 +63,7 @@ def main() -> None:
 def measure(rk: Sequence[str], partitions: int, megabytes: float, parent: Path | None) -> Restart:
     """One kill and start of a new node with default settings."""
     began_s = time.monotonic()
-    with cluster(1, parent=parent, program=[*_CACHES_BYTECODE, *rk]) as [node]:
+    with cluster(1, parent=parent, program=[*CACHES_BYTECODE, *rk]) as [node]:
         asyncio.run(node.ready())
         acknowledged = _kill_under_load(node, partitions, megabytes)
         writing_s, journal_mb = time.monotonic() - began_s, _journal_mb(node)

@@ -19,6 +19,8 @@ from benchmarks.load.generator import Load
 from benchmarks.load.script import frame
 from benchmarks.load.workloads import Shape
 from benchmarks.nodes import NodeProcess, all_ready, cluster
+from benchmarks.restart import CACHES_BYTECODE
+from raftkafka.cli.up.processes import RK
 from raftkafka.model.api.offsets import EARLIEST_LOCAL
 
 MIB: Final = 1 << 20
@@ -46,7 +48,7 @@ class Row(NamedTuple):
 
 @contextmanager
 def nodes_with(count: int, plan: Plan, settings: Mapping[str, object]) -> Iterator[list[NodeProcess]]:
-    with cluster(count, parent=plan.directory, **PROMPT, **settings) as nodes:
+    with cluster(count, parent=plan.directory, program=[*CACHES_BYTECODE, *RK], **PROMPT, **settings) as nodes:
         asyncio.run(all_ready(nodes))
         yield nodes
 

@@ -30,7 +30,7 @@ IDLE_S: Final = 600.0
 """A value is forgotten if nothing has used it for so long."""
 RETRY_S: Final = 1.0
 """A failure is reported for so long. The next reader then starts another download."""
-SLOT_BYTES_MIN: Final = 4 << 10
+SLOT_BYTES_MIN: Final = 2 << 10
 DOWNLOADS_MAX: Final = 64
 """Each takes a connection, and a share of the bandwidth that must let it end before its timeout."""
 

@@ -37,8 +37,8 @@ _FIELDS: Final = Struct(">qi9xhiqq").unpack_from
 _BATCHES_AT_ONCE: Final = 512
 
 
-def split(records: Content, part: int) -> list[Block]:
-    """The blocks of verified batches. Has marks."""
+def split(records: Content, part: int, *, is_light: bool = False) -> list[Block]:
+    """The blocks of verified batches. Has marks. If `is_light`, it may raise HeavySearchError."""
     view, blocks, position = memoryview(records), list[Block](), 0
     while position < len(view):
         begin, start, end, largest, count = position, _FIELDS(view, position)[0], 0, -1, 0
@@ -49,7 +49,7 @@ def split(records: Content, part: int) -> list[Block]:
                 break
             if max_ms < first_ms and not attributes & (LOG_APPEND_TIME | CONTROL):
                 # Earlier releases stored the field as the producer sent it, and some clients leave it at -1.
-                found = lookup.search_batch(bytes(view[position:stop]), 0, TIME_MAX, is_light=False)
+                found = lookup.search_batch(bytes(view[position:stop]), 0, TIME_MAX, is_light=is_light)
                 max_ms = max_ms if found is None or found[1] < 0 else found[0]
                 pause()
             position, end, count = stop, base + delta + 1, count + 1
