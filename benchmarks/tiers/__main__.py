@@ -20,7 +20,9 @@ _VERDICTS: Final = {None: "", True: "met", False: "MISSED"}
 
 def main() -> int:
     parser = argparse.ArgumentParser(prog="python -m benchmarks.tiers", description=__doc__)
-    parser.add_argument("--only", nargs="+", choices=[*PARTS, "directory"], default=list(PARTS), help="the parts to run")
+    parser.add_argument(
+        "--only", nargs="+", choices=[*PARTS, "directory"], default=list(PARTS), help="the parts to run"
+    )
     parser.add_argument("--scale", type=float, default=1, help="multiplies sizes, counts and durations")
     parser.add_argument("--turns", type=int, default=1, help="more turns give steadier medians")
     parser.add_argument("--directory", type=Path, help="where the nodes and the store keep their files")

@@ -59,7 +59,10 @@ def rows(plan: Plan) -> Iterator[Row]:
 
 def directory_rows(plan: Plan, kafka: tuple[int, int] | None) -> Iterator[Row]:
     """The tier is a directory. `kafka` is the port and the process of an Apache Kafka with such a tier."""
-    with TemporaryDirectory(dir=plan.directory) as tier, nodes_with(1, plan, {"object.store.url": f"file://{tier}"}) as [node]:
+    with (
+        TemporaryDirectory(dir=plan.directory) as tier,
+        nodes_with(1, plan, {"object.store.url": f"file://{tier}"}) as [node],
+    ):
         brokers = {"raftkafka": (node.port, node.pid)} | ({"Apache Kafka": kafka} if kafka else {})
         for partitions, segment_bytes in SHAPES[:2]:
             for broker, (port, pid) in brokers.items():

@@ -73,7 +73,9 @@ class Topic:
     ) -> None:
         self.name = name
         self._ports = ports
-        self._shape = Shape(partitions, connections=1, in_flight=5, per_request=4, records=16, record_bytes=record_bytes)
+        self._shape = Shape(
+            partitions, connections=1, in_flight=5, per_request=4, records=16, record_bytes=record_bytes
+        )
         self._segment_records = segment_bytes // record_bytes
         with Control(ports, None) as control:
             self.leaders = control.create(name, partitions, tiered(segment_bytes))
@@ -99,7 +101,9 @@ class Topic:
 def _local_starts(port: int, topic: str, partitions: Sequence[int]) -> dict[int, int]:
     """ListOffsets has the earliest local offset from version 8, which is flexible."""
     count = len(partitions) + 1
-    names = bytes([2, len(topic) + 1]) + topic.encode() + bytes([count] if count < 128 else [count & 127 | 128, count >> 7])
+    names = (
+        bytes([2, len(topic) + 1]) + topic.encode() + bytes([count] if count < 128 else [count & 127 | 128, count >> 7])
+    )
     rows = b"".join(pack(">iiqx", index, -1, EARLIEST_LOCAL) for index in partitions)
     with connect(port, None) as link, link.makefile("rb") as responses:
         link.sendall(frame(2, 8, pack(">xib", -1, 0) + names + rows + bytes(2)))

@@ -66,7 +66,11 @@ class Handler(BaseHTTPRequestHandler):
         server, url = self.server, urlsplit(self.path)
         body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
         if url.path == "/conditions":
-            server.conditions, changed, server.changed = Conditions(*json.loads(body)), server.changed, threading.Event()
+            server.conditions, changed, server.changed = (
+                Conditions(*json.loads(body)),
+                server.changed,
+                threading.Event(),
+            )
             server.sent.clear()
             changed.set()
             return self._answer(200)
@@ -120,7 +124,9 @@ class Handler(BaseHTTPRequestHandler):
             if own_rate or total_rate:
                 left = min(left, PIECE_BYTES)
                 with server.lock:
-                    server.free_at = max(server.free_at, time.monotonic() - _CREDIT_S) + (total_rate and left / total_rate)
+                    server.free_at = max(server.free_at, time.monotonic() - _CREDIT_S) + (
+                        total_rate and left / total_rate
+                    )
                     due_at = max(due_at + (own_rate and left / own_rate), server.free_at)
                 time.sleep(max(0, due_at - time.monotonic()))
             position += os.sendfile(self.connection.fileno(), descriptor, position, left)

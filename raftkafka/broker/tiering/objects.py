@@ -12,7 +12,7 @@ from contextlib import contextmanager
 from functools import partial
 from typing import Final, TypeVar
 
-from raftkafka.broker.tiering.cache import Cache, Slot, loaded
+from raftkafka.broker.tiering.cache import SLOT_BYTES_MIN, Cache, Slot, loaded
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.errors import CorruptionError
 from raftkafka.model.frozen import mutable
@@ -78,7 +78,7 @@ class Objects:
 
     async def put_manifest(self, name: str, manifest: Manifest) -> None:
         await self.put(name, formats.encode_manifest(name, manifest))
-        self.lists.put(name, manifest, ROW_BYTES * len(manifest.entries))
+        self.lists.put(name, manifest, SLOT_BYTES_MIN + ROW_BYTES * len(manifest.entries))
 
     async def get(self, name: str, decode: Callable[[str, Content], _T], span: range | None = None) -> _T:
         """Download and decode, without a cache. Raises StoreError."""
@@ -96,12 +96,10 @@ class Objects:
 
     def manifest(self, directory: str, name: str) -> Manifest:
         """Or a page."""
-        found: Manifest = self.lists.get(path := f"{directory}/{name}", partial(self._load_manifest, path))
-        return found
+        return self.lists.get(path := f"{directory}/{name}", partial(self._load_manifest, path))
 
     def index(self, directory: str, chunk: Entry) -> Index:
-        found: Index = self.lists.get(path := f"{directory}/{chunk.name}", partial(self._load_index, path))
-        return found
+        return self.lists.get(path := f"{directory}/{chunk.name}", partial(self._load_index, path))
 
     def block(self, key: tuple[str, Block]) -> Slot:
         """Hold a block. The key is from `key_of`."""

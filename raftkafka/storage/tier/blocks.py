@@ -30,9 +30,6 @@ BLOCK_BYTES: Final = 2 << 20
 PART_BYTES: Final = 8 << 20
 """The most batches in one object. Every store takes it in one request, so no upload leaves parts behind."""
 
-Cursor = tuple[int, int]
-"""The offset and the position at which a read has ended. The next one need not verify the batches before it again."""
-
 _FIELDS: Final = Struct(">qi9xhiqq").unpack_from
 _BATCHES_AT_ONCE: Final = 512
 
@@ -70,21 +67,19 @@ def checked(block: Block, content: Content) -> memoryview:
 
 
 def read(
-    index: Index, block: Block, content: memoryview, offset: Offset, cursor: Cursor, *, max_bytes: int, end: int
-) -> tuple[ReadResult, Cursor]:
-    """As `PlannedRead.read_cached`, with the aborted transactions of the records. Raises CorruptionError."""
-    base, position = cursor if block.start < cursor[0] <= offset else (block.start, 0)
-    if offset > base:
-        skipped, _, base, _ = _run(index, content[position:], base, offset)
-        position += skipped
-    size, first, following, unfit = _run(index, content[position:][: max(max_bytes, HEADER_BYTES)], base, end)
+    index: Index, block: Block, content: memoryview, offset: Offset, *, max_bytes: int, end: int
+) -> tuple[ReadResult, Block]:
+    """As `PlannedRead.read_cached`, with the aborted transactions. `block` may be the rest of one, as returned here."""
+    rest = content[-block.size :]
+    position, _, base, _ = _run(index, rest, block.start, offset) if offset > block.start else (0, 0, block.start, 0)
+    size, first, following, unfit = _run(index, rest[position:][: max(max_bytes, HEADER_BYTES)], base, end)
     if not size or size > max_bytes:
-        return ReadResult(b"", offset, offset, unfit_bytes=size or unfit, aborted=index.aborted), (base, position)
-    records: Content = content[position : position + size]
+        return ReadResult(b"", offset, offset, unfit_bytes=size or unfit, aborted=index.aborted), block
+    records: Content = rest[position : position + size]
     if size < len(content) // 3:
         records = bytes(records)  # a small response must not keep a whole block in memory
     result = ReadResult(records, Offset(first), Offset(following), following >= block.end, aborted=index.aborted)
-    return result, (following, position + size)
+    return result, block._replace(start=Offset(following), size=len(rest) - position - size)
 
 
 def _run(index: Index, content: memoryview, base_offset: int, end: int) -> Run:

@@ -73,7 +73,9 @@ async def test_a_long_fetch_reports_a_failure_while_the_download_is_repeated(wor
 
 async def test_local_records_wait_no_longer_than_their_client_has_asked(world, old):
     local = await world.leading("new", 1)
-    rows = [FetchPartition(topic_id=each.topic_partition.topic_id, partition=0, fetch_offset=0) for each in (old, local)]
+    rows = [
+        FetchPartition(topic_id=each.topic_partition.topic_id, partition=0, fetch_offset=0) for each in (old, local)
+    ]
     request = Fetch(partitions=tuple(rows), min_bytes=1 << 20, max_wait_ms=100)
     pending = world.fetch(RequestContext(listener="PLAINTEXT", client_address="test"), request)
     world.send(local, acks=1)

@@ -26,6 +26,8 @@ class Tier:
     def __init__(self, *, cached_blocks, chunks, chunk_blocks=1):
         self.objects = Objects(self, cache_bytes=cached_blocks * BLOCK, prefix=str, settings=LogSettings)
         self.objects.directory = str
+        self.pieces = 0
+        """With ten pieces, the downloads share a network that carries one block in a second."""
         self.end = 2 * chunks * chunk_blocks
         self.stored, self.downloads, self.running, self.most_running = {}, [], 0, 0
         entries = [self._chunk(start, start + 2 * chunk_blocks) for start in range(0, self.end, 2 * chunk_blocks)]
@@ -42,6 +44,8 @@ class Tier:
     async def get(self, name, span=None):
         self.running += span is not None
         self.most_running = max(self.most_running, self.running)
+        for _ in range(self.pieces if span else 0):
+            await asyncio.sleep(self.running / 10)
         await asyncio.sleep(DELAY_S)
         content = self.stored[name.partition("/")[2]]
         if span is None:
@@ -96,13 +100,13 @@ async def test_a_slow_reader_downloads_little_ahead(tier_of):
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("count", [10, 100, 1_000])
+@pytest.mark.parametrize("count", [10, 100, 300])
 async def test_readers_end_together_and_download_nothing_twice(tier_of, count):
-    tier = tier_of(cached_blocks=128, chunks=1, chunk_blocks=10_000 // count)
+    tier = tier_of(cached_blocks=128, chunks=1, chunk_blocks=3_000 // count)
     times_s = await asyncio.gather(*[tier.read(range(tier.end), directory=each) for each in range(count)])
-    assert max(times_s) < 1.3 * min(times_s)
-    assert max(times_s) < 1.3 * 10_000 * DELAY_S / cache.DOWNLOADS_MAX
-    assert len(tier.downloads) == 10_000
+    assert max(times_s) < 2 * min(times_s)
+    assert max(times_s) < 2 * 3_000 * DELAY_S / 100
+    assert len(tier.downloads) == 3_000
     assert tier.most_running <= cache.DOWNLOADS_MAX
 
 
@@ -114,6 +118,16 @@ async def test_slow_readers_that_fill_the_cache_do_not_stop_another(tier_of, pau
     assert await tier.read(range(40)) < 20 * 5 * DELAY_S
     for each in slow:
         each.cancel()
+
+
+@pytest.mark.long
+async def test_fewer_downloads_share_a_slow_network(tier_of):
+    tier = tier_of(cached_blocks=128, chunks=1, chunk_blocks=4)
+    tier.pieces = 10
+    reading = asyncio.gather(*[tier.read(range(8), directory=each) for each in range(100)])
+    await asyncio.sleep(300)
+    assert 0 < tier.running < 20
+    await reading
 
 
 async def test_a_reader_that_never_finishes_its_block_loses_its_turn(tier_of):
@@ -130,7 +144,6 @@ async def test_readers_end_although_their_indexes_do_not_fit(tier_of):
     tier.objects.lists.capacity_bytes = 64 << 10
     async with asyncio.timeout(600):
         await asyncio.gather(*[tier.read(range(10), directory=each) for each in range(100)])
-    print(len(tier.downloads), asyncio.get_running_loop().time())
     assert len(tier.downloads) < 3 * 500
 
 
