@@ -199,3 +199,14 @@ async def test_aborted_records_stay_hidden_when_their_segment_leaves_the_disk(qu
         monkeypatch.setattr(LogReads, "read_cold", overtaken)
         monkeypatch.setattr(LogReads, "plan_read", lambda *_: None)
     assert (await worker.wait(), worker.values, lost(queue)) == ([(2, 2, 1)], {2: b"committed"}, {})
+
+
+async def test_a_remote_retry_does_not_hold_up_a_record_that_needs_the_device(queue, downloads, monkeypatch):
+    await queue.put([b"old"])
+    worker = await queue.worker("a", EARLIEST)
+    assert await worker.wait() == [(0, 0, 1)]
+    await evict(queue, 1)
+    await queue.put([b"new"])
+    downloads.stop("hang")
+    monkeypatch.setattr(LogReads, "plan_read", lambda *_: None)
+    assert await attempt(worker, (0, 0, RELEASE), max_wait_ms=20_000) == {0: [(1, 1, 1)]}

@@ -11,7 +11,6 @@ from asyncio.tasks import sleep
 from collections.abc import Iterable
 from contextlib import suppress
 from functools import partial
-from itertools import islice
 from typing import Final
 
 from raftkafka.broker import background
@@ -37,7 +36,6 @@ _log = logging.getLogger("raftkafka.links")
 
 ROUTE_INTERVAL_S: Final = 0.05
 """The least time between two requests for metadata."""
-HEADS_AT_ONCE: Final = 200
 LOOK_S: Final = 1.0
 HELD_LOOK_S: Final = 2.0
 """How often the source is asked for the log starts of copies that wait for their replicas."""
@@ -58,8 +56,6 @@ class LinkCopier:
         self._watched: dict[Copy, tuple[Pace, Standstill]] = {}
         self._held: list[Copy] = []
         """The copies that have waited for their replicas since the look before the last."""
-        self._unraised: dict[Copy, None] = {}
-        self._raising = background.Single(TaskKind.LINK_COPIER, self._raise_heads, of=remote.link.name)
         self._work = asyncio.Event()
         self._now = asyncio.get_running_loop().time
         self._advanced_at = self._now()
@@ -74,7 +70,6 @@ class LinkCopier:
         for copy in self.copies.values():
             copy.is_over = True
         self._tasks.cancel()
-        self._raising.cancel()
         self._log_starts.stop()
         self.remote.close()
 
@@ -170,7 +165,7 @@ class LinkCopier:
             self._give_back(copy, "the source's metadata is out of date")
             return
         if end is None:
-            self._give_back(copy, "its last batch here cannot be read; check the disk, or the object store if it is tiered")
+            self._give_back(copy, "its log here cannot be read; check its disk, or the object store if it is tiered")
             return
         fetcher = self._fetchers.get(leader.node_id) or self._new_fetcher(leader.node_id)
         del self._waiting[copy]
@@ -190,15 +185,8 @@ class LinkCopier:
 
     def _start_moved(self, copy: Copy) -> None:
         self._log_starts.durable(copy.partition)
-        if copy.partition.log.config.is_tiered:
-            self._unraised[copy] = None
-            self._raising.start()
-
-    async def _raise_heads(self) -> None:
-        while copies := list(islice(self._unraised, HEADS_AT_ONCE)):
-            await asyncio.gather(*[each.raise_head() for each in copies])
-            for each in copies:
-                del self._unraised[each]
+        if copy.partition.log.config.is_tiered and not copy.is_raising:
+            self._tasks.start(TaskKind.LINK_COPY, copy.raise_head, of=copy.partition)
 
     async def _fetch(self, node_id: int, fetcher: SourceFetcher) -> None:
         await fetcher.run()

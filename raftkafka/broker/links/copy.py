@@ -50,7 +50,7 @@ class Copy:
         self.source_epoch = -1
         """The highest leader epoch seen at the source."""
         self.source_start = self.source_end = int(NO_OFFSET)
-        self.is_fetching = self.is_verified = self.is_over = False
+        self.is_fetching = self.is_verified = self.is_over = self.is_raising = False
         self.divergence: str | None = None
         self.problem: str | None = None
         self.retry_at = 0.0
@@ -184,27 +184,26 @@ class Copy:
         """Raise the log start towards the source's. True if it has moved. Raises as `take`."""
         if not self.is_behind_start or self.is_over:
             return False
-        log, start = self.partition.log, self._start_to_follow
+        partition, log, start = self.partition, self.partition.log, self._start_to_follow
+        is_local = not log.config.is_tiered
         # Before any append, which a full disk refuses.
-        has_moved = self._raise_start()
+        has_moved = is_local and partition.raise_log_start(Offset(min(start, partition.high_watermark)))
         # If the source has records, the first of them moves the end. Its batch may begin below the start.
         if log.log_end_offset < start == self.source_end:
             self._extension.fill(start, source_start=start)
             self._awaited_end = log.log_end_offset if self._extension.is_bridging else self._awaited_end
-        return self._raise_start() or has_moved
-
-    def _raise_start(self) -> bool:
-        start = Offset(min(self._start_to_follow, self.partition.high_watermark))
-        return not self.partition.log.config.is_tiered and self.partition.raise_log_start(start)
+        return (is_local and partition.raise_log_start(Offset(min(start, partition.high_watermark)))) or has_moved
 
     async def raise_head(self) -> None:
         """A tiered log follows the source's start through its head. `is_behind_start` stays true after a failure."""
-        partition, start = self.partition, Offset(min(self._start_to_follow, self.partition.high_watermark))
+        self.is_raising, start = True, Offset(min(self._start_to_follow, self.partition.high_watermark))
         try:
             if not self.is_over:
-                await partition.remote_tier().raise_start(partition, start)
+                await self.partition.remote_tier().raise_start(self.partition, start)
         except ApiError as error:
             self.problem = f"its start cannot follow the source's: {error.message}"
+        finally:
+            self.is_raising = False
 
     def _after_overlap(self, piece: memoryview) -> memoryview:
         """Skip the batches that the log has, and compare the last of them. Fillers may follow that one here."""

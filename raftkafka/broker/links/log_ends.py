@@ -38,13 +38,9 @@ _IN_STORE: Final[WeakKeyDictionary[Partition, LogEnd]] = WeakKeyDictionary()
 
 
 async def log_ends(partitions: Sequence[Partition]) -> dict[Partition, LogEnd]:
-    """A partition is missing if it no longer leads, or if its log cannot be read. Downloads go on for the next call.
-
-    A promotion by force compares no batch, so it does not depend on the object store.
-    """
+    """A partition is missing if it no longer leads, or if its log cannot be read. Downloads go on for the next call."""
     found: dict[Partition, LogEnd] = {}
-    uncached: list[Partition] = []
-    tiered: list[Partition] = []
+    uncached, tiered = list[Partition](), list[Partition]()
 
     def read_cached() -> None:
         for partition in sliced(partitions):
@@ -53,16 +49,14 @@ async def log_ends(partitions: Sequence[Partition]) -> dict[Partition, LogEnd]:
                 continue
             with _reading(partition):
                 has_remote = partition.is_remote(partition.head.start)
+                # A promotion by force compares no batch, so it needs no object store.
                 is_forced = partition.mirror is not None and partition.mirror.state is MirrorState.FORCING
+                read = log.reads.read(Offset(end - 1), max_bytes=1, end=end) if log.log_start_offset < end else None
                 if partition.earliest_offset == end or (has_remote and is_forced):
                     found[partition] = LogEnd(end, b"")
                 elif (known := _IN_STORE.get(partition)) is not None and known.offset == end:
                     found[partition] = known
-                elif partition.is_remote(end - 1):
-                    tiered.append(partition)
-                elif (read := log.reads.read(Offset(end - 1), max_bytes=1, end=end)) is None or _is_filler(
-                    read.records
-                ):
+                elif read is None or _is_filler(read.records):
                     (tiered if has_remote else uncached).append(partition)
                 else:
                     found[partition] = LogEnd(end, bytes(read.records[:HEADER_BYTES]))
@@ -81,8 +75,7 @@ async def log_ends(partitions: Sequence[Partition]) -> dict[Partition, LogEnd]:
 
 
 async def _end_of(partition: Partition) -> LogEnd:
-    end = partition.log.log_end_offset
-    offset = end - 1
+    offset = (end := partition.log.log_end_offset) - 1
     for _ in range(FILLERS_MAX):
         header = bytes((await read_cold(partition, offset, max_bytes=1, end=end)).records[:HEADER_BYTES])
         if not _is_filler(header) or not partition.earliest_offset < read_header(header).base_offset <= offset:

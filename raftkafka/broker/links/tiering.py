@@ -19,9 +19,9 @@ DEFAULTS: Final = {name: str(each.default) for name, each in TOPIC_CONFIGS.items
 
 
 def tiering_of(
-    site: Site, name: str, theirs: Mapping[str, SourceConfig], held: Mapping[str, str], others: Mapping[str, str]
+    site: Site, name: str, theirs: Mapping[str, SourceConfig], held: Mapping[str, str], others: dict[str, str]
 ) -> tuple[dict[str, str], str | None]:
-    """The configs of tiering that go with `others`, and why the mirror is not tiered, or cannot stay so with these."""
+    """The configs of tiering that go with `others`, and a remark if the mirror cannot be tiered with these."""
     told = {key: each for key, each in theirs.items() if key in DEFAULTS and why_invalid(key, each.value) is None}
     wanted = spelled({key: it.value for key, it in told.items() if it.is_own or it.value != DEFAULTS[key]}, TIERING)
     if not is_tiered(wanted):
@@ -29,11 +29,9 @@ def tiering_of(
     # Our brokers' defaults, or the retention that `others` have, may conflict with the wanted values.
     image, plain = site.store.image, DEFAULTS | {"remote.storage.enable": "true"}
     for configs in (wanted, plain | wanted, plain):
-        why = why_not_yet(configs, image.feature_level) or why_not_tiered(image, site.live.file, name, {**others, **configs})
+        why = why_not_yet(configs, image.feature_level) or why_not_tiered(image, site.live.file, name, others | configs)
         if why is None:
             return configs, None
-    return plain if is_tiered(held) else {}, why
-
-
-def stays_on_disk(why: str) -> str:
-    return f"has tiered storage, but its whole history is copied to the disks here, and stays there: {why}"
+    if is_tiered(held):
+        return plain, f"it stays tiered here, and keeps all records after a promotion: {why}"
+    return {}, f"has tiered storage, but its whole history is copied to the disks here, and stays there: {why}"

@@ -24,7 +24,7 @@ from raftkafka.metadata.links import follows
 from raftkafka.metadata.topic_configs import TOPIC_CONFIGS, spelled, why_invalid, why_not_yet
 from raftkafka.model.api.configs import ResourceType
 from raftkafka.model.errors import ApiError, ErrorCode
-from raftkafka.model.features import LINKS
+from raftkafka.model.features import LINKS, TIERING
 from raftkafka.model.ids import NO_TOPIC_ID
 from raftkafka.model.settings.values import LogSettings
 from raftkafka.model.slices import sliced
@@ -36,7 +36,7 @@ KEEPS_ALL: Final = {"cleanup.policy": "delete", "retention.bytes": "-1", "retent
 """These stand in for values of the source that are unknown. Our defaults could delete records after a promotion."""
 
 _FOR_WRITERS: Final = ("max.message.bytes", "min.insync.replicas")
-_NEWER: Final = [name for name, each in TOPIC_CONFIGS.items() if each.since_level > LINKS and name not in tiering.DEFAULTS]
+_NEWER: Final = [name for name, each in TOPIC_CONFIGS.items() if LINKS < each.since_level != TIERING]
 """`mirrored_configs` leaves these out, because a cluster with links may be too old for them."""
 _WORD: Final = re.compile(r"\w+(?:\.\w+)+")
 
@@ -143,12 +143,9 @@ class TopicConfigs:
         site, others = self._site, {key: value for key, value in held.items() if key not in tiering.DEFAULTS}
         result = translated(told, site.live.log, others, level=site.store.image.feature_level, is_new=is_new)
         added, why = tiering.tiering_of(site, name, {} if isinstance(told, ApiError) else told, held, result.configs)
-        result.configs.update(added)
-        if why and added:
-            result.configs.update(KEEPS_ALL)
-            result.problems.append(f"it stays tiered here, and keeps all records after a promotion: {why}")
-        elif why:
-            result.notes.append(tiering.stays_on_disk(why))
+        result.configs.update(added | KEEPS_ALL if why and added else added)
+        if why:
+            (result.problems if added else result.notes).append(why)
         return result
 
     def _noted(self, name: str, translation: Translation) -> dict[str, str]:

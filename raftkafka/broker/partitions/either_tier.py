@@ -16,5 +16,5 @@ async def read_cold(partition: Partition, offset: int, *, max_bytes: int, end: O
 
 
 def aborted_in(partition: Partition, offset: int, read: ReadResult) -> list[Aborted]:
-    """Call this in the turn of the read, because a segment that leaves the disk takes its aborts along."""
+    """A segment that has left the disk since a local read has taken its aborts along."""
     return (partition.log.aborted if read.aborted is None else read.aborted).between(offset, read.next_offset)

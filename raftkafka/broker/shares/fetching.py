@@ -25,11 +25,7 @@ from raftkafka.broker.shares.share_partition import SharePartition
 from raftkafka.broker.shares.syncing import NOT_STORED, synced
 from raftkafka.broker.shares.table import ShareTable
 from raftkafka.broker.turns import in_slices
-from raftkafka.model.api.share_fetch import (
-    Caution,
-    ShareFetch,
-    ShareFetchResponse,
-)
+from raftkafka.model.api.share_fetch import Caution, ShareFetch, ShareFetchResponse
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode, StorageError
 from raftkafka.model.ids import TopicIdPartition

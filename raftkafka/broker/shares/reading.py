@@ -13,7 +13,6 @@ from typing import Final
 from raftkafka.broker.fetch.memory import Reservation
 from raftkafka.broker.fetch.records import ON_LOOP_BYTES
 from raftkafka.broker.partitions.either_tier import aborted_in
-from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.shares.batches import Batches
 from raftkafka.broker.shares.gaps import pass_over
 from raftkafka.broker.shares.share_partition import SharePartition, Surroundings
@@ -31,6 +30,7 @@ from raftkafka.storage.read.planned_read import ReadResult
 READS_MAX: Final = 64
 """Of one partition in one attempt. Records that are delivered again may lie far apart."""
 READ_MIN_BYTES: Final = 4 << 10
+Wake = Callable[[], None]
 
 
 @mutable
@@ -57,22 +57,6 @@ class ShareReader:
     """`size_bytes` counts the records that were taken. After `read`, the fetch looks at `cold`, `lacks_memory`,
     `has_left_suspect`, and at `awaits_store` and `store_error`, which hold up only that partition (O7).
     """
-
-    __slots__ = (
-        "_left_records",
-        "_max_bytes",
-        "_request",
-        "_surroundings",
-        "_takes_suspects",
-        "awaits_store",
-        "cold",
-        "has_left_suspect",
-        "lacks_memory",
-        "reservation",
-        "size_bytes",
-        "store_error",
-        "taken",
-    )  # fmt: skip
 
     def __init__(
         self,
@@ -108,10 +92,8 @@ class ShareReader:
         planned = None if is_remote else share.partition.log.reads.plan_read(Offset(wanted.start), end)
         return self._request.min_bytes if planned is None or not planned.reaches_end else planned.available_bytes
 
-    def read(self, share: SharePartition, wake: Callable[[], None]) -> bool:
-        """Take what the partition has. Returns False if it is known to have nothing left. May pause.
-
-        `wake` is called after a download that the partition waits for.
+    def read(self, share: SharePartition, wake: Wake) -> bool:
+        """Take what the partition has. Returns False if it is known to have nothing left. A download calls `wake`. May pause.
 
         Raises:
             ApiError, CorruptionError, StorageError: as `Log.read`.
@@ -190,12 +172,12 @@ class ShareReader:
             taken.pieces += pieces
             self.size_bytes += sum(map(len, pieces))
 
-    def _read(self, share: SharePartition, wanted: range, end: Offset, wake: Callable[[], None]) -> ReadResult | None:
+    def _read(self, share: SharePartition, wanted: range, end: Offset, wake: Wake) -> ReadResult | None:
         """None if the records must wait. As in a fetch, only the first batch of a response may exceed its limits."""
-        offset, cold, reservation = Offset(wanted.start), self.cold, self.reservation
-        is_remote = share.partition.is_remote(offset)
+        offset, reservation, is_remote = Offset(wanted.start), self.reservation, share.partition.is_remote(wanted.start)
+        cold = None if is_remote else self.cold  # the aborts of an earlier read may have left the disk
         if cold is not None and cold.share is share:
-            self.cold, result = None, None if is_remote else cold.result  # its aborts may have left the disk
+            self.cold, result = None, cold.result
             if result is not None and cold.offset <= offset < result.next_offset <= end and not result.unfit_bytes:
                 return result if cold.offset == offset else _from(result, offset)
             if result is not None and cold.offset == offset and not result.unfit_bytes and cold.end == end:
@@ -210,11 +192,8 @@ class ShareReader:
         expected = int(min(len(wanted), self._left_records) * share.record_bytes * 1.1)
         # A read returns whole batches. Without room for the last one, the fetch would have to read twice more.
         size = max(0, min(room, expected + max(READ_MIN_BYTES, share.batch_bytes)))
-        planned = None if is_remote else share.partition.log.reads.plan_read(offset, end)
-        read = None if planned is None else planned.read_cached(size)
-        if is_remote:
-            read = self._read_remote(share.partition, offset, size, end, wake)
-        elif read is None and cold is not None and cold.share is share and cold.offset == offset:
+        read = self._at_once(share, offset, size, end, wake)
+        if read is None and cold is not None and cold.share is share and cold.offset == offset:
             read = cold.result if cold.result is not None and cold.result.unfit_bytes else None
         if read is not None and read.unfit_bytes:
             size = read.unfit_bytes
@@ -224,16 +203,15 @@ class ShareReader:
             if size > reservation.size_bytes and not reservation.grow(size):
                 self.lacks_memory = True
                 return None
-            if is_remote:
-                return self._read_remote(share.partition, offset, size, end, wake)
-            read = planned.read_cached(size) if planned is not None and size <= ON_LOOP_BYTES else None
+            read = self._at_once(share, offset, size, end, wake) if is_remote or size <= ON_LOOP_BYTES else None
         if read is None and not is_remote:
             self.cold = ColdRead(share=share, offset=offset, end=end, max_bytes=size)
         return read
 
-    def _read_remote(
-        self, partition: Partition, offset: Offset, size: int, end: Offset, wake: Callable[[], None]
-    ) -> ReadResult | None:
+    def _at_once(self, share: SharePartition, offset: Offset, size: int, end: Offset, wake: Wake) -> ReadResult | None:
+        """None if that needs the device or a download."""
+        if not (partition := share.partition).is_remote(offset):
+            return partition.log.reads.read(offset, max_bytes=size, end=end, min_one=False)
         try:
             read = partition.remote_tier().read(partition, offset, max_bytes=size, end=end, wake=wake)
         except ApiError as error:

@@ -116,7 +116,7 @@ class SharePartition:
         self._asleep: dict[Sleeper, None] = {}
         self._letters: asyncio.Task[None] | None = None
         self._search: asyncio.Task[None] | None = None
-        self._search_error: ApiError | None = None
+        self._search_errors: list[ApiError] = []
 
     @property
     def settings(self) -> ShareGroupSettings:
@@ -169,9 +169,8 @@ class SharePartition:
             return False
         if self._search is not None and not self._search.done():
             return False
-        if (error := self._search_error) is not None:
-            self._search_error = None
-            raise error
+        if self._search_errors:
+            raise self._search_errors.pop()
         # With read_committed, an open transaction belongs to the future.
         partition, start = self.partition, int(self.end_offset(settings))
         if settings.auto_offset_reset == "earliest":
@@ -195,7 +194,7 @@ class SharePartition:
         try:
             found = await self.partition.remote_tier().find(self.partition, since_ms, end=local_start)
         except ApiError as error:
-            self._search_error = ApiError(ErrorCode.KAFKA_STORAGE_ERROR, error.message)
+            self._search_errors.append(ApiError(ErrorCode.KAFKA_STORAGE_ERROR, error.message))
         else:
             self._begin_at(max(local_start if found is None else found[1], self.partition.earliest_offset))
 

@@ -213,7 +213,7 @@ class StoredDeliveries:
         """After an unclean election or a restore, other records get offsets that the state takes for finished."""
         partition, log, epoch = self._partition, self._partition.log, LeaderEpoch(summary.leader_epoch)
         _, end = log.epochs.end_offset_for(epoch, log.log_end_offset)
-        if partition.is_remote(end - 1) and partition.remote and (older := partition.remote.epochs(partition)):
+        if partition.remote and partition.is_remote(end - 1) and (older := partition.remote.epochs(partition)):
             end = min(end, older.end_offset_for(epoch, end)[1])
         if not 0 <= end < summary.next_offset:
             return summary.next_offset

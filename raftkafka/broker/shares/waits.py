@@ -22,7 +22,6 @@ from raftkafka.model.slices import sliced, sliced_sparsely
 from raftkafka.ports.clock import Clock
 from raftkafka.record.header import iter_headers
 from raftkafka.record.iterate import decode_records
-from raftkafka.replica.aborted import Aborted
 from raftkafka.share.losses import Loss
 from raftkafka.storage.read.planned_read import ReadResult
 
@@ -66,8 +65,7 @@ def _stale(shares: Iterable[SharePartition], clock: Clock) -> list[SharePartitio
         elif oldest is not None and oldest.offset == offset and oldest.since_ms is not None:
             share.oldest = oldest._replace(measured_ms=clock.now_ms())
         else:
-            measured_ms = 0 if oldest is None else oldest.measured_ms
-            stale.append((share.partition.is_remote(offset), measured_ms, len(stale), share))
+            stale.append((share.partition.is_remote(offset), oldest.measured_ms if oldest else 0, len(stale), share))
     return [share for *_, share in sorted(stale)]
 
 
@@ -80,9 +78,7 @@ async def _measure(share: SharePartition, clock: Clock, deadline: float) -> None
         end = share.end_offset(share.settings)
         async with asyncio.timeout_at(deadline if share.partition.is_remote(offset) else None):
             read = await read_cold(share.partition, offset, max_bytes=READ_BYTES, end=end)
-        aborted = aborted_in(share.partition, offset, read) if share.settings.isolation_level == "read_committed" else []
-        since_ms = await in_slices(_timestamp, share, range(offset, end), read, aborted, may_skip)
-        now_ms = clock.now_ms()
+        since_ms, now_ms = await in_slices(_timestamp, share, range(offset, end), read, may_skip), clock.now_ms()
         if since_ms is not None and not 0 < since_ms < now_ms:
             since_ms = now_ms  # the record has no timestamp, or one from a clock that is ahead
         share.oldest = Oldest(offset, since_ms, now_ms)
@@ -92,12 +88,14 @@ async def _measure(share: SharePartition, clock: Clock, deadline: float) -> None
         share.changed()
 
 
-def _timestamp(share: SharePartition, offsets: range, read: ReadResult, aborted: list[Aborted], may_skip: bool) -> int | None:
+def _timestamp(share: SharePartition, offsets: range, read: ReadResult, may_skip: bool) -> int | None:
     """Of the first record to deliver. None if the read has none."""
     if not len(read.records):
         if may_skip and (deliveries := share.ready()) is not None:
             deliveries.skip(offsets, Loss.COMPACTED)
         return None
+    is_committed = share.settings.isolation_level == "read_committed"
+    aborted = aborted_in(share.partition, offsets.start, read) if is_committed else ()
     batches = Batches(read.records, offsets.start, aborted)
     for stretch, has_records in batches.stretches:
         if has_records:

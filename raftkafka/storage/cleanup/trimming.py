@@ -54,8 +54,9 @@ class LogTrimming:
         """The bytes that a trim would copy, or 0 if none is due."""
         state, first = self._state, self._segments.first
         start = state.log_start_offset
-        if not (self._may_change and first.base_offset < start < first.next_offset) or state.tier_start < start <= state.tier_end:
-            return 0  # a follower's start may lie within a segment merely because its leader's local retention ends there
+        is_deleted = not state.tier_start < start <= state.tier_end  # or else local retention has moved the start
+        if not (self._may_change and is_deleted and first.base_offset < start < first.next_offset):
+            return 0
         if self._reads.plan_read(start, state.log_end_offset) is None:
             await self._reads.read_cold(start, max_bytes=1, end=state.log_end_offset, min_one=False)
         if (position := self._start_position()) is None:

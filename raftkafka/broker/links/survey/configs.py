@@ -11,7 +11,7 @@ from raftkafka.broker.links.lacking import is_lacking
 from raftkafka.broker.links.site import Site
 from raftkafka.broker.links.survey.findings import Findings
 from raftkafka.broker.links.survey.topics import OLD_FORMAT
-from raftkafka.broker.links.tiering import stays_on_disk, tiering_of
+from raftkafka.broker.links.tiering import tiering_of
 from raftkafka.metadata.decide.mirror_replicas import broker_count
 from raftkafka.model.api.configs import ResourceType
 from raftkafka.model.errors import ApiError, ErrorCode
@@ -62,7 +62,7 @@ def _configs(found: Findings, site: Site, name: str, theirs: _Configs) -> bool:
         found.note("config", text, topic=name)
     tiering, why = tiering_of(site, name, theirs, {}, others)
     if why is not None:
-        found.note("config", stays_on_disk(why), topic=name)
+        found.note("config", why, topic=name)
     most = site.live.file.network.request_max_bytes
     # With Kafka's default or more here, a larger request needs a higher limit at the source too, which `limits` reports.
     if most < min(number_of(theirs, "max.message.bytes"), NetworkSettings().request_max_bytes):

@@ -29,11 +29,7 @@ async def read(follower: Follower) -> tuple[Mapping[int, Mapping[Place, int]], R
 
 
 def examine(
-    found: Findings,
-    site: Site,
-    topics: Sequence[SourceTopic],
-    theirs: Mapping[int, Mapping[Place, int]],
-    ours: Reading,
+    found: Findings, site: Site, topics: Sequence[SourceTopic], theirs: Mapping[int, Mapping[Place, int]], ours: Reading
 ) -> None:
     brokers = [each.node_id for each in available_brokers(ours.image)]
     if not brokers or not all(each in ours.reports and ours.reports[each].disks for each in brokers):

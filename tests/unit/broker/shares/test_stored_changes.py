@@ -78,6 +78,7 @@ class Leader(Queue):
 
     topic_partition, leader, leader_epoch = TopicIdPartition(TOPIC, 0), True, 1
     log = SimpleNamespace(log_end_offset=0, epochs=SimpleNamespace(end_offset_for=lambda *_: (-1, -1)))
+    remote = None
 
     def __init__(self, coordinator: Coordinator, feature_level: int = SHARE_CHANGES, **configs) -> None:
         usual = {"partition_max_record_locks": 10_000, "retry_backoff_ms": 60_000, "dead_letter_topic": "letters"}
