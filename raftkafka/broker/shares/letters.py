@@ -259,9 +259,5 @@ def _letter(share: SharePartition, offset: int, span: Span, source: Record | Non
     kept = [each for each in source.headers if not each[0].startswith(dead_letters.PREFIX)]
     if share.settings.copies_records:
         return source.key, source.value, now_ms, (*kept, *own)
-    return (
-        None,
-        None,
-        now_ms,
-        (*kept, *own, (dead_letters.OMITTED, b"errors.deadletterqueue.copy.record.enable is false")),
-    )
+    omitted = dead_letters.OMITTED, b"errors.deadletterqueue.copy.record.enable is false"
+    return None, None, now_ms, (*kept, *own, omitted)

@@ -99,3 +99,13 @@ async def test_a_segment_that_one_append_has_made_too_long_rolls(logs, disk, spa
     log.appender.append_produced(memoryview(bytearray().join(batches)), 0, 1_000)
     log.trimming.roll_if_overdue()
     assert log.segment_count == segments
+
+
+@pytest.mark.parametrize(("earliest", "is_due"), [(0, False), (1, True)])
+async def test_a_start_that_only_follows_local_retention_is_no_reason_to_trim(logs, disk, earliest, is_due):
+    log = await logs.open(disk, is_tiered=True, **MIRROR)
+    for value in (b"uploaded", b"uploaded too", b"local"):
+        logs.append(log, value)
+    log.appender.tier_start, log.appender.tier_end = earliest, 2
+    log.cleanup.advance_log_start(1)
+    assert bool(await log.trimming.due_bytes(1_000)) == is_due

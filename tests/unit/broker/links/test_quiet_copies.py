@@ -15,6 +15,7 @@ from raftkafka.broker.links.quiet_copies import QuietCopies
 from raftkafka.metadata.links import Mirror
 from raftkafka.model.api.offsets import LATEST
 from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.tiers import Head
 from raftkafka.ports.source import Leader, Received, SourceCluster, SourceConfig, SourceTopic
 from raftkafka.record.build import encode_records
 from raftkafka.record.header import read_header
@@ -211,6 +212,16 @@ async def test_withheld_records_that_no_search_by_time_finds_are_not_skipped(lin
     await link.fetch(batch(copied, count, at_ms=-1))
     end, problem = await link.rest(60)
     assert (end, "does not skip them" in problem) == (copied, True)
+
+
+async def test_the_search_for_newer_records_counts_those_in_the_store(link):
+    await link.fetch(batch(0, at_ms=2_000), batch(1, at_ms=1_000))
+    state = link.partition.state
+    link.partition.lead(replace(state, head=Head(manifest="m", end=1, max_timestamp=2_000)), min_insync_replicas=1)
+    link.log.cleanup.advance_log_start(1)
+    link.source.withheld = range(9)
+    await link.fetch(batch(2, 7, 3_000))
+    assert await link.rest(60) == (2, None)
 
 
 async def test_a_throttled_answer_proves_nothing(link):

@@ -21,6 +21,7 @@ from raftkafka.model.api.share_state import NO_BASE, ShareStateResult
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.features import SHARE_CHANGES
 from raftkafka.model.ids import TopicIdPartition
+from raftkafka.replica.epochs import EpochHistory
 from raftkafka.share import snapshot
 from raftkafka.share.losses import Losses
 from raftkafka.share.spans import State
@@ -239,6 +240,17 @@ def test_losses_survive_both_failovers_and_a_reset_clears_them():
     coordinator.group.states.reset(TOPIC, 0, snapshot.encode(5))
     leader.load()
     assert (leader.deliveries.next_offset, leader.deliveries.losses) == (5, (0, 0, 0))
+
+
+def test_a_group_continues_where_its_records_were_lost_also_if_only_the_store_has_that_epoch():
+    leader = Leader(Coordinator())
+    leader.scatter(40)
+    leader.log = SimpleNamespace(log_end_offset=200, epochs=EpochHistory([(2, 100)]))
+    leader.remote = SimpleNamespace(epochs=lambda _: EpochHistory([(1, 0), (2, 50)]))
+    leader.is_remote = range(100).__contains__
+    assert leader.deliveries.next_offset > 50
+    leader.load()
+    assert leader.deliveries.next_offset == 50
 
 
 @pytest.fixture
