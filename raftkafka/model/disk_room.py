@@ -61,10 +61,6 @@ class DiskRoom(NamedTuple):
         """What new replicas may take; may be negative. The gap to the reserve keeps moves from flapping."""
         return self.free_bytes - self.reserve_bytes * 3 // 2
 
-    def of_logs_only(self) -> DiskRoom:
-        """As if the disk held no other files, which gives it the largest reserve."""
-        return self._replace(log_bytes=self.capacity_bytes - self.free_bytes)
-
     def may_share(self, other: DiskRoom) -> bool:
         """Whether both directories may be on one file system. Reports do not name it, and containers hide it."""
         slack = self.capacity_bytes // ALIKE_SHARE

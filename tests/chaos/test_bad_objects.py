@@ -97,7 +97,9 @@ def fetches(cluster):
     total = 0.0
     for place in cluster.places:
         with urllib.request.urlopen(place.metrics_url) as response:
-            counts = re.findall(r'(?im)^raftkafka_kafka_requests_total\{.*api="fetch".*\} (\S+)', response.read().decode())
+            counts = re.findall(
+                r'(?im)^raftkafka_kafka_requests_total\{.*api="fetch".*\} (\S+)', response.read().decode()
+            )
         assert counts
         total += sum(map(float, counts))
     return total

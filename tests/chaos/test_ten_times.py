@@ -1,4 +1,4 @@
-"""Ten times the size of three disks goes through them into SeaweedFS, while nodes and the store are killed."""
+"""Ten times the size of a disk goes through each of three into SeaweedFS, while nodes and the store are killed."""
 
 from __future__ import annotations
 
@@ -75,7 +75,7 @@ async def inject(fault, cluster, store):
     ids=["defaults", "local retention"],
 )
 async def test_ten_times_the_disks_is_read_back_and_deleted(tmp_path, topic_configs):
-    total_bytes = 10 * 3 * DISK_MIB * MIB
+    total_bytes = 10 * DISK_MIB * MIB  # each disk has a replica of every partition
     with SeaweedFS(tmp_path / "store") as store:
         properties = {**store.properties(), **FEW_INTERNAL, "object.store.delete.delay.ms": str(GRACE_MS)}
         cluster = SecureCluster(tmp_path / "cluster", 3, properties)
@@ -91,7 +91,9 @@ async def test_ten_times_the_disks_is_read_back_and_deleted(tmp_path, topic_conf
             async with asyncio.TaskGroup() as group:
                 group.create_task(writer.write(total_bytes))
                 for goal, fault in zip(itertools.count(total_bytes // 10, total_bytes // 10), FAULTS):
-                    await eventually(lambda goal=goal: has_written(goal), f"writes before {fault}", timeout_s=PATIENCE_S)
+                    await eventually(
+                        lambda goal=goal: has_written(goal), f"writes before {fault}", timeout_s=PATIENCE_S
+                    )
                     print(f"{time.monotonic() - began:.0f} s, {writer.written_bytes // MIB} MiB: {fault}", flush=True)
                     await inject(fault, cluster, store)
             print(f"{time.monotonic() - began:.0f} s: {writer.commits} commits, {writer.aborts} aborts", flush=True)

@@ -55,9 +55,8 @@ class Pressure:
                         free_bytes, moved = await in_slices(self._look, space, list(partitions), followers)
                         pause_s, spent_s = min(pause_s, free_bytes / FILL_BYTES_PER_S), spent_s + self._now() - began
                         await self._log_dirs.save_log_starts(moved)
-                for node_id in sorted(followers - {self._node_id}):
-                    if self._is_due(node_id):
-                        asking.start(TaskKind.TIER_PRESSURE, partial(self._ask, node_id), of=node_id)
+                for node_id in filter(self._is_due, sorted(followers - {self._node_id})):
+                    asking.start(TaskKind.TIER_PRESSURE, partial(self._ask, node_id), of=node_id)
                 await sleep(max(0.05, pause_s, 5 * spent_s))
         finally:
             asking.cancel()
@@ -72,14 +71,14 @@ class Pressure:
         with suppress(PeerUnavailableError, ApiError):
             answer = await self._peers.request(node_id, DescribeLogDirs(topics=()), timeout_s=5, purpose=SIZES)
             assert isinstance(answer, DescribeLogDirsResponse)
-            rooms = [each.of_logs_only() for each in map(DiskRoom.of, answer.log_dirs) if each is not None]
-        self._followers[node_id] = rooms
+            rooms = list(filter(None, map(DiskRoom.of, answer.log_dirs)))
+        self._followers[node_id] = [each._replace(log_bytes=each.capacity_bytes - each.free_bytes) for each in rooms]
         self._due_at[node_id] += min(30, min([each.free_bytes for each in rooms], default=0) / FILL_BYTES_PER_S)
 
     def _look(self, space: DiskSpace, every: list[Partition], followers: set[NodeId]) -> tuple[int, list[Partition]]:
         """Add to `followers`. Return the least free space, and the partitions whose local start has moved."""
         room, tiered = space.room(), [each for each in sliced(every) if each.log.config.uploads]
-        if room.free_bytes < 3 * room.of_logs_only().reserve_bytes:
+        if 3 * room.free_bytes < room.capacity_bytes:  # only then does the reserve matter
             here = (each for each in sliced(self._log_dirs.online_partitions()) if each.space is space)
             room = room._replace(log_bytes=sum(each.log.size_bytes for each in here))
         followers.update(node for each in sliced(tiered) if each.leader is not None for node in each.leader.replicas)
@@ -92,11 +91,12 @@ class Pressure:
             for partition in sliced(tiered):
                 if retries or partition not in self._leaders.waiting_since:
                     self._leaders.visit(partition, hurries=hurries)
-        return min([each.free_bytes for each in rooms]), self._evict(room, tiered)
+        moved = self._evict(room, tiered) if room.free_bytes < 2 * room.reserve_bytes else []
+        return min([each.free_bytes for each in rooms]), moved
 
     def _close_largest(self, partitions: list[Partition], limit: int) -> None:
         if (total := sum(each.log.cleanup.active_bytes for each in sliced(partitions))) > limit:
-            for partition in filter(_is_served, sliced(partitions)):
+            for partition in (each for each in sliced(partitions) if each.offline is None and each.state is not None):
                 try:
                     partition.log.cleanup.close_active(at_least=total // len(partitions))
                 except (CorruptionError, StorageError) as error:
@@ -104,18 +104,12 @@ class Pressure:
 
     def _evict(self, room: DiskRoom, partitions: list[Partition]) -> list[Partition]:
         """The largest logs go first. It frees more than is lacking, because each round writes a checkpoint."""
-        if room.free_bytes >= 2 * room.reserve_bytes:
-            return []
         lacking, moved = room.reserve_bytes * 5 // 2 - room.free_bytes, list[Partition]()
         sizes = {each: each.log.size_bytes for each in sliced(partitions)}
-        for partition in filter(_is_served, sliced(sorted(sizes, key=sizes.__getitem__, reverse=True))):
+        for partition in sliced(sorted(sizes, key=sizes.__getitem__, reverse=True)):
             offset, size = partition.log.cleanup.uploaded(at_least=lacking)
-            if size:
+            if size and partition.offline is None and partition.state is not None:
                 partition.raise_log_start(offset)
                 moved.append(partition)
                 lacking, self.freed_bytes = lacking - size, self.freed_bytes + size
         return moved
-
-
-def _is_served(partition: Partition) -> bool:
-    return partition.offline is None and partition.state is not None

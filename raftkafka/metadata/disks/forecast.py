@@ -7,7 +7,7 @@ Layer 1, pure; may pause. Invariant: a move begins only above the reserve and a 
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Container, Mapping
+from collections.abc import Container
 from typing import Final, NamedTuple
 
 from raftkafka.metadata.applying.tiers import is_tiered
@@ -46,7 +46,8 @@ class Forecast:
         self.copies: list[Copy] = []
         self._growth = {key: rate * ahead_s for key, rate in sliced((reading.rates or {}).items())}
         for key, size in sliced(reading.sizes.items()):
-            if (partition := image.partition(key)) and _uploads(image.topics[key.topic_id].configs):
+            configs = image.topics[key.topic_id].configs if (partition := image.partition(key)) else {}
+            if partition and is_tiered(configs) and configs.get("remote.log.copy.disable") != "true":
                 # A tiered log shrinks under disk pressure, by at most what the store has.
                 self._growth[key] = -min(size, partition.head.size_bytes)
         self._disks = {(node, at): disk for node, each in reading.reports.items() for at, disk in enumerate(each.disks)}
@@ -135,7 +136,3 @@ class Forecast:
                 freed[place] += needed
                 found.append(copy)
         return found
-
-
-def _uploads(configs: Mapping[str, str]) -> bool:
-    return is_tiered(configs) and configs.get("remote.log.copy.disable") != "true"

@@ -11,6 +11,7 @@ from raftkafka.metadata.disks.obstacles import stuck_copies
 from raftkafka.metadata.disks.readings import Reading, Report, WriteRates, largest, placement_shares
 from raftkafka.metadata.moves import Move
 from raftkafka.model.disk_room import DiskRoom
+from raftkafka.model.tiers import Head
 
 GIB = 1 << 30
 
@@ -118,3 +119,37 @@ def test_neither_retention_nor_a_copy_counts_as_writing(cluster, keys):
 )
 def test_placement_is_even_unless_a_broker_has_much_less_room(used, shares):
     assert placement_shares({at: [disk(each)] for at, each in enumerate(used)}) == shares
+
+
+def tiered(image, uploaded_bytes, **configs):
+    def changed(topic):
+        partitions = tuple([replace(each, head=Head(size_bytes=uploaded_bytes)) for each in topic.partitions])
+        return replace(topic, partitions=partitions, configs={"remote.storage.enable": "true", **configs})
+
+    return replace(image, topics={at: changed(each) for at, each in image.topics.items()})
+
+
+@pytest.mark.parametrize(
+    ("uploaded", "configs", "admitted"),
+    [(0, {}, 0), (60, {}, 1), (5_000, {}, 2), (5_000, {"remote.log.copy.disable": "true"}, 0)],
+)
+def test_a_tiered_replica_needs_room_only_for_what_is_not_uploaded(cluster, keys, uploaded, configs, admitted):
+    found = reading(cluster, {2: [disk(800)]}, dict.fromkeys(keys, 50))
+    forecast = Forecast(tiered(cluster.image, uploaded, **configs), found, ahead_s=60)
+    assert sum(forecast.admit(Move(key, (1,), (2,))) for key in keys) == admitted
+
+
+@pytest.mark.parametrize(("used", "spare"), [(800, 250), (901, 0)])
+def test_uploaded_segments_count_as_room_until_the_reserve_is_in_use(cluster, keys, used, spare):
+    reports = {1: Report([disk(used)], [dict.fromkeys(keys, 100)])}
+    forecast = Forecast(
+        tiered(cluster.image, 5_000), Reading(cluster.image, reports, largest(reports.values())), ahead_s=60
+    )
+    assert forecast.space().rooms[1].spare_bytes == spare
+
+
+@pytest.mark.parametrize(("used", "withdrawn"), [(899, 0), (901, 1)])
+def test_a_tiered_move_is_withdrawn_only_once_the_reserve_is_in_use(cluster, keys, used, withdrawn):
+    begin(cluster, keys[0])
+    forecast = Forecast(tiered(cluster.image, 5_000), reading(cluster, {2: [disk(used)]}), ahead_s=5)
+    assert len(forecast.overfilling(keys)) == withdrawn
