@@ -10,6 +10,7 @@ from raftkafka.metadata.znodes import commands as znode_commands
 from raftkafka.metadata.znodes import tree
 from raftkafka.metadata.znodes.sorted_map import SortedMap
 from raftkafka.model.ids import PartitionIndex
+from raftkafka.model.tiers import Head
 from tests.compatibility import samples
 from tests.compatibility.formats.kinds import Format
 from tests.compatibility.values import names_of
@@ -35,6 +36,7 @@ def _image(variant: int) -> image.Image:
     topic = replace(
         topic, partitions=tuple([replace(each, index=PartitionIndex(at)) for at, each in enumerate(topic.partitions)])
     )
+    topic = replace(topic, partitions=tuple([replace(each, head=_valid(each.head)) for each in topic.partitions]))
     topic = replace(topic, mirror=replace(topic.mirror, source_topic_id=b"source_topic_id-"))
     root, leaf = replace(node, acl=tree.OPEN_ACL, owner=0), replace(node, owner=session.session_id)
     return image.Image(
@@ -48,6 +50,11 @@ def _image(variant: int) -> image.Image:
         ),
         **made,
     )
+
+
+def _valid(head: Head) -> Head:
+    """The snapshot refuses an epoch of more than 31 bits."""
+    return replace(head, start_epoch=head.start_epoch % 1_000_000, last_epoch=head.last_epoch % 1_000_000)
 
 
 def _classes(*modules: Any) -> dict[str, Any]:

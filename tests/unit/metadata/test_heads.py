@@ -71,7 +71,7 @@ def test_a_refused_change_leaves_the_topic_as_it_was(tiered, head, fields, error
     assert tiered.image.topics == before
 
 
-def test_the_head_outlives_its_leader_who_then_changes_nothing(tiered):
+def test_an_election_keeps_the_head_and_fences_the_old_leader(tiered):
     tiered.fence(1)
     for head in (SECOND, Head(start=5)):
         tiered.commit(head, ErrorCode.FENCED_LEADER_EPOCH)
