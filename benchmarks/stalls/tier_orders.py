@@ -37,7 +37,7 @@ class TierOrders:
                     leaders.visit(partition)
 
         await in_slices(visit)
-        while leaders._queue or leaders._busy:  # noqa: ASYNC110 - the node has no event for it
+        while leaders._queue or leaders._busy:
             await asyncio.sleep(_POLL_S)
 
     async def claim(self) -> str | None:
@@ -54,7 +54,7 @@ class TierOrders:
         room, before = type(space).room, pressure.freed_bytes
         type(space).room = lambda self: room(self)._replace(free_bytes=0)
         try:
-            while pressure.freed_bytes == before:  # noqa: ASYNC110 - the node has no event for it
+            while pressure.freed_bytes == before:
                 await asyncio.sleep(_POLL_S)
         finally:
             type(space).room = room
@@ -80,6 +80,6 @@ class TierOrders:
     async def producers(self, topic: str) -> int:
         """Load the producers at the end of the head, as a new replica does. Return their number."""
         partition = self._partition(topic)
-        while (table := partition.remote.producers_after(partition, partition.head.end)) is None:  # noqa: ASYNC110
+        while (table := partition.remote.producers_after(partition, partition.head.end)) is None:
             await asyncio.sleep(_POLL_S)
         return len(table.packed)
