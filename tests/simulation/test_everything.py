@@ -18,6 +18,7 @@ ACTIONS = {
     "confirmed ACCEPT",
     "move to balance",
     "records copied",
+    "heads committed",
     "Produce admitted at the source",
     *[f"Fetch admitted at the {side}" for side in ("source", "target")],
     *[f"{api} refused at the {side}" for api in ("Produce", "Fetch", "ShareFetch") for side in ("source", "target")],

@@ -11,13 +11,14 @@ from tests.simulation.links.history import Ending
 from tests.simulation.links.sites import SCRATCH, Plot, insist
 from tests.simulation.run import Run
 from tests.simulation.shares.queue import GROUP
+from tests.simulation.tiers import faults as of_tiers
 from tests.simulation.upkeep.faults import LASTING
 
 
 class LinkFromBusySource(Link):
     """A promotion by force comes while the source's clients are at work, and a clean one after they have finished."""
 
-    foreign_faults = (*LASTING, "no_majority")
+    foreign_faults = (*LASTING, "no_majority", *of_tiers.NAMES)
 
     def __init__(self, run: Run) -> None:
         plot = Plot(

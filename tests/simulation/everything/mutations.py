@@ -15,6 +15,7 @@ from tests.simulation.everything.scenario import SCENARIO
 from tests.simulation.links.mutations import copy_offsets_beyond_the_end
 from tests.simulation.mutations import _replaced
 from tests.simulation.shares.mutations import confirm_before_it_is_stored
+from tests.simulation.tiers.mutations import free_the_disk_before_the_upload
 from tests.simulation.transactions.mutations import show_offsets_before_the_commit
 from tests.simulation.upkeep.mutations import repair_at_once
 
@@ -69,6 +70,7 @@ HUNTS = Hunts(
     Hunt(confirm_before_it_is_stored, "S6"),
     Hunt(repair_at_once, "U5", ("absence",)),
     Hunt(copy_offsets_beyond_the_end, "L5"),
+    Hunt(free_the_disk_before_the_upload, "O4"),
     Hunt(remember_revoked_rights, "A1"),
     Hunt(copy_no_revocations, "A1"),
     seeds_max=60,

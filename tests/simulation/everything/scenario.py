@@ -14,12 +14,14 @@ from tests.simulation.consumer_groups.topics import LASTING
 from tests.simulation.everything.compaction import Compaction
 from tests.simulation.everything.link import LinkFromBusySource
 from tests.simulation.everything.rights import Rights
+from tests.simulation.everything.tiers import LinkedArchive, SourceStore, target_store
 from tests.simulation.groups import ClassicGroup
 from tests.simulation.links.faults import SITES_CUT
 from tests.simulation.links.sites import LEDGER
 from tests.simulation.run import Scenario, configure
 from tests.simulation.shares.scenario import ShareGroup
 from tests.simulation.task_failures import TASK_FAILURE
+from tests.simulation.tiers import faults as of_tiers
 from tests.simulation.transactions.client import PARTITIONS
 from tests.simulation.transactions.scenario import Transactions
 from tests.simulation.upkeep.clients import Applications
@@ -69,7 +71,7 @@ class Balancing(Upkeep):
 
     applications_type = partial(Applications, topics={LEDGER: (PARTITIONS, 3), **dict.fromkeys(LASTING, (1, 2))})
     faults_type = MoreFaults
-    foreign_faults = (SITES_CUT,)
+    foreign_faults = (SITES_CUT, *of_tiers.NAMES)
 
     async def inspect(self) -> None:
         await super().inspect()
@@ -83,6 +85,9 @@ SCENARIO = Scenario(
         Compaction,
         Rights,
         LinkFromBusySource,
+        SourceStore,
+        target_store,
+        LinkedArchive,
         SharedTransactions,
         partial(ClassicGroup, topic=LEDGER, partitions=PARTITIONS, group_id=GroupId("classic")),
         partial(ConsumerGroup, are_own=False),

@@ -76,4 +76,4 @@ def _latest_offsets(lines: list[Line]) -> dict[tuple[str, Place], int]:
 
 def _log_start(world: World, place: Place) -> int:
     replicas = [each for node in world.nodes.values() for each in node.partitions() if each.name == place]
-    return max([each.log.log_start_offset for each in replicas if each.is_leader], default=0)
+    return max([each.earliest_offset for each in replicas if each.is_leader], default=0)

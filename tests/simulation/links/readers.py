@@ -58,7 +58,7 @@ class Reader:
         answer = None
         if topic is not None and (leader := topic.partitions[place[1]].leader) >= 0:
             # A consumer would ask ListOffsets for the start.
-            starts = [each.log.log_start_offset for each in target.nodes[leader].partitions() if each.name == place]
+            starts = [each.earliest_offset for each in target.nodes[leader].partitions() if each.name == place]
             position = max([position, *starts])
             row = FetchPartition(
                 topic_id=topic.topic_id, partition=PartitionIndex(place[1]), fetch_offset=Offset(position)

@@ -38,7 +38,7 @@ class Clients:
         self._floors: dict[tuple[Line, int], int] = {}
         """For each era of a partition, the highest start that a client was told."""
 
-    def keys(self) -> list[TopicIdPartition]:
+    def places(self) -> list[TopicIdPartition]:
         return [key for key, line in self.watch.lines.items() if line.name.startswith(TOPIC)]
 
     def links(self, *, kafka: bool | None = None) -> Links:
@@ -71,7 +71,7 @@ class Clients:
             await asyncio.sleep(random.expovariate(1 / pause_s))
             if not self.is_writing:
                 return
-            if not (keys := self.keys()):
+            if not (keys := self.places()):
                 continue
             key = random.choice(keys)
             sequence, batch, _ = last.get(key, (0, None, -1))
@@ -80,7 +80,9 @@ class Clients:
                 self.watch.actions["batches repeated"] += 1
                 continue
             now_ms, size = self.world.client_clock.now_ms(), random.randint(1, 4)
-            values = [b"%s/%d/%d" % (name.encode(), number, at) + b"." * random.choice([0, 150, 200]) for at in range(size)]
+            values = [
+                b"%s/%d/%d" % (name.encode(), number, at) + b"." * random.choice([0, 150, 200]) for at in range(size)
+            ]
             records = [(None, each, now_ms - random.choice([0, 3, 200]), ()) for each in values]
             batch = encode_records(records, producer_id=identity.producer_id, producer_epoch=0, base_sequence=sequence)
             if (offset := await self._write(links, key, batch)) is not None:
@@ -135,7 +137,7 @@ class Clients:
         random, links = self.random, self.links()
         while True:
             await asyncio.sleep(random.expovariate(2.5))
-            if keys := self.keys():
+            if keys := self.places():
                 line = self.watch.lines[key := random.choice(keys)]
                 position = random.choice([line.head.start, random.randint(0, line.end), max(0, line.end - 1)])
                 for _ in range(random.randint(1, 5)):
@@ -155,7 +157,13 @@ class Clients:
     async def fetch(self, links: Links, key: TopicIdPartition, position: int, *, any_replica: bool = False) -> int:
         """Return the next position."""
         watch, random, line = self.watch, self.random, self.watch.lines[key]
-        floor, began, end, era, committed = self._floor(line), self.world.loop.now, line.end, line.era, random.randrange(2)
+        floor, began, end, era, committed = (
+            self._floor(line),
+            self.world.loop.now,
+            line.end,
+            line.era,
+            random.randrange(2),
+        )
         max_bytes, wait_ms = random.choice([1, 700, 1 << 20, 1 << 20]), random.choice([0, 100])
 
         def request(epoch: int) -> Fetch:
@@ -169,10 +177,10 @@ class Clients:
         if answer is None:
             return position
         where = f"offset {position} of {line.name}"
-        if answer.error_code is E.OFFSET_OUT_OF_RANGE and line.era == era and watch.deletable(key) <= position < end:
-            # A follower that has only just begun may lack even the head.
-            if not any_replica:
-                watch.fail("O7", f"{where} is out of range, with {line.head}")
+        # A follower may lag behind, and its consumers then return to the leader.
+        is_refused = answer.error_code is E.OFFSET_OUT_OF_RANGE and not any_replica
+        if is_refused and line.era == era and watch.deletable(key) <= position < end:
+            watch.fail("O7", f"{where} is out of range, with {line.head}")
         watch.actions["reads that the store fails"] += answer.error_code is E.KAFKA_STORAGE_ERROR
         if not (batches := list(batches_in(answer.records))):
             return position
@@ -200,7 +208,7 @@ class Clients:
         random, links = self.random, self.links(kafka=False)
         while True:
             await asyncio.sleep(random.expovariate(2.5))
-            if keys := self.keys():
+            if keys := self.places():
                 time_ms = self.world.client_clock.now_ms() - random.randrange(8_000)
                 wanted = random.choice([offsets.EARLIEST, offsets.MAX_TIMESTAMP, time_ms, time_ms])
                 await self.look_up(links, random.choice(keys), wanted)

@@ -29,6 +29,8 @@ CATCH_UP_S: Final = 30.0
 class Store(Feature):
     """`topics` are those that may be tiered. Blocks, parts, pages and pauses are so small that a run has many."""
 
+    without: tuple[str, ...] = ()
+
     def __init__(self, run: Run, topics: tuple[str, ...], world: World | None = None) -> None:
         super().__init__(run)
         random, self.world = self.new_random(), world or self.world
@@ -37,7 +39,7 @@ class Store(Feature):
         self.watch = Watch(self.bucket, topics, self.actions, grace_s=GRACE_S)
         chances = dict.fromkeys(faults.NAMES, 0.35) | {RIVAL: 0.2}
         names = run.faults or tuple(each for each, chance in chances.items() if random.random() < chance)
-        self.names = tuple(each for each in names if each in chances and each not in run.without)
+        self.names = tuple(each for each in names if each in chances and each not in run.without + self.without)
         self._rival = Rival(self.watch, self.new_random())
         self._tasks: list[asyncio.Task[None]] = []
         for node in nodes:
@@ -116,7 +118,8 @@ class Store(Feature):
             f"{line.name} on {host} has {line.head}, and closed segments up to {closed}"
             for host, partition, line in self.watch.replicas()
             if partition.is_leader and is_tiered(self.watch.image.topics[partition.topic_partition.topic_id].configs)
-            if (closed := max(partition.log.log_start_offset, partition.log._segments.active.base_offset)) > line.head.end
+            if (closed := max(partition.log.log_start_offset, partition.log._segments.active.base_offset))
+            > line.head.end
         ]
 
     async def _keep_looking(self) -> None:

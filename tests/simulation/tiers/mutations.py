@@ -1,3 +1,155 @@
-from tests.simulation.detection import Hunts
+"""Deliberate bugs in tiered storage, at least one for each of O1 to O10."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import Any
+
+from raftkafka.broker.partitions import head_rules
+from raftkafka.broker.partitions.partition import Partition
+from raftkafka.broker.tiering.cache import Cache
+from raftkafka.broker.tiering.objects import Objects
+from raftkafka.broker.tiering.owner import Owner
+from raftkafka.broker.tiering.remote import Remote
+from raftkafka.broker.tiering.sweep import Sweep
+from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.ports.object_store import StoreError
+from raftkafka.replica.aborted import AbortedTransactions
+from raftkafka.replica.producers import ProducerTable
+from raftkafka.storage.cleanup import tiered
+from raftkafka.storage.cleanup.log_cleanup import LogCleanup
+from tests.simulation.detection import Bug, Hunt, Hunts
+from tests.simulation.mutations import _replaced
+from tests.simulation.tiers.archive import UNCLEAN_EVERY
 from tests.simulation.tiers.scenario import SCENARIO
-HUNTS = Hunts(SCENARIO)
+
+
+def upload_open_transactions() -> Bug:
+    """A closed segment is uploaded as soon as it is committed."""
+
+    def make(original: Any) -> Any:
+        return lambda segments, state, stable, now_ms: original(
+            segments, state, stable=state.high_watermark, now_ms=now_ms
+        )
+
+    return _replaced(tiered, "unsent", make)
+
+
+def count_failed_uploads() -> Bug:
+    """A put that has failed counts as done."""
+
+    def make(original: Any) -> Any:
+        async def put(self: Objects, name: str, content: Any) -> None:
+            try:
+                await self.store.put(name, content)
+            except StoreError:
+                return
+
+        return put
+
+    return _replaced(Objects, "put", make)
+
+
+def lead_below_the_head() -> Bug:
+    """An uncleanly elected leader goes on with its own log."""
+    return _replaced(head_rules, "_continues", lambda original: lambda log, head: True)
+
+
+def free_the_disk_before_the_upload() -> Bug:
+    """Local retention takes every committed segment for uploaded."""
+
+    def make(original: Any) -> Any:
+        def removable(segments: Any, state: Any, **named: Any) -> Any:
+            end, state.tier_end = state.tier_end, state.high_watermark
+            try:
+                return original(segments, state, **named)
+            finally:
+                state.tier_end = end
+
+        return removable
+
+    return _replaced(tiered, "removable", make)
+
+
+def begin_at_the_local_start() -> Bug:
+    """Clients are told where the leader's disk begins."""
+    return _replaced(Partition, "earliest_offset", lambda original: property(lambda self: self.log.log_start_offset))
+
+
+def forget_aborts_in_the_store() -> Bug:
+    """An index has only the aborted transactions whose markers are in its chunk."""
+    return _replaced(AbortedTransactions, "overlapping", lambda original: AbortedTransactions.encode)
+
+
+def start_without_producers() -> Bug:
+    """A new replica begins after a chunk, but without its producers."""
+
+    def make(original: Any) -> Any:
+        return lambda *given: None if (table := original(*given)) is None else ProducerTable(table.end)
+
+    return _replaced(Remote, "producers_after", make)
+
+
+def lose_producers_with_their_segments() -> Bug:
+    """Local retention does not see to a snapshot at the new start."""
+    return _replaced(LogCleanup, "_keep_producers", lambda original: lambda self, leaving: None)
+
+
+def take_a_failure_for_a_gap() -> Bug:
+    """A read that the store fails is out of range."""
+
+    def make(original: Any) -> Any:
+        def read(self: Remote, partition: Partition, offset: int, **named: Any) -> Any:
+            try:
+                return original(self, partition, offset, **named)
+            except ApiError:
+                raise ApiError(ErrorCode.OFFSET_OUT_OF_RANGE) from None
+
+        return read
+
+    return _replaced(Remote, "read", make)
+
+
+def cache_without_a_limit() -> Bug:
+    """The cache always has room."""
+    return _replaced(Cache, "_make_room", lambda original: lambda self, size: True)
+
+
+def delete_without_a_grace_period() -> Bug:
+    """A list of garbage is carried out by the next sweep."""
+
+    def make(original: Any) -> Any:
+        return lambda self, **named: original(self, **named | {"grace_ms": 0})
+
+    return _replaced(Sweep, "__init__", make)
+
+
+def ignore_another_owner() -> Bug:
+    """The controller replaces whatever token it finds."""
+
+    def make(original: Any) -> Any:
+        async def settle(self: Owner, claim: Any, epoch: int) -> object:
+            token, _ = await self._read(claim)
+            return await original(self, replace(claim, previous=token), epoch)
+
+        return settle
+
+    return _replaced(Owner, "_settle", make)
+
+
+HUNTS = Hunts(
+    SCENARIO,
+    Hunt(upload_open_transactions, "O1"),
+    Hunt(count_failed_uploads, "O2", ("store_errors", "store_down")),
+    Hunt(lead_below_the_head, "O3", ("kill", "isolate", "kill_several"), seed_step=UNCLEAN_EVERY),
+    Hunt(free_the_disk_before_the_upload, "O4"),
+    Hunt(begin_at_the_local_start, "O5"),
+    Hunt(forget_aborts_in_the_store, "O6"),
+    Hunt(start_without_producers, "O6", ("new_disk", "kill")),
+    Hunt(lose_producers_with_their_segments, "O6", ("kill", "power")),
+    Hunt(take_a_failure_for_a_gap, "O7", ("missing_objects", "damaged_objects")),
+    Hunt(cache_without_a_limit, "O8"),
+    Hunt(delete_without_a_grace_period, "O9"),
+    Hunt(ignore_another_owner, "O10", ("rival",)),
+    seeds_max=100,
+)

@@ -82,7 +82,9 @@ class Rival:
             watch.actions["rival wins"] += 1
             watch.world.tell("== the rival owns the objects")
             key = TopicIdPartition(TopicId(self._random.randbytes(16)), PartitionIndex(0))
-            self._own = [f"{names.directory_of(self._claim.prefix, key)}/{names.new_stem(1, self._random.getrandbits)}.0"]
+            self._own = [
+                f"{names.directory_of(self._claim.prefix, key)}/{names.new_stem(1, self._random.getrandbits)}.0"
+            ]
             self._bucket.objects |= dict.fromkeys(self._own, b"")
 
     def _read(self, token: bytes) -> None:

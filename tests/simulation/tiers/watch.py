@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import contextlib
 from collections import Counter, defaultdict
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from itertools import pairwise
 from typing import Any
 
@@ -35,6 +35,8 @@ class Watch:
         self.bucket, self.world, self.topics, self.actions = bucket, bucket.world, topics, actions
         self.grace_s = grace_s
         self.may_lose = False
+        self.knows_producers = True
+        self.also_deletable: Callable[[Line], int] = lambda line: 0
         self.found: list[str] = []
         self.lines: dict[TopicIdPartition, Line] = {}
         self.image = Image.empty()
@@ -109,7 +111,9 @@ class Watch:
             line.leader_epoch = partition.leader_epoch
             self._elected(owner.host, partition, line)
         if partition.leader_epoch < line.leader_epoch:
-            line.ever.update([each.raw for each in within(log, partition.log.log_start_offset, partition.high_watermark)])
+            line.ever.update(
+                [each.raw for each in within(log, partition.log.log_start_offset, partition.high_watermark)]
+            )
         elif new := within(log, max(line.end, partition.log.log_start_offset), partition.high_watermark):
             line.batches += new
             line.ever.update([each.raw for each in new])
@@ -130,11 +134,13 @@ class Watch:
 
     def check_producers(self, host: str, partition: Partition, line: Line) -> None:
         """A replica that does not know a producer's last batch would store its retry again."""
-        if self.may_lose or not self.trusts_clocks or line.era:
+        if self.may_lose or line.era or not (self.knows_producers and self.trusts_clocks):
             return
         known = partition.log.producers.entries
         kept = within(line.batches, self.deletable(partition.topic_partition), partition.log.log_end_offset)
-        for producer_id, end in {each.header.producer_id: each.end for each in kept if each.header.base_sequence >= 0}.items():
+        for producer_id, end in {
+            each.header.producer_id: each.end for each in kept if each.header.base_sequence >= 0
+        }.items():
             entry = known.get(producer_id)
             if entry is None or 0 <= entry.last_offset < end - 1:
                 self.fail("O6", f"{line.name} on {host} has forgotten the batch of producer {producer_id} before {end}")
@@ -142,6 +148,7 @@ class Watch:
     def deletable(self, key: TopicIdPartition) -> int:
         """The offset below which records may be gone, by the retention and the fastest clock."""
         line, topic = self.lines[key], self.image.topics.get(key.topic_id)
+        line.deletable = max(line.deletable, self.also_deletable(line))
         configs = {} if topic is None else topic.configs
         most_ms, most_bytes = int(configs.get("retention.ms", -1)), int(configs.get("retention.bytes", -1))
         if max(most_ms, most_bytes) >= 0:
@@ -177,7 +184,7 @@ class Watch:
             return
         self._index, before, after = store.applied_index, self.image, store.image
         for key in [key for key in self.lines if key.topic_id not in after.topics]:
-            self._reach(key, self.lines.pop(key), set())
+            self._reach(self.lines.pop(key), set())
         for topic in filter(None, map(after.topic_by_name, self.topics)):
             old = before.topics.get(topic.topic_id)
             has_switched = old is not None and is_tiered(old.configs) != is_tiered(topic.configs)
@@ -192,7 +199,9 @@ class Watch:
                     if not has_switched:
                         asked = [each.change for each in decode(entries[self._index]) if isinstance(each, ChangeHead)]
                         epochs = {each.leader_epoch for each in asked if (each.topic_id, each.partition) == key}
-                        self._check_change(key, state.head, is_current=max(epochs) >= before.partition(key).leader_epoch)
+                        self._check_change(
+                            key, state.head, is_current=max(epochs) >= before.partition(key).leader_epoch
+                        )
                     self._adopt(key, line, state.head, after.claim.prefix)
         self.image = after
 
@@ -218,14 +227,13 @@ class Watch:
             if is_new:
                 self.actions["heads committed"] += 1
                 self.on_commit(f"{directory}/{head.manifest}")
-        self._reach(key, line, stems)
+        self._reach(line, stems)
 
     def _chunks(self, directory: str, name: str, start: int, stems: set[str]) -> Iterator[formats.Entry]:
         stems.add(names.stem_of(name))
         entries = formats.decode_manifest(name, self.bucket.objects[f"{directory}/{name}"]).entries
-        if sum([not each.is_page for each in entries]) >= upload.PAGE_CHUNKS + leaders.SEGMENTS_AT_ONCE * name.endswith(
-            names.PAGE
-        ):
+        most = upload.PAGE_CHUNKS + (leaders.SEGMENTS_AT_ONCE if name.endswith(names.PAGE) else 0)
+        if sum([not each.is_page for each in entries]) >= most:
             self.fail("O8", f"{name} lists {len(entries)} entries")
         for entry in entries:
             if entry.end > start and entry.is_page:
@@ -252,7 +260,7 @@ class Watch:
                 self.actions["parts of several blocks"] += len(index.blocks) > len(parts)
                 self.actions["chunks with aborted transactions"] += bool(len(index.aborted))
 
-    def _reach(self, key: TopicIdPartition, line: Line, stems: set[str]) -> None:
+    def _reach(self, line: Line, stems: set[str]) -> None:
         self._released_at |= dict.fromkeys(line.stems - stems, self.world.loop.now)
         line.stems = stems
 
@@ -285,4 +293,6 @@ class Watch:
 
     def garbage(self) -> list[str]:
         parsed = {name: each for name in self.bucket.objects if (each := names.parse(name)) is not None}
-        return [name for name, each in parsed.items() if each.stem not in getattr(self.lines.get(each.key), "stems", ())]
+        return [
+            name for name, each in parsed.items() if each.stem not in getattr(self.lines.get(each.key), "stems", ())
+        ]
