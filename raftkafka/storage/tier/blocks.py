@@ -25,10 +25,10 @@ from raftkafka.storage.read import lookup, runs
 from raftkafka.storage.read.planned_read import ReadResult
 from raftkafka.storage.tier.formats import Block, Index
 
-BLOCK_BYTES: Final = 2 << 20
-"""A block has at most this size, unless it is a single batch."""
-PART_BYTES: Final = 8 << 20
-"""The most batches in one object. Every store takes it in one request, so no upload leaves parts behind."""
+BLOCK_BYTES: Final = 2_000_000
+"""A block has at most this size, unless it is a single batch. Two default fetches of 1 MiB usually leave no rest."""
+PART_BYTES: Final = 7_800_000
+"""The most batches in one object, usually four blocks. Every store takes it in one request, so no upload leaves parts."""
 
 _FIELDS: Final = Struct(">qi9xhiqq").unpack_from
 _BATCHES_AT_ONCE: Final = 512

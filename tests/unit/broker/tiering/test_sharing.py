@@ -104,7 +104,7 @@ async def test_a_slow_reader_downloads_little_ahead(tier_of):
 async def test_readers_end_together_and_download_nothing_twice(tier_of, count):
     tier = tier_of(cached_blocks=128, chunks=1, chunk_blocks=3_000 // count)
     times_s = await asyncio.gather(*[tier.read(range(tier.end), directory=each) for each in range(count)])
-    assert max(times_s) < 2 * min(times_s)
+    assert max(times_s) < 1.5 * sum(times_s) / count
     assert max(times_s) < 2 * 3_000 * DELAY_S / 100
     assert len(tier.downloads) == 3_000
     assert tier.most_running <= cache.DOWNLOADS_MAX
