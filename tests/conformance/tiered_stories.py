@@ -254,8 +254,10 @@ async def copy_lag(broker: TieredBroker) -> None:
         "unlimited": ({"remote.copy.lag.ms": "-1"}, -1),
     }
     for name, (configs, _) in cases.items():
-        await broker.create(f"lag-{name}", ON | configs)
+        # During the writes, local retention would roll segments at random places.
+        await broker.create(f"lag-{name}", ON | {"remote.copy.lag.ms": hours[20]})
         await broker.write(f"lag-{name}", range(0, 300, 10))
+        await broker.alter(f"lag-{name}", ON | configs, replaces=True)
     for name, (_, uploaded) in cases.items():
         await broker.until(f"lag-{name}", TIERED, uploaded)
     await broker.pass_rounds()
@@ -329,7 +331,7 @@ async def before_restart(broker: TieredBroker) -> None:
     await broker.write("epochs", range(21))
     await broker.until("epochs", LOCAL, 9)
     await broker.until("epochs", TIERED, 17)
-    broker.note("delete", await broker.delete("epochs", 4))
+    await broker.look("one epoch", "epochs")
 
 
 async def after_restart(broker: TieredBroker) -> None:
@@ -339,7 +341,7 @@ async def after_restart(broker: TieredBroker) -> None:
     await broker.write(topic, range(21, 48))
     await broker.until(topic, LOCAL, 36)
     await broker.until(topic, TIERED, 44)
-    await broker.look("two epochs", topic, minutes=(0, 20, 21, 40), offsets=(3, 4, 20, 21, 36))
+    await broker.look("two epochs", topic, minutes=(0, 20, 21, 40), offsets=(0, 20, 21, 36))
     broker.note("end of the new epoch", await broker.epoch_end(topic, broker.epochs[1]))
     for offset in (20, 22):
         await broker.delete(topic, offset)

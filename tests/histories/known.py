@@ -74,6 +74,11 @@ KNOWN: Final = (
         "Those records would be lost before their retention ends.",
     ),
     Known(
+        "tiered storage: DeleteRecords and a crash",
+        "Deleted records stay deleted. A Kafka broker that is killed soon after the request can serve them again.",
+        "The response promises the deletion.",
+    ),
+    Known(
         "tiered storage: cleanup policy",
         "With an empty `cleanup.policy`, retention deletes nothing. Kafka applies it to the remote records. A tiered topic "
         "is never compacted, also if the broker's default policy becomes `compact`.",

@@ -120,7 +120,9 @@ class BucketStore:
 
     async def swap(self, name: str, content: bytes, version: Any) -> bool:
         try:
-            await self._repeating(name, partial(obstore.put_async, self._client, name, content, mode=version or "create"))
+            await self._repeating(
+                name, partial(obstore.put_async, self._client, name, content, mode=version or "create")
+            )
         except _ConflictError:
             return False
         return True

@@ -192,6 +192,7 @@ class OffsetsHandler:
         is_older = wanted.leader_epoch < log.epochs.span_at(log.log_start_offset)[0] and partition.remote is not None
         if is_older and (older := partition.remote_tier().epochs(partition)) is not None:
             epoch, end_offset = older.end_offset_for(wanted.leader_epoch, partition.head.end)
+            end_offset = end_offset if end_offset < 0 else max(end_offset, partition.earliest_offset)
         return OffsetForLeaderEpochPartitionResponse(
             topic_id=wanted.topic_id, partition=wanted.partition, leader_epoch=epoch, end_offset=end_offset
         )
