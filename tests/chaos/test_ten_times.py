@@ -82,7 +82,8 @@ async def test_ten_times_the_disks_is_read_back_and_deleted(tmp_path, topic_conf
         with on_disks(cluster, *[DISK_MIB] * 3):
             cluster.start()
             await cluster.ready()
-            writer = Writer(cluster.bootstrap, "t", PARTITIONS, login=await as_user(cluster, topic_configs))
+            login = await as_user(cluster, topic_configs)
+            writer = Writer(cluster.bootstrap, "t", PARTITIONS, login=login, transaction_bytes=3 * MIB)
             began = time.monotonic()
 
             async def has_written(size_bytes):

@@ -79,7 +79,7 @@ class Writer:
 
     def _write(self, until_bytes: int) -> None:
         settings = {"transactional.id": self._topic, "transaction.timeout.ms": PATIENCE_S * 1000}
-        producer = kafka.Producer({**self._client, **settings, "reconnect.backoff.max.ms": 500})
+        producer = kafka.Producer({**self._client, **settings, "reconnect.backoff.max.ms": 500, "linger.ms": 1_000})
         self._repeat(producer.init_transactions)
         while self.written_bytes < until_bytes:
             first, left = len(self._sent), self._transaction_bytes
