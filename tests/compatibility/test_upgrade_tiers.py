@@ -31,7 +31,7 @@ async def test_old_records_move_to_the_store_once_the_level_is_raised(tmp_path):
         cluster.start()
         await cluster.ready()
         for each in (HISTORY, PAYMENTS):
-            await cluster.create_topic(each.topic, segment_bytes="4096", retention_ms="-1")
+            await cluster.create_topic(each.topic, segment_bytes="8192", retention_ms="-1")
         await fill.write_history(cluster.bootstrap, range(fill.RECORDS))
         await fill.write_payments(cluster.bootstrap)
         async with Admin(cluster.bootstrap) as admin:
