@@ -134,7 +134,7 @@ def compare(story: str, ours: dict[str, Any], kafkas: dict[str, Any]) -> None:
     assert ours.keys() == kafkas.keys()
     assert ours
     different = {key: (answer, kafkas[key]) for key, answer in ours.items() if answer != kafkas[key]}
-    print(f"{story}: {len(ours)} answers, {len(different)} differ")  # noqa: T201
+    print(f"{story}: {len(ours)} answers, {len(different)} differ")
     unused = []
     for each in [each for each in EXPECTED if each.story == story]:
         keys = [key for key, both in different.items() if re.fullmatch(each.keys, key) and both == each[-2:]]

@@ -68,7 +68,7 @@ _RATES: Final = [f"remote.log.manager.{each}.max.bytes.per.second" for each in (
 async def new_topics(broker: TieredBroker) -> None:
     for enable in ("true", " TRUE", "false"):
         for configs in _CONFIGS if enable != " TRUE" else _CONFIGS[len(_PAIRS) :]:
-            configs = {ENABLE: enable, **configs}  # noqa: PLW2901
+            configs = {ENABLE: enable, **configs}
             broker.note(f"create {configs}", await broker.create("new", configs, validate_only=True))
     broker.note("create compacted", await broker.create("new", {ENABLE: "true", "cleanup.policy": "compact"}))
     broker.note("create _schemas", await broker.create("_schemas", ON, validate_only=True))
