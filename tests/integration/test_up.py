@@ -237,8 +237,11 @@ def test_the_object_store_moves_with_the_directory(tmp_path):
     with Up(before):
         rk("topic", "create", "history", "--config", "remote.storage.enable=true")
         rk("produce", "history", data=b"one\n")
+        deadline = time.monotonic() + PATIENCE_S
+        while not list((before / "data" / "objects").glob("*/owner")):
+            assert time.monotonic() < deadline, "the cluster claims its objects"
+            time.sleep(0.05)
     after = before.rename(tmp_path / "after")
-    assert list((after / "data" / "objects").glob("*/owner"))
     with Up(after):
         assert f"file://{after}/data/objects" in rk("config", "describe", "--broker", "1")
         assert rk("consume", "history", "--from-beginning", "--until-end") == "one\n"

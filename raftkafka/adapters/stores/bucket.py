@@ -29,7 +29,6 @@ PAGE_NAMES: Final = 1_000
 DELETE_NAMES: Final = {"s3": 250, "az": 250, "gs": 30}
 """Of one call. Google has no request that deletes several objects."""
 
-_KEY: Final = "check object.store.access.key and object.store.secret.key"
 _ENDPOINT: Final = "check object.store.endpoint"
 _CLOSED: Final = f"the store has closed the connection; {_ENDPOINT}"
 _CAUSES: Final = {
@@ -39,7 +38,7 @@ _CAUSES: Final = {
     "InvalidAccessKeyId": "the store does not know the key; check object.store.access.key",
     "SignatureDoesNotMatch|AuthenticationFailed": "the signature is refused; check object.store.secret.key",
     "TokenRequest|/latest/api/token|oauth2": "no credentials could be obtained; set object.store.secret.key",
-    "status code: 40[13]": f"access is denied; {_KEY}, and their rights",
+    "status code: 40[13]": "access is denied; check object.store.secret.key or the platform's identity, and its rights",
     "status code: (429|5)": "the store is failing or overloaded",
     "status code: ": f"the store refuses the request; {_ENDPOINT}",
     "InvalidCertificate": "the endpoint's certificate is not trusted for its name; check object.store.ca.file",
