@@ -30,14 +30,14 @@ DELETE_NAMES: Final = {"s3": 250, "az": 250, "gs": 30}
 """Of one call. Google has no request that deletes several objects."""
 
 _ENDPOINT: Final = "check object.store.endpoint"
-_CLOSED: Final = f"the store has closed the connection; {_ENDPOINT}"
+_CLOSED: Final = "ConnectionReset|BrokenPipe|IncompleteMessage"
 _CAUSES: Final = {
     "NoSuchBucket|ContainerNotFound|InvalidBucketName": "the bucket does not exist; check object.store.url",
     "RequestTimeTooSkewed": "this host's clock differs from the store's",
-    "AuthorizationHeaderMalformed|Redirect|redirect": "the bucket is elsewhere; check object.store.region",
+    "AuthorizationHeaderMalformed|(Bare|Permanent)Redirect": "the bucket is elsewhere; check object.store.region",
     "InvalidAccessKeyId": "the store does not know the key; check object.store.access.key",
     "SignatureDoesNotMatch|AuthenticationFailed": "the signature is refused; check object.store.secret.key",
-    "TokenRequest|/latest/api/token|oauth2": "no credentials could be obtained; set object.store.secret.key",
+    "TokenRequest|/latest/api/token|/oauth2/token": "no credentials could be obtained; set object.store.secret.key",
     "status code: 40[13]": "access is denied; check object.store.secret.key or the platform's identity, and its rights",
     "status code: (429|5)": "the store is failing or overloaded",
     "status code: ": f"the store refuses the request; {_ENDPOINT}",
@@ -45,7 +45,7 @@ _CAUSES: Final = {
     "InvalidMessage": f"the endpoint does not speak TLS; {_ENDPOINT}",
     "dns error": f"the host name is unknown; {_ENDPOINT}",
     "TimedOut": f"no answer in time; {_ENDPOINT}",
-    "ConnectionReset|BrokenPipe|IncompleteMessage": _CLOSED,
+    _CLOSED: f"the store has closed the connection; {_ENDPOINT}",
     "ConnectError|kind: Connect": f"no connection can be made; {_ENDPOINT}",
     "": f"the answer is broken or not that of an object store; {_ENDPOINT}",
 }
@@ -80,17 +80,16 @@ class BucketStore:
             async with asyncio.timeout(TIMEOUT_S):
                 return await request
         except (BaseError, OSError, ValueError) as error:
-            text = "TimedOut" if isinstance(error, TimeoutError) else str(error).replace(self._url.split("/")[2], "")
+            text = "TimedOut" if isinstance(error, TimeoutError) else str(error)
             is_missing = isinstance(error, FileNotFoundError) and not re.search("NoSuchBucket|ContainerNotFound", text)
-            is_conflict = isinstance(error, AlreadyExistsError | PreconditionError)
+            is_unmet = isinstance(error, AlreadyExistsError | PreconditionError) or "status code: 416" in text
+            kind = _UnmetError if is_unmet else _ClosedError if re.search(_CLOSED, text) else StoreError
         # Raised here, the error has no context that a traceback could show.
         if is_missing:
             raise BadObjectError(f"the object {self.describe(name)} is missing")
         cause = next(said for pattern, said in _CAUSES.items() if re.search(pattern, text))
-        kind = _ConflictError if is_conflict else _ClosedError if cause is _CLOSED else StoreError
         if status := re.search(r"status code: (\d{3})(?:.*?<Code>([A-Za-z]{1,40})<)?", text, re.DOTALL):
             cause += f" (HTTP {' '.join(filter(None, status.groups()))})"
-            kind = _RangeError if status[1] == "416" else kind
         raise kind(f"{self.describe(name)}{self._endpoint and ' at '}{self._endpoint}: {cause}")
 
     async def put(self, name: str, content: Content) -> None:
@@ -102,7 +101,7 @@ class BucketStore:
         try:
             request = obstore.get_range_async(self._client, name, start=span.start, length=len(span) or 1)
             return memoryview(await self._call(name, request))[: len(span)]
-        except _RangeError:
+        except _UnmetError:
             return b""
 
     async def _whole(self, name: str) -> tuple[memoryview, object]:
@@ -119,8 +118,10 @@ class BucketStore:
 
     async def swap(self, name: str, content: bytes, version: Any) -> bool:
         try:
-            await self._repeating(name, partial(obstore.put_async, self._client, name, content, mode=version or "create"))
-        except _ConflictError:
+            await self._repeating(
+                name, partial(obstore.put_async, self._client, name, content, mode=version or "create")
+            )
+        except _UnmetError:
             return False
         return True
 
@@ -153,16 +154,12 @@ class BucketStore:
         """The connections close with the last reference."""
 
 
-class _ConflictError(StoreError):
-    """The condition of a write does not hold."""
+class _UnmetError(StoreError):
+    """The condition of a write does not hold, or a range begins after the object's end."""
 
 
 class _ClosedError(StoreError):
     """The connection was closed before the answer."""
-
-
-class _RangeError(StoreError):
-    """A range begins after the object's end."""
 
 
 def _open(settings: ObjectStoreSettings, secret: str, authorities: str) -> _Client:
