@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Final
 
-from raftkafka.cli.up.layout import HOST, store_url
+from raftkafka.cli.up.layout import HOST, OBJECTS
 from raftkafka.testing.errors import ClusterError
 from raftkafka.testing.ports import NodePorts
 
@@ -75,7 +75,7 @@ def node_properties(
         "group.share.min.delivery.count.limit": "1",
         "group.share.min.partition.max.record.locks": "1",
         "cluster.secret.file": str(secret),
-        "object.store.url": store_url(directory.parent),
+        "object.store.url": f"file://{directory.with_name(OBJECTS)}",
     }
     if nodes > 1:
         found["controller.listener"] = f"CONTROLLER://{HOST}:{own.raft.inside.number}"

@@ -117,10 +117,9 @@ class BucketStore:
         return Versioned(bytes(content), version)
 
     async def swap(self, name: str, content: bytes, version: Any) -> bool:
+        request = partial(obstore.put_async, self._client, name, content, mode=version or "create")
         try:
-            await self._repeating(
-                name, partial(obstore.put_async, self._client, name, content, mode=version or "create")
-            )
+            await self._repeating(name, request)
         except _UnmetError:
             return False
         return True

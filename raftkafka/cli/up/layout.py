@@ -18,6 +18,7 @@ from raftkafka.model.frozen import frozen
 from raftkafka.model.settings.values import Listener
 
 HOST: Final = "127.0.0.1"
+OBJECTS: Final = "objects"  # the store that all nodes share, beside their log directories
 
 
 class Ports(NamedTuple):
@@ -131,11 +132,6 @@ def prepare(
         place.properties.write_text(text, encoding="utf-8")
 
 
-def store_url(directory: Path) -> str:
-    """The object store that the nodes under `directory` share."""
-    return f"file://{directory / 'objects'}"
-
-
 def write_secret(path: Path) -> None:
     """Write a new cluster secret to a file that only its owner can read."""
     # Create the file with its final mode, so that other users can never read it.
@@ -163,7 +159,7 @@ def properties_of(
         f"min.insync.replicas={2 if nodes >= 3 else 1}",
     ]
     if has_store:
-        lines.append(f"object.store.url={store_url(place.directory.parent)}")
+        lines.append(f"object.store.url=file://{place.directory.with_name(OBJECTS)}")
     if place.registry is not None:
         lines.append(f"schema.registry.listener={place.registry}")
     if nodes > 1:

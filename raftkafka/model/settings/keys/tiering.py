@@ -34,16 +34,16 @@ _ENDPOINT: Final = _matching(
     "https://HOST[:PORT] or http://HOST[:PORT], without credentials",
 )
 _NAME: Final = _matching(r"[\w.-]+", "a name of letters, digits and ._-")
+_TAKEOVER: Final = _matching("(adopt|keep):([0-9a-f]+|none)", "adopt:TOKEN or keep:TOKEN")
 _RATE: Final = integer(1, INT64_MAX)
 
 
 def _ours(name: str, parse: Parser, meaning: str) -> Key:
-    field = name.replace(".", "_")
-    return row(f"object.store.{name}", f"object_store.{field}", parse, meaning, ours=True)
+    return row(f"object.store.{name}", f"object_store.{name.replace('.', '_')}", parse, meaning, ours=True)
 
 
 def _kafkas(name: str, target: str, parse: Parser, meaning: str) -> Key:
-    return replace(row(name, target, parse, meaning), is_lenient=True)
+    return replace(row(name, target if "." in target else f"object_store.{target}", parse, meaning), is_lenient=True)
 
 
 KEYS: Final = (
@@ -57,26 +57,11 @@ KEYS: Final = (
     _ours("ca.file", path, "PEM file with further authorities for the endpoint's certificate"),
     _ours("cache.bytes", integer(1 << 20, INT64_MAX), "memory for the records that consumers read from the store"),
     _ours("delete.delay.ms", integer(100, INT64_MAX), "how long an object stays after nothing refers to it any more"),
-    _ours(
-        "takeover",
-        _matching("(adopt|keep):([0-9a-f]+|none)", "adopt:TOKEN or keep:TOKEN"),
-        "`adopt:TOKEN` or `keep:TOKEN`: take over the objects from the cluster with that token, and continue its "
-        "history or this cluster's own",
-    ),
-    _kafkas(ENABLE, "object_store.system_enable", boolean, "false turns the store off"),
-    _kafkas(
-        "remote.log.manager.task.interval.ms",
-        "object_store.task_interval_ms",
-        MS,
-        "interval at which leaders upload closed segments and apply retention to the store",
-    ),
-    _kafkas("remote.fetch.max.wait.ms", "object_store.fetch_max_wait_ms", MS, "how long a fetch waits for the store"),
-    _kafkas(
-        "remote.list.offsets.request.timeout.ms",
-        "object_store.list_offsets_timeout_ms",
-        MS,
-        "how long a lookup by time waits for the store",
-    ),
+    _ours("takeover", _TAKEOVER, "`adopt:TOKEN` takes over with that cluster's history, `keep:TOKEN` with this one's"),
+    _kafkas(ENABLE, "system_enable", boolean, "false turns the store off"),
+    _kafkas("remote.log.manager.task.interval.ms", "task_interval_ms", MS, "interval of uploads and remote retention"),
+    _kafkas("remote.fetch.max.wait.ms", "fetch_max_wait_ms", MS, "how long a fetch waits for the store"),
+    _kafkas("remote.list.offsets.request.timeout.ms", "list_offsets_timeout_ms", MS, "how long a lookup waits for it"),
     *(
         _kafkas(f"log.{name}.{unit}", f"log.{name.replace('.', '_')}_{unit}", integer(low, INT64_MAX), meaning)
         for name, low, meaning in (
