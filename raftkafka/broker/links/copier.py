@@ -165,7 +165,7 @@ class LinkCopier:
             self._give_back(copy, "the source's metadata is out of date")
             return
         if end is None:
-            self._give_back(copy, "its log here cannot be read")
+            self._give_back(copy, "its log here cannot be read; check its disk, or the object store if it is tiered")
             return
         fetcher = self._fetchers.get(leader.node_id) or self._new_fetcher(leader.node_id)
         del self._waiting[copy]
@@ -177,11 +177,16 @@ class LinkCopier:
             partial(self.remote.source.stream, node_id),
             throttle=lambda: self._throttle,
             give_back=self._give_back,
-            start_moved=lambda copy: self._log_starts.durable(copy.partition),
+            start_moved=self._start_moved,
         )
         fetch, ended = partial(self._fetch, node_id, fetcher), partial(self._fetcher_ended, node_id)
         self._tasks.start(TaskKind.LINK_FETCHER, fetch, of=self.remote.link.name, on_failure=ended)
         return fetcher
+
+    def _start_moved(self, copy: Copy) -> None:
+        self._log_starts.durable(copy.partition)
+        if copy.partition.log.config.is_tiered and not copy.is_raising:
+            self._tasks.start(TaskKind.LINK_COPY, copy.raise_head, of=copy.partition)
 
     async def _fetch(self, node_id: int, fetcher: SourceFetcher) -> None:
         await fetcher.run()
