@@ -41,6 +41,7 @@ def risk_document(risk: Risk) -> dict[str, object]:
         "partitions": risk.partitions,
         "topic_count": risk.topic_count,
         "topics": list(risk.topics),
+        "detail": risk.detail,
         "summary": risk.summary,
         "action": risk.action.value,
         "remedy": risk.remedy,

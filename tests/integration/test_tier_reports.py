@@ -11,7 +11,7 @@ from urllib.request import urlopen
 import pytest
 
 from raftkafka.cli.up.layout import HOST
-from raftkafka.client import Admin, ApiError, Consumer, ErrorCode, Producer, TopicPartition
+from raftkafka.client import Admin, ApiError, Consumer, ErrorCode, Producer, ShareConsumer, TopicPartition
 from raftkafka.model.rights import CLUSTER_NAME, AclBinding, AclOperation, AclResourceType
 from raftkafka.testing import Cluster
 from tests.clusters import eventually
@@ -90,6 +90,26 @@ async def test_a_consumer_names_a_missing_object_and_skips_nothing(tmp_path, cap
             put_back()
             await eventually(has_all, "the consumer goes on")
         assert offsets == list(range(40))
+
+
+async def test_a_share_consumer_and_a_lookup_by_time_name_a_damaged_object(tmp_path, caplog):
+    async with Cluster(properties=with_store(tmp_path)) as cluster, Admin(cluster.bootstrap) as admin:
+        await with_history(cluster, admin)
+        path, _ = hide_first_object(tmp_path)
+        path.write_bytes(bytes(5_000))
+        async with Admin(cluster.bootstrap, default_api_timeout_ms=5_000) as hasty:
+            with pytest.raises(ApiError, match=f"{path.name} is damaged"):
+                await hasty.list_offsets({T0: 1})
+        caplog.clear()
+        await cluster.configure_group("jobs", {"share.auto.offset.reset": "earliest"})
+        async with ShareConsumer(cluster.bootstrap, group_id="jobs") as consumer:
+            consumer.subscribe(["t"])
+
+            async def has_warned():
+                assert not await consumer.poll(100)
+                return any(each.name == "raftkafka.client" and path.name in each.getMessage() for each in caplog.records)
+
+            await eventually(has_warned, "the share consumer warns")
 
 
 async def test_rk_and_the_metrics_show_tiers_and_failures(new_cluster, tmp_path):

@@ -496,7 +496,10 @@ class Admin(
     async def list_offsets(
         self, targets: Mapping[TopicPartition, int]
     ) -> dict[TopicPartition, ListOffsetsPartitionResponse]:
-        """Offsets by timestamp in milliseconds, or LATEST (-1), EARLIEST (-2), MAX_TIMESTAMP (-3). Raises ApiError."""
+        """Offsets by timestamp in milliseconds, or LATEST (-1), EARLIEST (-2), MAX_TIMESTAMP (-3). Raises ApiError.
+
+        -4 is the first local offset, -5 the last uploaded one, and -6 the first that awaits its upload, or else -1.
+        """
         from raftkafka.client.offsets import list_offsets
 
         return await list_offsets(

@@ -41,10 +41,11 @@ def config_values(described: Iterable[DescribedConfig]) -> tuple[ConfigValue, ..
 
 def _value(config: DescribedConfig) -> ConfigValue:
     defaults = [each.value for each in config.synonyms if each.source == ConfigSource.DEFAULT_CONFIG]
+    topic = TOPIC_CONFIGS.get(config.name)  # the switches of tiering have no default among their synonyms
     return ConfigValue(
         name=config.name,
         value=config.value,
-        default=defaults[-1] if defaults else None,
+        default=defaults[-1] if defaults else topic.default if topic else None,
         source=ConfigSource(config.source).name,
         read_only=config.read_only,
         documentation=documentation(config.name),
@@ -57,4 +58,4 @@ def documentation(name: str) -> str:
         return GROUP_CONFIGS[name].meaning
     topic = TOPIC_CONFIGS.get(name)
     key = BY_NAME.get(topic.broker_keys[0] if topic is not None and topic.broker_keys else name)
-    return _WITHOUT_BROKER_KEY.get(name, "") if key is None else key.meaning
+    return _WITHOUT_BROKER_KEY.get(name, topic.meaning if topic else "") if key is None else key.meaning
