@@ -50,7 +50,7 @@ class Copy:
         self.source_epoch = -1
         """The highest leader epoch seen at the source."""
         self.source_start = self.source_end = int(NO_OFFSET)
-        self.is_fetching = self.is_verified = self.is_over = False
+        self.is_fetching = self.is_verified = self.is_over = self.is_raising = False
         self.divergence: str | None = None
         self.problem: str | None = None
         self.retry_at = 0.0
@@ -88,7 +88,7 @@ class Copy:
 
     @property
     def is_behind_start(self) -> bool:
-        return self.partition.log.log_start_offset < self._start_to_follow
+        return self.partition.earliest_offset < self._start_to_follow
 
     @property
     def _start_to_follow(self) -> int:
@@ -185,13 +185,25 @@ class Copy:
         if not self.is_behind_start or self.is_over:
             return False
         partition, log, start = self.partition, self.partition.log, self._start_to_follow
+        is_local = not log.config.is_tiered
         # Before any append, which a full disk refuses.
-        has_moved = partition.raise_log_start(Offset(min(start, partition.high_watermark)))
+        has_moved = is_local and partition.raise_log_start(Offset(min(start, partition.high_watermark)))
         # If the source has records, the first of them moves the end. Its batch may begin below the start.
         if log.log_end_offset < start == self.source_end:
             self._extension.fill(start, source_start=start)
             self._awaited_end = log.log_end_offset if self._extension.is_bridging else self._awaited_end
-        return partition.raise_log_start(Offset(min(start, partition.high_watermark))) or has_moved
+        return (is_local and partition.raise_log_start(Offset(min(start, partition.high_watermark)))) or has_moved
+
+    async def raise_head(self) -> None:
+        """A tiered log follows the source's start through its head. `is_behind_start` stays true after a failure."""
+        self.is_raising, start = True, Offset(min(self._start_to_follow, self.partition.high_watermark))
+        try:
+            if not self.is_over:
+                await self.partition.remote_tier().raise_start(self.partition, start)
+        except ApiError as error:
+            self.problem = f"its start cannot follow the source's: {error.message}"
+        finally:
+            self.is_raising = False
 
     def _after_overlap(self, piece: memoryview) -> memoryview:
         """Skip the batches that the log has, and compare the last of them. Fillers may follow that one here."""
