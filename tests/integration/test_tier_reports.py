@@ -107,7 +107,9 @@ async def test_a_share_consumer_and_a_lookup_by_time_name_a_damaged_object(tmp_p
 
             async def has_warned():
                 assert not await consumer.poll(100)
-                return any(each.name == "raftkafka.client" and path.name in each.getMessage() for each in caplog.records)
+                return any(
+                    each.name == "raftkafka.client" and path.name in each.getMessage() for each in caplog.records
+                )
 
             await eventually(has_warned, "the share consumer warns")
 
