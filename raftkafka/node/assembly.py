@@ -126,6 +126,10 @@ def assemble(
     tracing = Tracing.to_collector(settings.tracing, node_id=settings.node_id) if traced else None
     # Before the log directories are opened: opening them notes that this start has used them.
     raft_directory = raft_path(settings, disk)
+    if object_store is None and settings.object_store.is_enabled:
+        from raftkafka.node.parts.tiering import open_store
+
+        object_store = open_store(settings.object_store)  # reads secret files, so it also precedes the log directories
     given = Given(
         settings=settings,
         features=features,
@@ -262,5 +266,6 @@ def _statistics(
         clock=given.clock,
         zookeeper=None if zookeeper is None else zookeeper[1].statistics,
         traces=None if tracing is None else tracing.statistics,
+        tiers=None if services.tiers is None else services.tiers.statistics,
         certificates=lambda: tuple([(name, each.expires_at) for name, each in security.tls.items()]),
     )
