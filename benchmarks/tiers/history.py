@@ -1,4 +1,4 @@
-"""What grows with the history: three nodes are measured, get ten times as many chunks, and are measured again."""
+"""What grows with the history: two clusters of three nodes are measured, of which one has ten times as many chunks."""
 
 from __future__ import annotations
 
@@ -12,10 +12,9 @@ from typing import Final
 from benchmarks.nodes import NodeProcess, bootstrap
 from benchmarks.tiers.scene import Plan, Row, Topic, nodes_with, until
 from benchmarks.tiers.store import store_in
-from raftkafka.client import Admin
 from raftkafka.cli.up.processes import readiness_at
+from raftkafka.client import Admin
 from raftkafka.metadata import snapshot
-from raftkafka.model.api.cluster import PartitionMetadata
 from raftkafka.node import raft_contents
 from raftkafka.node.main import load_settings
 from raftkafka.node.raft_files import raft_path
@@ -27,20 +26,19 @@ PARTITIONS: Final = 12
 SEGMENT_BYTES: Final = 64 << 10
 """Small segments make many chunks of few bytes. Only the number of chunks could cost a node anything."""
 CHUNKS: Final = 30
-"""Of each partition, at first."""
+"""Of each partition, in the short history."""
 
 
 def rows(plan: Plan) -> Iterator[Row]:
     size = PARTITIONS * SEGMENT_BYTES * plan.times(CHUNKS, least=2)
-    with store_in(plan.directory) as store, nodes_with(3, plan, store.settings()) as nodes:
-        topic, found = Topic([node.port for node in nodes], "history", PARTITIONS, SEGMENT_BYTES), []
-        for steps in (1, 9):
-            for _ in range(steps):
-                topic.fill(size)
-            found.append({"chunks": len(store.parts()), **_measure(nodes, plan.turns + 1)})
+    found = []
+    for times in (1, 10):
+        with store_in(plan.directory) as store, nodes_with(3, plan, store.settings()) as nodes:
+            Topic([node.port for node in nodes], "history", PARTITIONS, SEGMENT_BYTES).fill(times * size)
+            found.append({"chunks": len(store.parts()), **_measure(nodes, plan.turns + 2)})
     for name, before in found[0].items():
         after = found[1][name]
-        cells = (name, f"{before:,.4g}", f"{after:,.4g}", f"{after / before:.2f}")
+        cells = (name, f"{round(before, 2):,}", f"{round(after, 2):,}", f"{after / before:.2f}")
         yield Row(cells, None if name == "chunks" else after <= RATIO_MAX * before)
 
 
@@ -56,7 +54,6 @@ def _measure(nodes: Sequence[NodeProcess], turns: int) -> dict[str, float]:
         node.stop()
         shutil.rmtree(node.properties.with_name("logs"))
         replacements_s.append(_until_in_sync(node, nodes))
-    asyncio.run(_lead_as_before(nodes))
     return {
         "image, bytes": image_bytes,
         "memory after the writes, MB": running_mb,
@@ -77,7 +74,9 @@ def _until_in_sync(node: NodeProcess, nodes: Sequence[NodeProcess]) -> float:
 
     async def wait() -> None:
         async with Admin(bootstrap([each for each in nodes if each is not node])) as admin, asyncio.timeout(120):
-            while any(node.number not in each.isr_nodes for each in await _partitions(admin)):
+            while any(
+                node.number not in each.isr_nodes for each in (await admin.describe_topics(["history"]))[0].partitions
+            ):
                 await asyncio.sleep(0.02)
 
     began_s = time.monotonic()
@@ -85,15 +84,3 @@ def _until_in_sync(node: NodeProcess, nodes: Sequence[NodeProcess]) -> float:
     until(lambda: readiness_at("127.0.0.1", node.http_port) == "ready", "the node is ready", step_s=0.02)
     asyncio.run(wait())
     return time.monotonic() - began_s
-
-
-async def _partitions(admin: Admin) -> Sequence[PartitionMetadata]:
-    return (await admin.describe_topics(["history"]))[0].partitions
-
-
-async def _lead_as_before(nodes: Sequence[NodeProcess]) -> None:
-    """The load generator does not follow a leader that has moved."""
-    async with Admin(bootstrap(list(nodes))) as admin, asyncio.timeout(120):
-        while any(each.leader_id != each.replica_nodes[0] for each in await _partitions(admin)):
-            await admin.elect_leaders()
-            await asyncio.sleep(0.2)

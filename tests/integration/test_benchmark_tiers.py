@@ -19,7 +19,9 @@ pytestmark = [
 
 
 @isolated
-@pytest.mark.parametrize(("part", "count"), [("outage", 9), ("backlog", 6), ("crowds", 6), ("history", 6), ("writes", 3)])
+@pytest.mark.parametrize(
+    ("part", "count"), [("outage", 9), ("backlog", 6), ("crowds", 6), ("history", 6), ("writes", 3)]
+)
 def test_a_part_fills_its_table(tmp_path, monkeypatch, part, count):
     monkeypatch.setattr(backlog, "SHAPES", [(2, 1 << 20)])
     rows = list(PARTS[part].rows(Plan(scale=0.01, turns=1, directory=tmp_path)))

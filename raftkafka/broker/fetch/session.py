@@ -174,8 +174,9 @@ class FetchSession:
                 if image is not None and (topic := image.topics.get(asked.topic_id)) is not None:
                     row.topic = topic.name
             else:
-                if asked.current_leader_epoch != row.asked.current_leader_epoch:
-                    # The follower discards responses for an older epoch, including their high watermark.
+                is_repeated = self.is_follower and asked == row.asked
+                if is_repeated or asked.current_leader_epoch != row.asked.current_leader_epoch:
+                    # The follower has discarded a response, or will discard those for an older epoch, with their watermark.
                     row.sent_watermark = NO_OFFSET
                 row.asked = asked
                 row.noted_epoch = NO_EPOCH

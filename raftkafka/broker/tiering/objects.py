@@ -118,6 +118,7 @@ class Objects:
         for entry in formats.after(await self.entries(directory, name), offset):
             yield entry
             if entry.is_page:
+                await sleep(0)  # cached pages would keep the loop
                 for chunk in formats.after(await self.entries(directory, entry.name), offset):
                     yield chunk
 
