@@ -11,7 +11,9 @@ from benchmarks.tiers import readers
 from benchmarks.tiers.readers import Reader
 from benchmarks.tiers.scene import GIB, MIB, Plan, Row, Topic, nodes_with, restart
 from benchmarks.tiers.store import LIMITED, Store, store_in
+from raftkafka.broker.tiering.objects import LISTS_BYTES
 from raftkafka.model.settings.values import Settings
+from raftkafka.storage.tier.blocks import BLOCK_BYTES
 
 COLUMNS: Final = (
     "readers", "MB/s", "least, most of an equal share", "longest wait, s", "downloaded again", "memory added, MB", "bound, MB",
@@ -20,10 +22,14 @@ OVERHEAD_BYTES: Final = 64 * MIB
 """The buffers of the connections to the store, and what the allocator keeps."""
 
 
-def bound_bytes(settings: Settings) -> int:
-    """The memory that remote reads may add to a node: blocks, indexes and responses."""
+def bound_bytes(settings: Settings, partitions: int) -> int:
+    """The memory that the readers of so many partitions may add to a node: blocks, indexes and responses.
+
+    Consumers have three quarters of `fetch.memory.max.bytes`. A response keeps a block of up to three times its size.
+    """
     cache_bytes = settings.object_store.cache_bytes
-    return cache_bytes + max(32 * MIB, cache_bytes // 8) + settings.fetch_memory_max_bytes + OVERHEAD_BYTES
+    responses_bytes = min(partitions * BLOCK_BYTES, settings.fetch_memory_max_bytes * 9 // 4)
+    return cache_bytes + max(LISTS_BYTES, cache_bytes // 8) + responses_bytes + OVERHEAD_BYTES
 
 
 def rows(plan: Plan) -> Iterator[Row]:
@@ -55,10 +61,11 @@ def _row(
     restart(node)
     store.impose(LIMITED)
     before, idle_mb, everyone = store.counts(), node.resident_mb(), [*others, *counted]
+    bound_mb = bound_bytes(Settings(), sum(len(each.offsets) for each in everyone)) / 1e6
     reset_peak(node.pid)
     took_s = readers.read(everyone, seconds)
     added_mb, served = peak_resident_mb(node.pid) - idle_mb, store.counts() - before
-    sizes, bound_mb = [each.size_bytes for each in counted], bound_bytes(Settings()) / 1e6
+    sizes = [each.size_bytes for each in counted]
     equal = max(1, sum(sizes) / len(sizes))
     cells = (
         name,
