@@ -14,7 +14,7 @@ from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.tiering import reader
 from raftkafka.broker.tiering.cache import NotLoadedError, loaded
 from raftkafka.broker.tiering.heads import Heads
-from raftkafka.broker.tiering.objects import Objects
+from raftkafka.broker.tiering.objects import ROW_BYTES, Objects
 from raftkafka.broker.tiering.problems import Problems, Work
 from raftkafka.broker.tiering.times import TimeSearch
 from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode
@@ -108,17 +108,15 @@ class Remote:
             for chunk in self._objects.chunks(directory, head.manifest, offset - 1):
                 name = f"{directory}/{chunk.name}"
                 try:
-                    content: bytes = self._objects.lists.get((name, "producers"), partial(self._load_producers, name))
+                    load = partial(self._load_producers, name, chunk.end)
+                    return self._objects.lists.get((name, "producers"), load).without_transactions()
                 except BadObjectError as error:
                     self._problems.note(Work.READ, partition, str(error))  # the next chunk serves as well
-                else:
-                    table = snapshots.decode(content, chunk.end)
-                    return None if table is None else table.without_transactions()
         return None
 
-    async def _load_producers(self, name: str) -> tuple[bytes, int]:
-        content = await self._objects.get(name, _producers_in)
-        return content, len(content)
+    async def _load_producers(self, name: str, end: Offset) -> tuple[ProducerTable, int]:
+        table = await self._objects.get(name, partial(_producers_in, end))
+        return table, ROW_BYTES * len(table.packed)
 
     async def raise_start(self, partition: Partition, offset: Offset, epoch: LeaderEpoch | None = None) -> None:
         if epoch is None:
@@ -128,8 +126,7 @@ class Remote:
         await self._heads.commit(partition, partition.leader_epoch, head, lambda now: now.start >= offset)
 
 
-def _producers_in(name: str, index: Content) -> bytes:
-    content = formats.decode_producers(name, index)
-    if snapshots.rows(content) is None:
+def _producers_in(end: Offset, name: str, index: Content) -> ProducerTable:
+    if (table := snapshots.decode(formats.decode_producers(name, index), end, may_pause=True)) is None:
         raise CorruptionError("its producers cannot be read")
-    return content
+    return table

@@ -68,11 +68,12 @@ class Sweep:
 
     async def _sweep(self, prefix: str, is_active: Callable[[], bool]) -> None:
         garbage, now_ms = list[str](), self._clock.now_ms()
-        waiting = [listed for at_ms, listed in self._listed if 0 <= now_ms - at_ms < self._grace_ms * 3 // 2]
+        waiting = [each for each in self._listed if 0 <= now_ms - each[0] < self._grace_ms * 3 // 2]
+        self._listed = deque(waiting, LISTS_KEPT)
         async for page in self._objects.store.list(f"{prefix}/{names.TOPICS}"):
             if not is_active():
                 return
-            garbage += await self._garbage([name for name in page if not any(name in each for each in waiting)])
+            garbage += await self._garbage([name for name in page if not any(name in each for _, each in waiting)])
             if len(garbage) >= NAMES_MAX:
                 await self._store_list(prefix, garbage)
                 garbage = []

@@ -21,6 +21,7 @@ from raftkafka.model.tiers import Head
 from raftkafka.ports.object_store import Content
 from raftkafka.replica.epochs import EpochHistory
 from raftkafka.storage.cleanup.tiered import Closed
+from raftkafka.storage.read.lookup import HeavySearchError
 from raftkafka.storage.tier import blocks, formats, names
 from raftkafka.storage.tier.formats import Block, Entry, Manifest
 
@@ -93,7 +94,10 @@ class Upload:
             if not len(read.records):
                 break
             part = found[-1].part + 1 if found else 0
-            found += await in_slices(blocks.split, read.records, part)
+            try:
+                found += await in_slices(blocks.split, read.records, part, is_light=True)
+            except HeavySearchError:
+                found += await asyncio.get_running_loop().run_in_executor(None, blocks.split, read.records, part)
             await self._put(f"{stem}.{part}", read.records)
             offset = read.next_offset
         if not found:

@@ -85,7 +85,7 @@ class LogTruncation:
             return content
         if (table := await self._table_at(offset, in_slices)) is None:
             raise LogChangedError
-        return encode(table)
+        return await in_slices(partial(encode, table, may_pause=True))
 
     async def _table_at(self, offset: Offset, in_slices: producer_replay.InSlices) -> ProducerTable | None:
         changes = self._reads.changes

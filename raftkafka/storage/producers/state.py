@@ -61,12 +61,12 @@ class Row(NamedTuple):
     open_from: int
 
 
-def encode(table: ProducerTable) -> bytes:
+def encode(table: ProducerTable, *, may_pause: bool = False) -> bytes:
     """The table as a snapshot."""
     pack = SNAPSHOT_ROW.pack
     packed = [
         pack(producer_id, epoch, sequence, last_offset, last_offset - base_offset, timestamp_ms, marked_by, open_from)
-        for producer_id, entry in table.packed.items()
+        for producer_id, entry in (sliced(table.packed.items()) if may_pause else table.packed.items())
         for epoch, marked_by, open_from, marked_ms in (HEAD.unpack_from(entry),)
         for _, sequence, base_offset, last_offset, timestamp_ms in (
             WRITTEN.iter_unpack(entry[HEAD.size :]) if len(entry) > HEAD.size else ((-1, -1, -1, -1, marked_ms),)

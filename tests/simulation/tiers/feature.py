@@ -136,7 +136,7 @@ class Store(Feature):
         sizes = [each.size for slots in (held._held, held._spent) for each in slots.values()]
         if sum(sizes) != held.size_bytes or sum(sizes) - max(sizes, default=0) > held.capacity_bytes:
             self.watch.fail("O8", f"{host} counts {held.size_bytes} of {held.capacity_bytes} bytes, and holds {sizes}")
-        self.actions["looks at a full cache"] += bool(held._starved)
+        self.actions["looks at a full cache"] += bool(held._queue)
         self.actions["looks after disk pressure"] += bool(its.pressure.freed_bytes)
 
     async def inspect(self) -> None:
