@@ -318,6 +318,22 @@ class TraceStatistics:
 
 
 @frozen
+class TierStatistics:
+    """The metrics' table explains the fields. `works` has each kind of work, its problems and its failures so far."""
+
+    works: tuple[tuple[str, int, int], ...]
+    local_bytes: int
+    remote_bytes: int
+    upload_lag_bytes: int
+    upload_stall_seconds: float
+    uploaded_bytes: int
+    downloaded_bytes: int
+    cache_bytes: int
+    freed_bytes: int
+    deleted_objects: int
+
+
+@frozen
 class BrokerStatistics:
     """The state of one node at one moment. `waiting_requests` counts the requests in purgatory; `time_ms` is the wall
     clock.
@@ -340,6 +356,7 @@ class BrokerStatistics:
     links: tuple[DescribedLink, ...] = ()
     zookeeper: ZooKeeperStatistics | None = None
     traces: TraceStatistics | None = None
+    tiers: TierStatistics | None = None
     certificates: tuple[tuple[str, float], ...] = ()
     """Each listener and the expiry time of its certificate, in seconds since the epoch."""
 
