@@ -94,7 +94,6 @@ class Archive(Feature):
         self._reading = [client(clients.rewind()), client(clients.rewind()), client(clients.search())]
 
     async def strike(self) -> None:
-        self.clients.is_quiet = is_quiet(self.run)
         self._work.append(self.run.client(self._operate()))
 
     async def _transact(self) -> None:

@@ -59,6 +59,10 @@ def make_world(seed: int, random: Random) -> World:
 class LoneArchive(Archive):
     """In the end, the topic may be deleted."""
 
+    async def strike(self) -> None:
+        self.clients.is_quiet = is_quiet(self.run)
+        await super().strike()
+
     async def finish(self) -> None:
         await super().finish()
         await health.come_to_rest(self.world, self.world.nodes.values())
