@@ -20,6 +20,7 @@ from raftkafka.metadata.changes import Changes
 from raftkafka.metadata.commands import (
     AddAcl,
     AddPartitions,
+    AdoptHead,
     AllocateProducerIdBlock,
     AlterBrokerConfigs,
     AlterClientQuotas,
@@ -480,6 +481,7 @@ _APPLIERS: Final[Mapping[type[Command], Callable[[Draft, RaftIndex, Any], ErrorC
     ForgetInherited: mirroring.forget_inherited,
     SkipProducerIds: mirroring.skip_producer_ids,
     ChangeHead: tiers.change_head,
+    AdoptHead: assignments.adopt_head,
     SetClaim: tiers.set_claim,
     TakeOffice: kafka_znodes.take_office,
     LeaveOffice: kafka_znodes.leave_office,

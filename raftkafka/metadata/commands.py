@@ -37,7 +37,7 @@ from raftkafka.model.ids import (
     TopicId,
 )
 from raftkafka.model.rights import AclBinding, ScramCredential
-from raftkafka.model.tiers import Claim, HeadChange
+from raftkafka.model.tiers import Claim, Head, HeadChange
 
 
 @command_type(1)
@@ -372,6 +372,15 @@ class ChangeHead:
     change: HeadChange
 
 
+@command_type(60, since_level=12)
+class AdoptHead:
+    """Gives a partition a head that another cluster has uploaded, unless it has that generation already."""
+
+    topic_id: TopicId
+    partition: PartitionIndex
+    head: Head
+
+
 @command_type(59, since_level=12)
 class SetClaim:
     """Replaces the claim on the object store, if its token is still `replaces`."""
@@ -473,6 +482,7 @@ Command = (
     | ForgetInherited
     | SkipProducerIds
     | ChangeHead
+    | AdoptHead
     | SetClaim
     | TakeOffice
     | LeaveOffice

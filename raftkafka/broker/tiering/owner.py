@@ -14,7 +14,7 @@ from typing import Final
 
 from raftkafka.broker.controller.queue import Decide
 from raftkafka.broker.membership.metadata_store import MetadataStore
-from raftkafka.metadata.commands import SetClaim
+from raftkafka.metadata.commands import Command, SetClaim
 from raftkafka.metadata.decide import Decision
 from raftkafka.model.api import Response
 from raftkafka.model.errors import ApiError, ErrorCode
@@ -23,6 +23,7 @@ from raftkafka.ports.object_store import ObjectStore, StoreError
 from raftkafka.storage.tier import names
 
 UNCONFIRMED: Final = "the controller has not confirmed yet that this cluster owns its objects"
+NO_TOKEN: Final = "none"
 CHECK_S: Final = 30.0
 """A node that uploads looks at `owner` this often, and after a failure once a second."""
 
@@ -73,16 +74,18 @@ class Owner:
     def new_token(self) -> str:
         return f"{self._random.getrandbits(128):032x}"
 
-    async def set_claim(self, claim: Claim, *, replaces: str) -> None:
-        command = SetClaim(claim=claim, replaces=replaces)
+    async def commit(self, command: Command) -> None:
         await self._submit(lambda _: Decision(commands=(command,), respond=lambda _: Response()))
+
+    async def set_claim(self, claim: Claim, *, replaces: str) -> None:
+        await self.commit(SetClaim(claim=claim, replaces=replaces))
         if self._store.image.claim != claim:
             raise ApiError(ErrorCode.NOT_CONTROLLER, "another controller has changed the claim")
 
     async def _settle(self, claim: Claim, epoch: int) -> object:
         """Finish the swap of the claim's token, because a late request could do so at any time. Return the version."""
         for _ in range(3):
-            token, version = await self._read(claim)
+            token, version = await self.read(claim)
             if token == claim.token:
                 return version
             if token != claim.previous:
@@ -111,25 +114,24 @@ class Owner:
         await self._store.wait_for(lambda image: bool(image.claim.previous), timeout_s=CHECK_S)
         if not (before := self._store.image.claim).previous:
             return UNCONFIRMED
-        token, _ = await self._read(before)
+        token, _ = await self.read(before)
         is_known = token in (before.token, before.previous) or await self._store.wait_for(
             lambda image: token in (image.claim.token, image.claim.previous), timeout_s=1
         )
         return None if is_known else self._foreign(before, token)
 
-    async def _read(self, claim: Claim) -> tuple[str, object]:
+    async def read(self, claim: Claim) -> tuple[str, object]:
+        """The token in the store, or "" if there is none, and its version."""
         found = await self._objects.get_versioned(_name(claim))
         return ("", None) if found is None else (found.content.decode(errors="replace"), found.version)
 
     def _foreign(self, claim: Claim, token: str) -> str:
         name = self._objects.describe(_name(claim))
         if not token:
-            return (
-                f"{name} is missing; all nodes need the same object.store.url, and it must have the cluster's objects"
-            )
-        return (
-            f"{name} names another cluster, such as a copy of this one; if that is gone for good, run rk tier takeover"
-        )
+            text = "is missing; all nodes need the same object.store.url, and it must have the cluster's objects"
+            return f"{name} {text}; if that object is lost, set object.store.takeover=keep:{NO_TOKEN}"
+        text = "names another cluster with the same origin; if that is gone for good, set object.store.takeover"
+        return f"{name} {text} to adopt:{token} to continue its history, or to keep:{token} to continue this one's"
 
 
 def _name(claim: Claim) -> str:

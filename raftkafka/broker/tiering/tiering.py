@@ -26,6 +26,7 @@ from raftkafka.broker.tiering.pressure import Pressure
 from raftkafka.broker.tiering.problems import Problems, Work
 from raftkafka.broker.tiering.remote import Remote
 from raftkafka.broker.tiering.sweep import Sweep
+from raftkafka.broker.tiering.takeover import take_over
 from raftkafka.broker.turns import in_slices
 from raftkafka.metadata.applying.tiers import is_tiered
 from raftkafka.metadata.changes import Changes
@@ -47,6 +48,7 @@ class Tiering:
     ) -> None:
         settings, metadata, clock = services.settings.object_store, services.store, services.clock
         self._controller, self._metadata = services.controller, metadata
+        self._takeover = settings.takeover
         self._interval_s = settings.task_interval_ms / 1000
         self._sweep_pause_s = min(settings.delete_delay_ms / 8000, SWEEP_PAUSE_MAX_S)
         self.partitions: dict[DiskSpace, dict[Partition, None]] = {}
@@ -60,7 +62,7 @@ class Tiering:
         )
         self._remote = Remote(objects, heads, problems, settings)
         self.leaders = Leaders(objects=objects, heads=heads, owner=owner, problems=problems, clock=clock, random=random)
-        self.pressure = Pressure(self.partitions, self.leaders, services.log_dirs.save_log_starts)
+        self.pressure = Pressure(self.partitions, self.leaders, services)
         self.sweep = Sweep(
             objects=objects, owner=owner, store=metadata, clock=clock, random=random, grace_ms=settings.delete_delay_ms
         )
@@ -141,6 +143,11 @@ class Tiering:
             for each in (self.objects.blocks, self.objects.lists, self.problems):
                 each.tidy()
 
+    async def _claim(self) -> None:
+        if self._takeover and self.owner.why_not() not in (None, UNCONFIRMED):
+            await take_over(self.objects, self.owner, self._metadata.image, self._takeover)
+        await self.owner.renew()
+
     async def _keep_claim(self) -> None:
         while True:
             self._claim_is_due.clear()
@@ -148,7 +155,9 @@ class Tiering:
             if not (self._is_needed and self._controller.active):
                 self.problems.current.pop((Work.CLAIM, None), None)
                 self.problems.current.pop((Work.SWEEP, None), None)
-            elif not await self._attempt(Work.CLAIM, self.owner.renew) and self.owner.why_not() == UNCONFIRMED:
+            elif not await self._attempt(Work.CLAIM, self._claim) and (
+                self._takeover or self.owner.why_not() == UNCONFIRMED
+            ):
                 pause_s = RETRY_S
             with suppress(TimeoutError):
                 async with asyncio.timeout(pause_s):

@@ -1,4 +1,4 @@
-"""Applies replica assignments and unclean elections.
+"""Applies replica assignments, unclean elections and adopted heads.
 
 Layer 1, pure, total. `put` is the one place where a changed partition enters a draft, so that a reassignment is
 completed by whichever change makes it complete: its last replica joining the ISR, a fenced broker, an election.
@@ -10,12 +10,13 @@ from dataclasses import replace
 
 from raftkafka.metadata import election, reassignment
 from raftkafka.metadata.applying.draft import Draft
-from raftkafka.metadata.commands import AddPartitions, ElectUncleanLeader, ReassignPartition
+from raftkafka.metadata.applying.tiers import is_tiered
+from raftkafka.metadata.commands import AddPartitions, AdoptHead, ElectUncleanLeader, ReassignPartition
 from raftkafka.metadata.election import Rules
 from raftkafka.metadata.history import event_of, is_worth_remembering, remembered
 from raftkafka.metadata.image import Event, PartitionState
 from raftkafka.model.errors import ErrorCode
-from raftkafka.model.ids import NO_NODE, NodeId, PartitionIndex, RaftIndex, TopicId
+from raftkafka.model.ids import NO_NODE, LeaderEpoch, NodeId, PartitionEpoch, PartitionIndex, RaftIndex, TopicId
 from raftkafka.model.slices import sliced
 
 
@@ -128,4 +129,17 @@ def elect_unclean(draft: Draft, _: RaftIndex, command: ElectUncleanLeader) -> Er
     if after is partition:
         return ErrorCode.ELIGIBLE_LEADERS_NOT_AVAILABLE
     put(draft, command.topic_id, partition, after)
+    return ErrorCode.NONE
+
+
+def adopt_head(draft: Draft, _: RaftIndex, command: AdoptHead) -> ErrorCode:
+    """The epoch passes those of the head. It skips one, so that the leader starts afresh and acknowledges no earlier write."""
+    partition, head = draft.partition(command.topic_id, command.partition), command.head
+    if partition is None or not is_tiered(draft.topics[command.topic_id].configs):
+        return ErrorCode.UNKNOWN_TOPIC_ID
+    if head.generation <= partition.head.generation:
+        return ErrorCode.INVALID_UPDATE_VERSION
+    epoch = LeaderEpoch(max(partition.leader_epoch, head.last_epoch) + 2)
+    version = PartitionEpoch(partition.partition_epoch + 1)
+    put(draft, command.topic_id, partition, replace(partition, head=head, leader_epoch=epoch, partition_epoch=version))
     return ErrorCode.NONE
