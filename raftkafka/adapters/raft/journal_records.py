@@ -32,6 +32,7 @@ MARK: Final = 5
 _ENTRY: Final = struct.Struct("<BQQ")
 _TRUNCATE: Final = struct.Struct("<BQ")
 _TERM: Final = struct.Struct("<BQq")
+_FIXED_SIZES: Final = {BASE: 1, TRUNCATE: _TRUNCATE.size, TERM: _TERM.size, COMPLETE: 1, MARK: 1}
 NO_VOTE: Final = -1
 
 PAYLOAD_MAX_BYTES: Final = (1 << 20) + 1 + _ENTRY.size
@@ -117,17 +118,8 @@ def _read(content: bytes, position: int, segment: int) -> Record | None:
 
 
 def _well_formed(payload: bytes) -> bool:
-    match payload[0]:
-        case 1:
-            return len(payload) > _ENTRY.size
-        case 2:
-            return len(payload) == _TRUNCATE.size
-        case 3:
-            return len(payload) == _TERM.size
-        case 0 | 4 | 5:
-            return len(payload) == 1
-        case _:
-            return False
+    kind = payload[0]
+    return len(payload) > _ENTRY.size if kind == ENTRY else len(payload) == _FIXED_SIZES.get(kind)
 
 
 def scan(content: bytes, *, segment: int, path: str) -> list[Record]:

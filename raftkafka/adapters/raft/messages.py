@@ -6,7 +6,7 @@ the right types, non-negative numbers and consecutive entries, so callers need n
 
 from __future__ import annotations
 
-from collections.abc import Callable
+import dataclasses
 from typing import Any, Final
 
 from raftkafka.adapters.raft.library import COMMAND_NO_OP, COMMAND_REGULAR, COMMAND_VOTERS, ENTRIES_MAX, Entry
@@ -139,32 +139,31 @@ Message = (
 )
 
 
+_FORMATS: Final[dict[int, tuple[type[Message], list[type]]]] = {
+    0: (AppendEntries, [int, int, int, int, int, list]),
+    1: (SnapshotChunk, [int, int, int, int, int, bytes]),
+    2: (Answer, [int, int, int, bool, bool]),
+    3: (VoteRequest, [int, int, int]),
+    4: (Vote, [int]),
+    5: (PreVoteRequest, [int, int, int, int]),
+    6: (PreVoteAnswer, [int, int, bool]),
+    7: (HigherTerm, [int]),
+    8: (VotersHint, [int, bytes]),
+    9: (HistoryReport, [bytes, bytes]),
+}
+"""By message type: its class, and the types of its encoded fields."""
+_TYPES: Final = {kind: number for number, (kind, _) in _FORMATS.items()}
+_NAMES: Final = {kind: [each.name for each in dataclasses.fields(kind)] for kind in _TYPES}
+
+
 def encode(message: Message) -> bytes:
-    match message:
-        case AppendEntries():
-            entries = [[entry[2], entry[0]] for entry in message.entries]
-            fields = [0, message.term, message.commit_index, message.number, message.previous_index]
-            return cbor.encode([*fields, message.previous_term, entries])
-        case SnapshotChunk():
-            fields = [1, message.term, message.commit_index, message.number, message.position]
-            return cbor.encode([*fields, message.total, message.chunk])
-        case Answer():
-            fields = [2, message.term, message.number, message.next_index]
-            return cbor.encode([*fields, message.success, message.reset])
-        case VoteRequest():
-            return cbor.encode([3, message.term, message.last_index, message.last_term])
-        case Vote():
-            return cbor.encode([4, message.term])
-        case PreVoteRequest():
-            return cbor.encode([5, message.round, message.term, message.last_index, message.last_term])
-        case PreVoteAnswer():
-            return cbor.encode([6, message.round, message.term, message.granted])
-        case HigherTerm():
-            return cbor.encode([7, message.term])
-        case VotersHint():
-            return cbor.encode([8, message.index, message.voters])
-        case HistoryReport():
-            return cbor.encode([9, message.committed.encode(), message.log.encode()])
+    kind = type(message)
+    fields = [getattr(message, name) for name in _NAMES[kind]]
+    if isinstance(message, AppendEntries):
+        fields[-1] = [[term, command] for command, _, term in message.entries]
+    elif isinstance(message, HistoryReport):
+        fields = [lineage.encode() for lineage in fields]
+    return cbor.encode([_TYPES[kind], *fields])
 
 
 def decode(frame: bytes) -> Message:
@@ -176,20 +175,28 @@ def decode(frame: bytes) -> Message:
     value = cbor.decode(frame, size_max=FRAME_MAX_BYTES)
     if type(value) is not list or not value or type(value[0]) is not int:
         raise ProtocolError("not a Raft message")
-    decoder = _DECODERS.get(value[0])
-    if decoder is None:
+    if value[0] not in _FORMATS:
         raise ProtocolError(f"unknown Raft message type {value[0]}")
-    shape, build = decoder
+    kind, shape = _FORMATS[value[0]]
     fields = value[1:]
     if [type(field) for field in fields] != shape:
         raise ProtocolError(f"malformed Raft message of type {value[0]}")
     if any(type(field) is int and not 0 <= field <= NUMBER_MAX for field in fields):
         raise ProtocolError(f"a number out of range in a Raft message of type {value[0]}")
-    return build(fields)
+    if kind is AppendEntries:
+        fields[-1] = _entries(fields)
+    elif kind is HistoryReport:
+        fields = [_lineage(each) for each in fields]
+    message = kind(**dict(zip(_NAMES[kind], fields, strict=True)))
+    if isinstance(message, SnapshotChunk) and not 0 < len(message.chunk) <= message.total - message.position:
+        raise ProtocolError("a snapshot chunk beyond the snapshot's end")
+    if isinstance(message, Answer) and message.next_index < 1:
+        raise ProtocolError("an answer below the log's first entry")
+    return message
 
 
-def _append_entries(fields: list[Any]) -> Message:
-    term, commit_index, number, previous_index, previous_term, pairs = fields
+def _entries(fields: list[Any]) -> tuple[Entry, ...]:
+    term, _, _, previous_index, previous_term, pairs = fields
     if len(pairs) > ENTRIES_MAX:
         raise ProtocolError(f"{len(pairs)} entries in one message")
     entries = []
@@ -202,14 +209,7 @@ def _append_entries(fields: list[Any]) -> Message:
             raise ProtocolError(f"entry {index} of term {entry[2]} between terms {at_least} and {term}")
         at_least = entry[2]
         entries.append(entry)
-    return AppendEntries(
-        term=term,
-        commit_index=commit_index,
-        number=number,
-        previous_index=previous_index,
-        previous_term=previous_term,
-        entries=tuple(entries),
-    )
+    return tuple(entries)
 
 
 def _entry(pair: Any, index: int) -> Entry:
@@ -222,41 +222,8 @@ def _entry(pair: Any, index: int) -> Entry:
     return command, index, term
 
 
-def _snapshot_chunk(fields: list[Any]) -> Message:
-    term, commit_index, number, position, total, chunk = fields
-    if position + len(chunk) > total or not chunk:
-        raise ProtocolError("a snapshot chunk beyond the snapshot's end")
-    return SnapshotChunk(
-        term=term, commit_index=commit_index, number=number, position=position, total=total, chunk=chunk
-    )
-
-
-def _answer(fields: list[Any]) -> Message:
-    term, number, next_index, success, reset = fields
-    if next_index < 1:
-        raise ProtocolError("an answer below the log's first entry")
-    return Answer(term=term, number=number, next_index=next_index, success=success, reset=reset)
-
-
-def _history_report(fields: list[Any]) -> Message:
+def _lineage(encoded: bytes) -> Lineage:
     try:
-        return HistoryReport(committed=Lineage.decode(fields[0]), log=Lineage.decode(fields[1]))
+        return Lineage.decode(encoded)
     except CorruptionError as error:
         raise ProtocolError(str(error)) from error
-
-
-_DECODERS: Final[dict[int, tuple[list[type], Callable[[list[Any]], Message]]]] = {
-    0: ([int, int, int, int, int, list], _append_entries),
-    1: ([int, int, int, int, int, bytes], _snapshot_chunk),
-    2: ([int, int, int, bool, bool], _answer),
-    3: ([int, int, int], lambda fields: VoteRequest(term=fields[0], last_index=fields[1], last_term=fields[2])),
-    4: ([int], lambda fields: Vote(term=fields[0])),
-    5: (
-        [int, int, int, int],
-        lambda fields: PreVoteRequest(round=fields[0], term=fields[1], last_index=fields[2], last_term=fields[3]),
-    ),
-    6: ([int, int, bool], lambda fields: PreVoteAnswer(round=fields[0], term=fields[1], granted=fields[2])),
-    7: ([int], lambda fields: HigherTerm(term=fields[0])),
-    8: ([int, bytes], lambda fields: VotersHint(index=fields[0], voters=fields[1])),
-    9: ([bytes, bytes], _history_report),
-}

@@ -7,6 +7,7 @@ null. Derived state (ephemerals, sizes) is recomputed.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
+from operator import attrgetter
 from typing import Any, Final
 
 from raftkafka.metadata.znodes.commands import pack_acl, session_of, unpack_acl
@@ -16,6 +17,21 @@ from raftkafka.model import cbor
 from raftkafka.model.zookeeper.acl import OPEN_ACL
 
 BYTES_PER_PIECE: Final = 64 << 10
+
+_NUMBERS: Final = (
+    "czxid",
+    "mzxid",
+    "pzxid",
+    "ctime_ms",
+    "mtime_ms",
+    "version",
+    "aversion",
+    "creations",
+    "child_count",
+    "owner",
+)
+"""The stored fields of a node that follow its path, its data and its access control list."""
+_numbers_of: Final = attrgetter(*_NUMBERS)
 
 
 def pieces(znodes: Znodes, array_header: Callable[[int], bytes]) -> Iterator[bytes]:
@@ -50,42 +66,12 @@ def _session(session_id: Any, password: Any, timeout_ms: Any, node_id: Any, atta
 
 
 def _packed_node(path: str, node: Znode) -> tuple[object, ...]:
-    return (
-        path,
-        node.data,
-        None if node.acl == OPEN_ACL else pack_acl(node.acl),
-        node.czxid,
-        node.mzxid,
-        node.pzxid,
-        node.ctime_ms,
-        node.mtime_ms,
-        node.version,
-        node.aversion,
-        node.creations,
-        node.child_count,
-        node.owner,
-    )
+    return path, node.data, None if node.acl == OPEN_ACL else pack_acl(node.acl), *_numbers_of(node)
 
 
 def _nodes(packed: Iterable[Any]) -> Iterator[tuple[str, Znode]]:
-    for path, data, acl, czxid, mzxid, pzxid, ctime_ms, mtime_ms, version, aversion, *rest in packed:
-        creations, child_count, owner = rest
+    for path, data, acl, *numbers in packed:
+        named = dict(zip(_NUMBERS, numbers, strict=True))
         if "\0" in path:
             raise ValueError(f"{path!r} is not a valid path")
-        yield (
-            key_of(path),
-            Znode(
-                data=data,
-                acl=OPEN_ACL if acl is None else unpack_acl(acl),
-                czxid=czxid,
-                mzxid=mzxid,
-                pzxid=pzxid,
-                ctime_ms=ctime_ms,
-                mtime_ms=mtime_ms,
-                version=version,
-                aversion=aversion,
-                creations=creations,
-                child_count=child_count,
-                owner=owner,
-            ),
-        )
+        yield key_of(path), Znode(data=data, acl=OPEN_ACL if acl is None else unpack_acl(acl), **named)
