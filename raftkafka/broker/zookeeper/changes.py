@@ -11,15 +11,12 @@ from functools import partial
 from typing import Final
 
 from raftkafka.broker import background
-from raftkafka.broker.background import Tasks
-from raftkafka.broker.membership.controller_channel import ControllerChannel
 from raftkafka.broker.task_kinds import TaskKind
-from raftkafka.broker.zookeeper.callers import Callers
-from raftkafka.broker.zookeeper.sessions import PURPOSE, Client, Sessions
+from raftkafka.broker.zookeeper.sessions import PURPOSE, Client, PortParts, Sessions
 from raftkafka.metadata.znodes.draft import Outcome
 from raftkafka.model.api.znodes import ChangeZnodes, ChangeZnodesResponse
 from raftkafka.model.errors import ApiError, ErrorCode
-from raftkafka.model.ids import NodeId, RaftIndex
+from raftkafka.model.ids import RaftIndex
 from raftkafka.model.zookeeper.errors import ZkErrorCode
 from raftkafka.model.zookeeper.ops import Check, ErrorResult, Multi, Operation
 from raftkafka.model.zookeeper.requests import Answer
@@ -29,29 +26,16 @@ OPERATIONS_PER_TIMEOUT: Final = 1_000
 
 
 class ChangeQueue:
-    def __init__(
-        self,
-        *,
-        node_id: NodeId,
-        channel: ControllerChannel,
-        sessions: Sessions,
-        timeout_s: float,
-        tasks: Tasks,
-        callers: Callers,
-    ) -> None:
-        self._callers = callers
-        self._node_id = node_id
-        self._channel = channel
+    def __init__(self, parts: PortParts, sessions: Sessions) -> None:
+        self._parts = parts
         self._sessions = sessions
-        self._timeout_s = timeout_s
-        self._tasks = tasks
         self._cxid = 0
 
     def add(self, client: Client, operation: Operation, reply: Callable[[Answer], None]) -> None:
         client.queue.append((operation, reply))
         if not client.working:
             client.working = True
-            self._tasks.start(
+            self._parts.tasks.start(
                 TaskKind.ZOOKEEPER_CLIENT, partial(self._work, client), on_failure=partial(self._sessions.end, client)
             )
 
@@ -71,7 +55,7 @@ class ChangeQueue:
         answered: asyncio.Future[None] = asyncio.get_running_loop().create_future()
         client.pending = (self._cxid, reply, answered)
         request = ChangeZnodes(
-            broker_id=self._node_id,
+            broker_id=self._parts.node_id,
             session_id=client.session.session_id,
             cxid=self._cxid,
             identities=client.identities,
@@ -79,12 +63,12 @@ class ChangeQueue:
         )
         # A Check or an empty Multi, which stands for a sync, only reads.
         reads = isinstance(operation, Check) or (isinstance(operation, Multi) and not operation.operations)
-        caller = None if reads else self._callers.context_of(client.link)
+        caller = None if reads else self._parts.callers.context_of(client.link)
         steps = len(operation.operations) if isinstance(operation, Multi) else 0
-        timeout_s = self._timeout_s * (1 + steps // OPERATIONS_PER_TIMEOUT)
+        timeout_s = self._parts.timeout_s * (1 + steps // OPERATIONS_PER_TIMEOUT)
         try:
             async with asyncio.timeout(timeout_s):
-                response = await self._channel.ask(request, timeout_s=timeout_s, caller=caller, purpose=PURPOSE)
+                response = await self._parts.channel.ask(request, timeout_s=timeout_s, caller=caller, purpose=PURPOSE)
                 assert isinstance(response, ChangeZnodesResponse)
                 if response.error_code is ErrorCode.MESSAGE_TOO_LARGE:
                     reply(ErrorResult(code=ZkErrorCode.BADARGUMENTS))

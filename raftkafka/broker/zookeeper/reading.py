@@ -15,6 +15,7 @@ from raftkafka.broker.zookeeper.watches import Watch, WatchTable
 from raftkafka.metadata.image import Image
 from raftkafka.metadata.znodes import permissions, view
 from raftkafka.metadata.znodes.quota_statistics import QuotaStatistics
+from raftkafka.model.frozen import frozen
 from raftkafka.model.slices import sliced
 from raftkafka.model.zookeeper import acl as permission
 from raftkafka.model.zookeeper import paths
@@ -23,6 +24,7 @@ from raftkafka.model.zookeeper.errors import ZkError, ZkErrorCode
 from raftkafka.model.zookeeper.events import EventType
 from raftkafka.model.zookeeper.ops import ErrorResult
 from raftkafka.model.zookeeper.requests import (
+    Answer,
     Exists,
     ExistsResult,
     GetAcl,
@@ -50,41 +52,20 @@ READ_BYTES: Final = 16
 Read = Exists | GetData | GetChildren | GetAcl | GetAllChildrenNumber | GetEphemerals | MultiRead
 
 
+@frozen
 class Reader(Generic[_W]):
     """Serves one request from `image`. `watcher` is the requesting connection, authenticated as `identities`."""
 
-    def __init__(
-        self,
-        *,
-        image: Image,
-        quotas: QuotaStatistics,
-        watches: WatchTable[_W],
-        watcher: _W,
-        identities: tuple[Identity, ...],
-        session_id: int,
-        watches_max: int,
-        may_get_data: Callable[[str], bool],
-    ) -> None:
-        self._may_get_data = may_get_data
-        self._image = image
-        self._quotas = quotas
-        self._watches = watches
-        self._watcher = watcher
-        self._identities = identities
-        self._session_id = session_id
-        self._watches_max = watches_max
+    image: Image
+    quotas: QuotaStatistics
+    watches: WatchTable[_W]
+    watcher: _W
+    identities: tuple[Identity, ...]
+    session_id: int
+    watches_max: int
+    may_get_data: Callable[[str], bool]
 
-    def answer(
-        self, request: Read
-    ) -> (
-        ExistsResult
-        | GetDataResult
-        | GetChildrenResult
-        | GetAclResult
-        | GetAllChildrenNumberResult
-        | GetEphemeralsResult
-        | MultiReadResult
-    ):
+    def answer(self, request: Read) -> Answer:
         """
         Raises:
             ZkError: it is refused.
@@ -100,7 +81,7 @@ class Reader(Generic[_W]):
                 return self._get_acl(request)
             case GetAllChildrenNumber():
                 self._readable(request.path)
-                return GetAllChildrenNumberResult(count=view.below(self._image, request.path or paths.ROOT) or 0)
+                return GetAllChildrenNumberResult(count=view.below(self.image, request.path or paths.ROOT) or 0)
             case GetEphemerals():
                 return GetEphemeralsResult(paths=tuple(self._ephemerals(request.prefix)))
             case MultiRead():
@@ -131,7 +112,7 @@ class Reader(Generic[_W]):
             raise ZkError(ZkErrorCode.BADARGUMENTS, "a path with a null character")
         found = self._find(request.path)
         if found is not None:
-            permissions.check(found.acl, permission.READ, self._identities, request.path)
+            permissions.check(found.acl, permission.READ, self.identities, request.path)
         if request.watch:
             self._watch(request.path, Watch.DATA)
         if found is None:
@@ -140,7 +121,7 @@ class Reader(Generic[_W]):
 
     def _get_data(self, request: GetData) -> GetDataResult:
         found = self._readable(request.path)
-        if not self._may_get_data(request.path):
+        if not self.may_get_data(request.path):
             raise ZkError(ZkErrorCode.NOAUTH, request.path)
         if request.watch:
             self._watch(request.path, Watch.DATA)
@@ -150,21 +131,18 @@ class Reader(Generic[_W]):
         found = self._readable(request.path)
         if request.watch:
             self._watch(request.path, Watch.CHILDREN)
-        names = tuple(view.children(self._image, request.path or paths.ROOT) or ())
+        names = tuple(view.children(self.image, request.path or paths.ROOT) or ())
         return GetChildrenResult(children=names, stat=found.stat if request.with_stat else None)
 
     def _get_acl(self, request: GetAcl) -> GetAclResult:
-        found = self._find(request.path)
-        if found is None:
-            raise ZkError(ZkErrorCode.NONODE, request.path)
-        permissions.check(found.acl, permission.READ | permission.ADMIN, self._identities, request.path)
+        found = self._readable(request.path, permission.READ | permission.ADMIN)
         acl = found.acl
-        if not permissions.allowed(acl, permission.ADMIN, self._identities):
+        if not permissions.allowed(acl, permission.ADMIN, self.identities):
             acl = tuple([_without_hash(each) for each in acl])
         return GetAclResult(acl=acl, stat=found.stat)
 
     def _ephemerals(self, prefix: str) -> Iterator[str]:
-        every = iter(sliced(self._image.znodes.ephemerals_of(self._session_id)))
+        every = iter(sliced(self.image.znodes.ephemerals_of(self.session_id)))
         return every if prefix.strip() in {"", "/"} else (path for path in every if path.startswith(prefix))
 
     def _find(self, path: str) -> view.Found | None:
@@ -173,32 +151,32 @@ class Reader(Generic[_W]):
             path = paths.ROOT
         if not path.startswith("/") or path.startswith("//"):
             return None
-        found = view.find(self._image, path)
-        counted = None if found is None else self._quotas.data_of(self._image.znodes, path)
+        found = view.find(self.image, path)
+        counted = None if found is None else self.quotas.data_of(self.image.znodes, path)
         if found is None or counted is None:
             return found
         return found._replace(data=counted, stat=replace(found.stat, data_length=len(counted)))
 
     def _may_read(self, found: view.Found) -> bool:
-        return permissions.allowed(found.acl, permission.READ, self._identities)
+        return permissions.allowed(found.acl, permission.READ, self.identities)
 
-    def _readable(self, path: str) -> view.Found:
+    def _readable(self, path: str, needs: int = permission.READ) -> view.Found:
         found = self._find(path)
         if found is None:
             raise ZkError(ZkErrorCode.NONODE, path)
-        permissions.check(found.acl, permission.READ, self._identities, path)
+        permissions.check(found.acl, needs, self.identities, path)
         return found
 
     def _watch(self, path: str, watch: Watch) -> None:
         self.check_room(1)
-        self._watches.add(self._watcher, path, watch)
+        self.watches.add(self.watcher, path, watch)
 
     def check_room(self, more: int) -> None:
         """Raises:
         ZkError: QUOTAEXCEEDED, the watch limit is reached.
         """
-        if self._watches.count + more > self._watches_max:
-            raise ZkError(ZkErrorCode.QUOTAEXCEEDED, f"more than {self._watches_max} watches")
+        if self.watches.count + more > self.watches_max:
+            raise ZkError(ZkErrorCode.QUOTAEXCEEDED, f"more than {self.watches_max} watches")
 
     def set_watches(self, request: SetWatches) -> list[tuple[EventType, str]]:
         """Restore the watches of a reconnected client. Missed changes fire at once, unless the client may not read the
@@ -218,13 +196,13 @@ class Reader(Generic[_W]):
             elif found.stat.mzxid > since and self._may_read(found):
                 missed.append((EventType.NODE_DATA_CHANGED, path))
             else:
-                self._watches.add(self._watcher, path, Watch.DATA)
+                self.watches.add(self.watcher, path, Watch.DATA)
         for path in sliced(request.exist):
             found = self._find(path)
             if found is not None and self._may_read(found):
                 missed.append((EventType.NODE_CREATED, path))
             else:
-                self._watches.add(self._watcher, path, Watch.DATA)
+                self.watches.add(self.watcher, path, Watch.DATA)
         for path in sliced(request.child):
             found = self._find(path)
             if found is None:
@@ -232,11 +210,11 @@ class Reader(Generic[_W]):
             elif found.stat.pzxid > since and self._may_read(found):
                 missed.append((EventType.NODE_CHILDREN_CHANGED, path))
             else:
-                self._watches.add(self._watcher, path, Watch.CHILDREN)
+                self.watches.add(self.watcher, path, Watch.CHILDREN)
         for path in sliced(request.persistent):
-            self._watches.add(self._watcher, path, Watch.PERSISTENT)
+            self.watches.add(self.watcher, path, Watch.PERSISTENT)
         for path in sliced(request.persistent_recursive):
-            self._watches.add(self._watcher, path, Watch.RECURSIVE)
+            self.watches.add(self.watcher, path, Watch.RECURSIVE)
         return missed
 
 

@@ -28,7 +28,7 @@ from raftkafka.broker.zookeeper import digest
 from raftkafka.broker.zookeeper.callers import Callers
 from raftkafka.broker.zookeeper.changes import ChangeQueue
 from raftkafka.broker.zookeeper.reading import Reader
-from raftkafka.broker.zookeeper.sessions import Client, Sessions
+from raftkafka.broker.zookeeper.sessions import Client, PortParts, Sessions
 from raftkafka.broker.zookeeper.watches import WatchTable
 from raftkafka.metadata.changes import Changes
 from raftkafka.metadata.image import Image
@@ -39,39 +39,12 @@ from raftkafka.metadata.znodes.rendered_events import rendered_events
 from raftkafka.model.ids import NodeId
 from raftkafka.model.settings.values import ZooKeeperSettings
 from raftkafka.model.slices import sliced
+from raftkafka.model.zookeeper import requests
 from raftkafka.model.zookeeper.acl import OPEN_ACL, READ
 from raftkafka.model.zookeeper.errors import ZkError, ZkErrorCode
 from raftkafka.model.zookeeper.events import WatchedEvent
-from raftkafka.model.zookeeper.ops import (
-    Check,
-    Create,
-    Delete,
-    ErrorResult,
-    Multi,
-    MultiResult,
-    SetAcl,
-    SetData,
-)
-from raftkafka.model.zookeeper.requests import (
-    AddWatch,
-    Answer,
-    Auth,
-    CheckWatches,
-    CloseSession,
-    Done,
-    Ping,
-    Reconfig,
-    RemoveWatches,
-    Reply,
-    Request,
-    Sasl,
-    SetWatches,
-    Sync,
-    SyncResult,
-    Unknown,
-    WhoAmI,
-    WhoAmIResult,
-)
+from raftkafka.model.zookeeper.ops import Check, Create, Delete, ErrorResult, Multi, MultiResult, SetAcl, SetData
+from raftkafka.model.zookeeper.requests import Answer, CloseSession, Done, Reply, Request, Sync
 from raftkafka.model.zookeeper.sessions import ConnectRequest, ConnectResponse
 from raftkafka.model.zookeeper.status import SessionStatus, TreeStatus
 from raftkafka.ports.zookeeper import Guard, ZooKeeperLink
@@ -108,7 +81,7 @@ class ZooKeeperService:
         self._watches: WatchTable[ZooKeeperLink] = WatchTable()
         self._backlog = Backlog()
         self._tasks = Tasks()
-        self._clients = Sessions(
+        parts = PortParts(
             node_id=node_id,
             store=store,
             channel=channel,
@@ -118,16 +91,9 @@ class ZooKeeperService:
             timeout_s=timeout_s,
             tasks=self._tasks,
             callers=self._callers,
-            left=self._forget_watches,
         )
-        self._changes = ChangeQueue(
-            node_id=node_id,
-            channel=channel,
-            sessions=self._clients,
-            timeout_s=timeout_s,
-            tasks=self._tasks,
-            callers=self._callers,
-        )
+        self._clients = Sessions(parts, left=self._forget_watches)
+        self._changes = ChangeQueue(parts, self._clients)
         self._quotas = QuotaStatistics()
         self._image = store.image
         store.subscribe(self._changed)
@@ -283,32 +249,32 @@ class ZooKeeperService:
             may_get_data=lambda path: self._guard is None or self._guard.may_get_data(link.user, link.host, path),
         )
         match request:
-            case Ping():
+            case requests.Ping():
                 return Done()
-            case SetWatches():
+            case requests.SetWatches():
                 for kind, path in sliced(reader.set_watches(request)):
                     link.deliver(WatchedEvent(kind=kind, path=path))
                 return Done()
-            case AddWatch():
+            case requests.AddWatch():
                 reader.check_room(1)
                 self._watches.add_mode(link, request.path, request.mode)
                 return Done()
-            case CheckWatches():
+            case requests.CheckWatches():
                 found = self._watches.has(link, request.path, request.kind)
                 return Done() if found else ErrorResult(code=ZkErrorCode.NOWATCHER)
-            case RemoveWatches():
+            case requests.RemoveWatches():
                 removed = self._watches.remove(link, request.path, request.kind)
                 return Done() if removed else ErrorResult(code=ZkErrorCode.NOWATCHER)
-            case Auth():
+            case requests.Auth():
                 return self._prove(client, request)
-            case WhoAmI():
-                return WhoAmIResult(identities=tuple([digest.shown(each) for each in client.identities]))
-            case Sasl():
+            case requests.WhoAmI():
+                return requests.WhoAmIResult(identities=tuple([digest.shown(each) for each in client.identities]))
+            case requests.Sasl():
                 # Like ZooKeeper without JAAS. Clients treat UNIMPLEMENTED as a lost connection and reconnect forever.
                 return ErrorResult(code=ZkErrorCode.AUTHFAILED)
-            case Reconfig():
+            case requests.Reconfig():
                 return ErrorResult(code=ZkErrorCode.RECONFIGDISABLED)  # as a ZooKeeper without reconfigEnabled
-            case Unknown():
+            case requests.Unknown():
                 return ErrorResult(code=ZkErrorCode.UNIMPLEMENTED)
             case Create() | Delete() | SetData() | SetAcl() | Check() | Multi() | Sync() | CloseSession():
                 raise AssertionError("asks the controller")
@@ -316,7 +282,7 @@ class ZooKeeperService:
                 return reader.answer(request)
 
     @staticmethod
-    def _prove(client: Client, request: Auth) -> Answer:
+    def _prove(client: Client, request: requests.Auth) -> Answer:
         identity = digest.proved(request)
         if identity is None or len(client.identities) >= digest.IDENTITIES_MAX:
             return ErrorResult(code=ZkErrorCode.AUTHFAILED)
@@ -326,4 +292,4 @@ class ZooKeeperService:
 
 
 def _synced(path: str, result: Answer) -> Answer:
-    return SyncResult(path=path) if isinstance(result, MultiResult) else result
+    return requests.SyncResult(path=path) if isinstance(result, MultiResult) else result

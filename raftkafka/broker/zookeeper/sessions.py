@@ -29,6 +29,7 @@ from raftkafka.model.api.znodes import (
     TouchZkSessions,
 )
 from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import NodeId, RaftIndex
 from raftkafka.model.settings.values import ZooKeeperSettings
 from raftkafka.model.zookeeper.acl import Identity
@@ -64,34 +65,26 @@ class Client:
         self.working = False
 
 
-class Sessions:
-    """The ZooKeeper sessions of this node. `new_session` returns a random positive 63-bit id and a random password.
-    `left` is called for each link whose session ends here.
-    """
+@frozen
+class PortParts:
+    """What sessions and changes share. `new_session` returns a random positive 63-bit id and a random password."""
 
-    def __init__(
-        self,
-        *,
-        node_id: NodeId,
-        store: MetadataStore,
-        channel: ControllerChannel,
-        settings: ZooKeeperSettings,
-        has_lease: Callable[[], bool],
-        new_session: Callable[[], tuple[int, bytes]],
-        timeout_s: float,
-        tasks: Tasks,
-        callers: Callers,
-        left: Callable[[ZooKeeperLink], None],
-    ) -> None:
-        self._node_id = node_id
-        self._store = store
-        self._channel = channel
-        self._settings = settings
-        self._has_lease = has_lease
-        self._new_session = new_session
-        self._callers = callers
-        self._timeout_s = timeout_s
-        self._tasks = tasks
+    node_id: NodeId
+    store: MetadataStore
+    channel: ControllerChannel
+    settings: ZooKeeperSettings
+    has_lease: Callable[[], bool]
+    new_session: Callable[[], tuple[int, bytes]]
+    timeout_s: float
+    tasks: Tasks
+    callers: Callers
+
+
+class Sessions:
+    """The ZooKeeper sessions of this node. `left` is called for each link whose session ends here."""
+
+    def __init__(self, parts: PortParts, *, left: Callable[[ZooKeeperLink], None]) -> None:
+        self._parts = parts
         self._left = left
         self.by_link: dict[ZooKeeperLink, Client] = {}
         self.by_id: dict[int, Client] = {}
@@ -103,17 +96,17 @@ class Sessions:
     def connect(
         self, link: ZooKeeperLink, request: ConnectRequest, answer: Callable[[ConnectResponse | None], None]
     ) -> None:
-        sessions = self._store.image.znodes.sessions
-        if not self._has_lease() or request.last_zxid_seen > self._store.applied_index:
+        sessions = self._parts.store.image.znodes.sessions
+        if not self._parts.has_lease() or request.last_zxid_seen > self._parts.store.applied_index:
             answer(None)
-        elif request.session_id == NO_SESSION and len(sessions) >= self._settings.sessions_max:
+        elif request.session_id == NO_SESSION and len(sessions) >= self._parts.settings.sessions_max:
             self._refuse(link, len(sessions))
             answer(None)
         elif request.session_id < NO_SESSION:
             answer(EXPIRED)
         else:
             self._connecting[link] = None
-            self._tasks.start(
+            self._parts.tasks.start(
                 TaskKind.ZOOKEEPER_CLIENT, partial(self._connect, link, request, answer), on_failure=link.end
             )
 
@@ -138,22 +131,22 @@ class Sessions:
         self, link: ZooKeeperLink, request: ConnectRequest, answer: Callable[[ConnectResponse | None], None]
     ) -> None:
         fresh = request.session_id == NO_SESSION
-        session_id, password = self._new_session() if fresh else (request.session_id, request.password)
-        settings = self._settings
+        session_id, password = self._parts.new_session() if fresh else (request.session_id, request.password)
+        settings = self._parts.settings
         timeout_ms = negotiated(
             request.timeout_ms, least_ms=settings.min_session_timeout_ms, most_ms=settings.max_session_timeout_ms
         )
         step = SessionStep.CREATE if fresh else SessionStep.MOVE
         response = await self._alter(session_id, password, timeout_ms, step)
         if response.error_code is ErrorCode.SASL_AUTHENTICATION_FAILED:
-            self._callers.wrong_password(link)
+            self._parts.callers.wrong_password(link)
         if link not in self._connecting:
             return  # the client disconnected; an unused new session expires
         del self._connecting[link]
         if response.error_code is not ErrorCode.NONE:
             answer(EXPIRED if response.error_code in _GONE and not fresh else None)
             return
-        session = self._store.image.znodes.sessions.get(session_id)
+        session = self._parts.store.image.znodes.sessions.get(session_id)
         if session is None or session.attached != response.attached:
             answer(EXPIRED if session is None else None)  # ended or moved on already
             return
@@ -166,17 +159,17 @@ class Sessions:
         answer(accepted)
         if not self._touching:
             self._touching = True
-            self._tasks.start(TaskKind.ZOOKEEPER_SESSIONS, self._touch)
+            self._parts.tasks.start(TaskKind.ZOOKEEPER_SESSIONS, self._touch)
 
     async def _alter(
         self, session_id: int, password: bytes, timeout_ms: int, step: SessionStep
     ) -> AlterZkSessionResponse:
         """The controller's response, once its change is applied here."""
         request = AlterZkSession(
-            broker_id=self._node_id, session_id=session_id, password=password, timeout_ms=timeout_ms, step=step
+            broker_id=self._parts.node_id, session_id=session_id, password=password, timeout_ms=timeout_ms, step=step
         )
         try:
-            response = await self._channel.ask(request, timeout_s=self._timeout_s, purpose=PURPOSE)
+            response = await self._parts.channel.ask(request, timeout_s=self._parts.timeout_s, purpose=PURPOSE)
         except ApiError as error:
             return AlterZkSessionResponse(error_code=error.code)
         assert isinstance(response, AlterZkSessionResponse)
@@ -185,9 +178,9 @@ class Sessions:
 
         def applied(image: Image) -> bool:
             session = image.znodes.sessions.get(session_id)
-            return session is None if step is SessionStep.END else self._store.applied_index >= response.attached
+            return session is None if step is SessionStep.END else self._parts.store.applied_index >= response.attached
 
-        if not await self._store.wait_for(applied, timeout_s=self._timeout_s):
+        if not await self._parts.store.wait_for(applied, timeout_s=self._parts.timeout_s):
             return AlterZkSessionResponse(error_code=ErrorCode.REQUEST_TIMED_OUT)
         return response
 
@@ -216,7 +209,7 @@ class Sessions:
         """While there are clients, report their activity to the controller and check that it is reachable."""
         while self.by_link:
             await sleep(TOUCH_INTERVAL_S)
-            if not self._has_lease():
+            if not self._parts.has_lease():
                 for client in list(self.by_link.values()):
                     self.end(client, "this node cannot reach the controller")
                 break
@@ -235,8 +228,8 @@ class Sessions:
             ]
         )
         try:
-            request = TouchZkSessions(broker_id=self._node_id, heard=heard)
-            await self._channel.ask(request, timeout_s=self._timeout_s, purpose=PURPOSE)
+            request = TouchZkSessions(broker_id=self._parts.node_id, heard=heard)
+            await self._parts.channel.ask(request, timeout_s=self._parts.timeout_s, purpose=PURPOSE)
         except ApiError as error:
             _log.debug("could not report %d sessions to the controller: %s", len(news), error)
             return

@@ -15,6 +15,7 @@ import asyncio
 import logging
 from collections import deque
 from collections.abc import Callable
+from dataclasses import dataclass
 from functools import partial
 from typing import Final, cast
 
@@ -84,15 +85,13 @@ class ConnectionSurroundings:
     principal_of: Callable[[asyncio.Transport], str | None] | None
 
 
+@dataclass(slots=True, eq=False, repr=False)
 class _Slot:
     """The place of one reply in the order of replies; `frame` is None until it is ready."""
 
-    __slots__ = ("begun_s", "frame", "incoming")
-
-    def __init__(self, incoming: Incoming, begun_s: float) -> None:
-        self.incoming = incoming
-        self.begun_s = begun_s
-        self.frame: bytes | None = None
+    incoming: Incoming
+    begun_s: float
+    frame: bytes | None = None
 
 
 class ZooKeeperConnection(asyncio.BufferedProtocol):
@@ -104,7 +103,7 @@ class ZooKeeperConnection(asyncio.BufferedProtocol):
         self._buffer = ReceiveBuffer(surroundings.budgets.buffers)
         self._session = ServerSession()
         self._transport: asyncio.Transport | None = None
-        self._host = self._address = ""
+        self.host = self._address = ""
         self._slots: deque[_Slot] = deque()
         self._outstanding_bytes = 0
         self._changes_only = True  # all requests in `_slots` are writes
@@ -131,7 +130,7 @@ class ZooKeeperConnection(asyncio.BufferedProtocol):
         self._last_xid = self._last_zxid = 0
         self._established_ms = surroundings.clock.now_ms()
         self._answered_s = self._heard_s
-        self._user = ANONYMOUS  # the name in the certificate, until a login completes
+        self.user = ANONYMOUS  # the name in the certificate, until a login completes
         self._login = LoginState(required=False)
         self._logging_in: asyncio.Task[None] | None = None
 
@@ -141,13 +140,13 @@ class ZooKeeperConnection(asyncio.BufferedProtocol):
         self._transport = stream = cast(asyncio.Transport, transport)
         peer = stream.get_extra_info("peername")
         if isinstance(peer, tuple):
-            self._host, self._address = host_of(peer), f"{peer[0]}:{peer[1]}"
-        if not self._shared.socket.admit(self, self._host, stream):
+            self.host, self._address = host_of(peer), f"{peer[0]}:{peer[1]}"
+        if not self._shared.socket.admit(self, self.host, stream):
             self._closing = True
             stream.abort()
             return
         if self._shared.principal_of is not None:
-            self._user = self._shared.principal_of(stream) or ANONYMOUS
+            self.user = self._shared.principal_of(stream) or ANONYMOUS
         self._admitted = True
         self._shared.probe.connection_opened(LISTENER)
         stream.set_write_buffer_limits(high=UNSENT_HIGH_BYTES)
@@ -197,14 +196,6 @@ class ZooKeeperConnection(asyncio.BufferedProtocol):
         self._schedule_turn()
 
     # Called by the service
-
-    @property
-    def host(self) -> str:
-        return self._host
-
-    @property
-    def user(self) -> str:
-        return self._user
 
     def deliver(self, event: WatchedEvent) -> None:
         if self._closing:
@@ -405,7 +396,7 @@ class ZooKeeperConnection(asyncio.BufferedProtocol):
             assert incoming.error is not None
             self._answered(slot, _refusal(incoming.error))
         elif changes and not self._shared.writable:
-            context, reason = visitor(self._shared.listener, self._host, self._user), "the port is read-only"
+            context, reason = visitor(self._shared.listener, self.host, self.user), "the port is read-only"
             self._shared.refusals.note(context, self._loop.time(), api="ZOOKEEPER", reason=reason)
             self._answered(slot, _refusal(ZkErrorCode.NOAUTH))
         elif not self._may(incoming.request, change=changes):
@@ -425,7 +416,7 @@ class ZooKeeperConnection(asyncio.BufferedProtocol):
         guard = self._shared.guard
         if guard is None or isinstance(request, _FREE):
             return True
-        return self._login.serves(self._loop.time()) and guard.may(self._user, self._host, change=change)
+        return self._login.serves(self._loop.time()) and guard.may(self.user, self.host, change=change)
 
     async def _log_in(self, guard: Guard, slot: _Slot, request: Auth) -> None:
         """`addauth digest NAME:PASSWORD`. A client may repeat it, but only for the same user."""
@@ -442,14 +433,14 @@ class ZooKeeperConnection(asyncio.BufferedProtocol):
         except LoginRefusedError as error:
             login.fail(str(error))
             shared.probe.login_refused(LISTENER)
-            context = visitor(shared.listener, self._host, self._user)
+            context = visitor(shared.listener, self.host, self.user)
             shared.refusals.login(context, self._loop.time(), user=user, mechanism=mechanism, reason=login.why)
             self._answered(slot, _refusal(ZkErrorCode.AUTHFAILED))
             return
         except Exception:  # noqa: BLE001 - log a bug in the guard and close only this connection
             self._on_bug(self._last_operation)
             return
-        self._user = user
+        self.user = user
         if not self._closing:
             self._handle(slot, request)
 

@@ -7,6 +7,7 @@ an outcome for the client. A session and its ephemeral nodes are removed in one 
 from __future__ import annotations
 
 from collections.abc import Callable
+from dataclasses import replace
 from hmac import compare_digest
 from typing import TYPE_CHECKING, Final
 
@@ -26,35 +27,16 @@ from raftkafka.model.errors import ErrorCode
 from raftkafka.model.ids import RaftIndex
 from raftkafka.model.slices import sliced
 from raftkafka.model.zookeeper import acl as permission
+from raftkafka.model.zookeeper import ops
 from raftkafka.model.zookeeper.acl import Identity
 from raftkafka.model.zookeeper.errors import ZkError, ZkErrorCode
-from raftkafka.model.zookeeper.ops import (
-    ANY_VERSION,
-    Check,
-    CheckResult,
-    Create,
-    CreateResult,
-    Delete,
-    DeleteResult,
-    ErrorResult,
-    Multi,
-    MultiResult,
-    OperationResult,
-    SetAcl,
-    SetAclResult,
-    SetData,
-    SetDataResult,
-    SingleOp,
-    SingleResult,
-    failed_multi,
-)
 from raftkafka.model.zookeeper.sessions import NO_SESSION, PASSWORD_BYTES
 
 if TYPE_CHECKING:
     from raftkafka.metadata.applying.draft import Draft
 
 NOWHERE: Final = -1
-Result = OperationResult | SingleOp | tuple[SingleResult | SingleOp, ...]
+Result = ops.OperationResult | ops.SingleOp | tuple[ops.SingleResult | ops.SingleOp, ...]
 
 _THE_CLUSTER: Final = (Identity(scheme=SUPER, id=""),)
 
@@ -88,15 +70,7 @@ def move_session(draft: Draft, index: RaftIndex, command: MoveZkSession) -> Erro
         return ErrorCode.SASL_AUTHENTICATION_FAILED
     if command.timeout_ms <= 0:
         return ErrorCode.INVALID_REQUEST
-    tree.put_session(
-        Session(
-            session_id=known.session_id,
-            password=known.password,
-            timeout_ms=command.timeout_ms,
-            node_id=command.node_id,
-            attached=index,
-        )
-    )
+    tree.put_session(replace(known, timeout_ms=command.timeout_ms, node_id=command.node_id, attached=index))
     return ErrorCode.NONE
 
 
@@ -136,11 +110,11 @@ def carried_out(
     tree, operation = draft.znodes, command.operation
     own = command.session_id == NO_SESSION
 
-    def elsewhere(at: int, single: SingleOp) -> SingleResult | None:
+    def elsewhere(at: int, single: ops.SingleOp) -> ops.SingleResult | None:
         if at == rendered_at:
             check_version(draft, single)
-            return CheckResult()
-        if isinstance(single, Check) and single.path.startswith(view.RENDERED) and tree.get(single.path) is None:
+            return ops.CheckResult()
+        if isinstance(single, ops.Check) and single.path.startswith(view.RENDERED) and tree.get(single.path) is None:
             return _checked(draft, single, command.identities)
         return None
 
@@ -154,13 +128,13 @@ def carried_out(
     )
     mark = tree.mark()
     result: Result = perform(tree, caller, operation)
-    failed = isinstance(result, ErrorResult) or (isinstance(result, MultiResult) and result.failed)
-    if isinstance(operation, Multi) and 0 <= rendered_at < len(operation.operations) and not failed:
-        assert isinstance(result, MultiResult)
+    failed = isinstance(result, ops.ErrorResult) or (isinstance(result, ops.MultiResult) and result.failed)
+    if isinstance(operation, ops.Multi) and 0 <= rendered_at < len(operation.operations) and not failed:
+        assert isinstance(result, ops.MultiResult)
         refused = as_zookeepers(effect())
         if refused:
             tree.back_to(mark)
-            result, failed = failed_multi(len(operation.operations), rendered_at, _code(refused)), True
+            result, failed = ops.failed_multi(len(operation.operations), rendered_at, _code(refused)), True
         else:
             rendered = operation.operations[rendered_at]
             result = (*result.results[:rendered_at], rendered, *result.results[rendered_at + 1 :])
@@ -168,24 +142,24 @@ def carried_out(
     return not failed
 
 
-def _checked(draft: Draft, wanted: Check, identities: tuple[Identity, ...]) -> CheckResult:
+def _checked(draft: Draft, wanted: ops.Check, identities: tuple[Identity, ...]) -> ops.CheckResult:
     """Raises ZkError if the rendered node is missing, is not readable, or has changed its version."""
     found = view.find(draft.look(), wanted.path)
     if found is None:
         raise ZkError(ZkErrorCode.NONODE, wanted.path)
     permissions.check(found.acl, permission.READ, identities, wanted.path)
-    if wanted.version not in (ANY_VERSION, found.stat.version):
+    if wanted.version not in (ops.ANY_VERSION, found.stat.version):
         raise ZkError(ZkErrorCode.BADVERSION, wanted.path)
-    return CheckResult()
+    return ops.CheckResult()
 
 
-def check_version(draft: Draft, wanted: SingleOp) -> None:
+def check_version(draft: Draft, wanted: ops.SingleOp) -> None:
     """Recheck the version for a write to a rendered node, which was decided before earlier writes were applied.
 
     Raises:
         ZkError: NONODE or BADVERSION if the node was deleted or changed since.
     """
-    if isinstance(wanted, SetData | Delete) and wanted.version != ANY_VERSION:
+    if isinstance(wanted, ops.SetData | ops.Delete) and wanted.version != ops.ANY_VERSION:
         found = view.find(draft.look(), wanted.path)
         if found is None:
             raise ZkError(ZkErrorCode.NONODE, wanted.path)
@@ -212,42 +186,42 @@ def as_zookeepers(error: ErrorCode) -> int:
 def answer(draft: Draft, command: ChangeZnodes, refused: int, at: int = 0) -> None:
     """Record that the operation was refused, or that it takes effect with this entry."""
     operation = command.operation
-    result: OperationResult | SingleOp
-    if isinstance(operation, Multi):
-        result = failed_multi(len(operation.operations), at, _code(refused)) if operation.operations else _NOTHING
+    result: ops.OperationResult | ops.SingleOp
+    if isinstance(operation, ops.Multi):
+        result = ops.failed_multi(len(operation.operations), at, _code(refused)) if operation.operations else _NOTHING
     else:
-        result = ErrorResult(code=_code(refused)) if refused else operation
+        result = ops.ErrorResult(code=_code(refused)) if refused else operation
     draft.znodes.outcomes.append(Noted(command.session_id, command.cxid, result))
 
 
 def told(image: Image, outcome: Noted) -> Outcome:
     """Complete an outcome, taking the results for rendered nodes from the `image` after the entry."""
     noted = outcome.result
-    result: OperationResult
+    result: ops.OperationResult
     if isinstance(noted, tuple):
-        result = MultiResult(results=tuple([_told(image, each) for each in sliced(noted)]))
-    elif isinstance(noted, MultiResult):
+        result = ops.MultiResult(results=tuple([_told(image, each) for each in sliced(noted)]))
+    elif isinstance(noted, ops.MultiResult):
         result = noted
     else:
         result = _told(image, noted)
     return Outcome(outcome.session_id, outcome.cxid, result)
 
 
-def _told(image: Image, noted: SingleResult | SingleOp) -> SingleResult:
+def _told(image: Image, noted: ops.SingleResult | ops.SingleOp) -> ops.SingleResult:
     match noted:
-        case Create(path=path, with_stat=with_stat):
+        case ops.Create(path=path, with_stat=with_stat):
             found = view.find(image, path)
-            return CreateResult(path=path, stat=found.stat if found and with_stat else None)
-        case SetData(path=path):
+            return ops.CreateResult(path=path, stat=found.stat if found and with_stat else None)
+        case ops.SetData(path=path):
             found = view.find(image, path)
-            return ErrorResult(code=ZkErrorCode.NONODE) if found is None else SetDataResult(stat=found.stat)
-        case SetAcl(path=path):
+            return ops.ErrorResult(code=ZkErrorCode.NONODE) if found is None else ops.SetDataResult(stat=found.stat)
+        case ops.SetAcl(path=path):
             found = view.find(image, path)
-            return ErrorResult(code=ZkErrorCode.NONODE) if found is None else SetAclResult(stat=found.stat)
-        case Delete():
-            return DeleteResult()
-        case Check():
-            return CheckResult()
+            return ops.ErrorResult(code=ZkErrorCode.NONODE) if found is None else ops.SetAclResult(stat=found.stat)
+        case ops.Delete():
+            return ops.DeleteResult()
+        case ops.Check():
+            return ops.CheckResult()
         case known:
             return known
 
@@ -256,7 +230,7 @@ def _code(refused: int) -> ZkErrorCode:
     return ZkErrorCode(refused) if refused in _CODES else ZkErrorCode.SYSTEMERROR
 
 
-_NOTHING: Final = MultiResult(results=())
+_NOTHING: Final = ops.MultiResult(results=())
 _CODES: Final = frozenset(code.value for code in ZkErrorCode)
 _ERRORS: Final = {
     ErrorCode.TOPIC_ALREADY_EXISTS: ZkErrorCode.NODEEXISTS,

@@ -74,18 +74,6 @@ class TreeDraft:
     rules.
     """
 
-    __slots__ = (
-        "_base",
-        "bytes",
-        "ephemerals",
-        "events",
-        "nodes",
-        "outcomes",
-        "reapable",
-        "sessions",
-        "touched_sessions",
-    )
-
     def __init__(self, base: Znodes) -> None:
         self._base = base
         self.nodes = base.nodes

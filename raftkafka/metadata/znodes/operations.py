@@ -28,39 +28,18 @@ from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import RaftIndex
 from raftkafka.model.slices import sliced
 from raftkafka.model.zookeeper import acl as permission
-from raftkafka.model.zookeeper import paths
+from raftkafka.model.zookeeper import ops, paths
 from raftkafka.model.zookeeper.acl import Identity
 from raftkafka.model.zookeeper.errors import ZkError, ZkErrorCode
 from raftkafka.model.zookeeper.modes import CONTAINER_OWNER, TTL_MAX_MS, ttl_owner
-from raftkafka.model.zookeeper.ops import (
-    ANY_VERSION,
-    Check,
-    CheckResult,
-    Create,
-    CreateResult,
-    Delete,
-    DeleteResult,
-    ErrorResult,
-    Multi,
-    MultiResult,
-    Operation,
-    OperationResult,
-    SetAcl,
-    SetAclResult,
-    SetData,
-    SetDataResult,
-    SingleOp,
-    SingleResult,
-    failed_multi,
-)
 from raftkafka.model.zookeeper.sessions import NO_SESSION
 
 
-def _everything(_: SingleOp) -> None:
+def _everything(_: ops.SingleOp) -> None:
     """The rule that lets a client change every node."""
 
 
-def _nothing(_at: int, _: SingleOp) -> SingleResult | None:
+def _nothing(_at: int, _: ops.SingleOp) -> ops.SingleResult | None:
     """The `elsewhere` of a tree without rendered nodes."""
     return None
 
@@ -77,27 +56,27 @@ class Caller:
     identities: tuple[Identity, ...]
     zxid: RaftIndex
     time_ms: int
-    rule: Callable[[SingleOp], None] = _everything
-    elsewhere: Callable[[int, SingleOp], SingleResult | None] = _nothing
+    rule: Callable[[ops.SingleOp], None] = _everything
+    elsewhere: Callable[[int, ops.SingleOp], ops.SingleResult | None] = _nothing
 
 
-def perform(draft: TreeDraft, caller: Caller, operation: Operation) -> OperationResult:
+def perform(draft: TreeDraft, caller: Caller, operation: ops.Operation) -> ops.OperationResult:
     """Execute the operation, or return an error and leave the draft unchanged."""
     mark = draft.mark()
-    done: list[SingleResult] = []
-    singles = operation.operations if isinstance(operation, Multi) else (operation,)
+    done: list[ops.SingleResult] = []
+    singles = operation.operations if isinstance(operation, ops.Multi) else (operation,)
     for at, single in sliced(enumerate(singles)):
         try:
             done.append(_perform(draft, caller, single, at))
         except ZkError as error:
             draft.back_to(mark)
-            if isinstance(operation, Multi):
-                return failed_multi(len(singles), len(done), error.code)
-            return ErrorResult(code=error.code)
-    return MultiResult(results=tuple(done)) if isinstance(operation, Multi) else done[0]
+            if isinstance(operation, ops.Multi):
+                return ops.failed_multi(len(singles), len(done), error.code)
+            return ops.ErrorResult(code=error.code)
+    return ops.MultiResult(results=tuple(done)) if isinstance(operation, ops.Multi) else done[0]
 
 
-def _perform(draft: TreeDraft, caller: Caller, operation: SingleOp, at: int) -> SingleResult:
+def _perform(draft: TreeDraft, caller: Caller, operation: ops.SingleOp, at: int) -> ops.SingleResult:
     if not draft.is_there(caller.session_id):
         raise ZkError(ZkErrorCode.SESSIONEXPIRED, f"session {caller.session_id:#x}")
     elsewhere = caller.elsewhere(at, operation)
@@ -105,19 +84,19 @@ def _perform(draft: TreeDraft, caller: Caller, operation: SingleOp, at: int) -> 
         return elsewhere
     caller.rule(operation)
     match operation:
-        case Create():
+        case ops.Create():
             return _create(draft, caller, operation)
-        case Delete():
+        case ops.Delete():
             return _delete(draft, caller, operation)
-        case SetData():
+        case ops.SetData():
             return _set_data(draft, caller, operation)
-        case SetAcl():
+        case ops.SetAcl():
             return _set_acl(draft, caller, operation)
-        case Check():
+        case ops.Check():
             return _check(draft, caller, operation)
 
 
-def _create(draft: TreeDraft, caller: Caller, wanted: Create) -> CreateResult:
+def _create(draft: TreeDraft, caller: Caller, wanted: ops.Create) -> ops.CreateResult:
     path = wanted.path
     owner = owner_of(wanted, caller.session_id)
     above = _parent(path)
@@ -143,10 +122,10 @@ def _create(draft: TreeDraft, caller: Caller, wanted: Create) -> CreateResult:
     )
     _check_room(draft, path, node, directory)
     draft.create(path, node)
-    return CreateResult(path=path, stat=node.stat() if wanted.with_stat else None)
+    return ops.CreateResult(path=path, stat=node.stat() if wanted.with_stat else None)
 
 
-def owner_of(wanted: Create, session_id: int) -> int:
+def owner_of(wanted: ops.Create, session_id: int) -> int:
     """The owner field of the new node. Raises ZkError if the time to live does not suit the mode."""
     if wanted.mode.ttl:
         if not 0 < wanted.ttl_ms <= TTL_MAX_MS:
@@ -163,7 +142,7 @@ def owner_of(wanted: Create, session_id: int) -> int:
     return NO_SESSION
 
 
-def _delete(draft: TreeDraft, caller: Caller, wanted: Delete) -> DeleteResult:
+def _delete(draft: TreeDraft, caller: Caller, wanted: ops.Delete) -> ops.DeleteResult:
     path = wanted.path
     above = _parent(path)
     if path in SPECIAL:
@@ -175,10 +154,10 @@ def _delete(draft: TreeDraft, caller: Caller, wanted: Delete) -> DeleteResult:
     if node.child_count:
         raise ZkError(ZkErrorCode.NOTEMPTY, path)
     draft.delete(path, node, caller.zxid)
-    return DeleteResult()
+    return ops.DeleteResult()
 
 
-def _set_data(draft: TreeDraft, caller: Caller, wanted: SetData) -> SetDataResult:
+def _set_data(draft: TreeDraft, caller: Caller, wanted: ops.SetData) -> ops.SetDataResult:
     path = wanted.path
     paths.validate_path(path)
     node = _existing(draft, path)
@@ -189,10 +168,10 @@ def _set_data(draft: TreeDraft, caller: Caller, wanted: SetData) -> SetDataResul
         raise ZkError(ZkErrorCode.QUOTAEXCEEDED, f"{path}: the tree would exceed {BYTES_MAX} bytes")
     after = replace(node, data=wanted.data, version=version, mzxid=caller.zxid, mtime_ms=caller.time_ms)
     draft.set_data(path, node, after)
-    return SetDataResult(stat=after.stat())
+    return ops.SetDataResult(stat=after.stat())
 
 
-def _set_acl(draft: TreeDraft, caller: Caller, wanted: SetAcl) -> SetAclResult:
+def _set_acl(draft: TreeDraft, caller: Caller, wanted: ops.SetAcl) -> ops.SetAclResult:
     path = wanted.path
     paths.validate_path(path)
     acl = permissions.granted(wanted.acl, caller.identities, path)
@@ -200,15 +179,15 @@ def _set_acl(draft: TreeDraft, caller: Caller, wanted: SetAcl) -> SetAclResult:
     permissions.check(node.acl, permission.ADMIN, caller.identities, path)
     after = replace(node, acl=acl, aversion=_next_version(path, node.aversion, wanted.version))
     draft.set_acl(path, node, after)
-    return SetAclResult(stat=after.stat())
+    return ops.SetAclResult(stat=after.stat())
 
 
-def _check(draft: TreeDraft, caller: Caller, wanted: Check) -> CheckResult:
+def _check(draft: TreeDraft, caller: Caller, wanted: ops.Check) -> ops.CheckResult:
     paths.validate_path(wanted.path)
     node = _existing(draft, wanted.path)
     permissions.check(node.acl, permission.READ, caller.identities, wanted.path)
     _next_version(wanted.path, node.version, wanted.version)
-    return CheckResult()
+    return ops.CheckResult()
 
 
 def _parent(path: str) -> str:
@@ -226,7 +205,7 @@ def _existing(draft: TreeDraft, path: str) -> Znode:
 
 
 def _next_version(path: str, version: int, expected: int) -> int:
-    if expected not in (ANY_VERSION, version):
+    if expected not in (ops.ANY_VERSION, version):
         raise ZkError(ZkErrorCode.BADVERSION, f"{path} has version {version}, not {expected}")
     return int32(version + 1)
 

@@ -152,13 +152,9 @@ def _stat_of(image: Image, path: str, node: Znode) -> Stat:
         rendered = _count(image, path)
         return replace(stat, num_children=stat.num_children + rendered, cversion=stat.cversion - rendered)
     if path == CONTROLLER:
-        broker = image.brokers.get(_controller_of(node))
+        broker = image.brokers.get(formats.parsed_controller(node.data))
         return replace(stat, ephemeral_owner=session_of(BrokerEpoch(0) if broker is None else broker.epoch))
     return stat
-
-
-def _controller_of(node: Znode) -> NodeId:
-    return formats.parsed_controller(node.data)
 
 
 def _broker(image: Image, name: str) -> Broker | None:

@@ -18,7 +18,7 @@ from raftkafka.model.zookeeper.requests import (
 from raftkafka.wire.zookeeper.jute import INT32, INT64, Reader, buffer, string
 from raftkafka.wire.zookeeper.op_codes import OpCode
 from raftkafka.wire.zookeeper.records import read_identities, read_stat, write_identities, write_stat
-from raftkafka.wire.zookeeper.rows import Row, empty
+from raftkafka.wire.zookeeper.rows import Row
 
 
 def _read_auth(reader: Reader) -> Auth:
@@ -38,18 +38,8 @@ def _write_reconfig(request: Reconfig) -> bytes:
 
 
 ROWS: Final = (
-    Row(
-        code=OpCode.PING,
-        request=Ping,
-        read_request=lambda _: Ping(),
-        write_request=empty,
-    ),
-    Row(
-        code=OpCode.CLOSE_SESSION,
-        request=CloseSession,
-        read_request=lambda _: CloseSession(),
-        write_request=empty,
-    ),
+    Row(code=OpCode.PING, request=Ping, read_request=lambda _: Ping()),
+    Row(code=OpCode.CLOSE_SESSION, request=CloseSession, read_request=lambda _: CloseSession()),
     Row(
         code=OpCode.AUTH,
         request=Auth,
@@ -60,7 +50,6 @@ ROWS: Final = (
         code=OpCode.WHO_AM_I,
         request=WhoAmI,
         read_request=lambda _: WhoAmI(),
-        write_request=empty,
         answer=WhoAmIResult,
         read_answer=lambda reader: WhoAmIResult(identities=read_identities(reader)),
         write_answer=lambda result: write_identities(result.identities),

@@ -41,16 +41,15 @@ _CODES: Final = {
 }
 
 
-def read_error_code(reader: Reader) -> ZkErrorCode:
-    number = reader.int32()
+def error_result(number: int) -> ErrorResult:
     try:
-        return ZkErrorCode(number)
+        return ErrorResult(code=ZkErrorCode(number))
     except ValueError:
         raise MarshallingError(f"unknown error code {number}") from None
 
 
 def _read_error(reader: Reader) -> ErrorResult:
-    return ErrorResult(code=read_error_code(reader))
+    return error_result(reader.int32())
 
 
 def _result_readers(*codes: OpCode) -> dict[int, _Reading]:

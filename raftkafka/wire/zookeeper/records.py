@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import dataclasses
 import struct
+from operator import attrgetter
 from typing import Final
 
 from raftkafka.model.zookeeper.acl import OPEN_ACL, Acl, Identity
@@ -12,6 +14,9 @@ from raftkafka.model.zookeeper.stat import Stat
 from raftkafka.wire.zookeeper.jute import INT32, MarshallingError, Reader, boolean, buffer, string, vector
 
 _STAT: Final = struct.Struct(">qqqqiiiqiiq")
+_STAT_NAMES: Final = [each.name for each in dataclasses.fields(Stat)]
+"""`Stat` declares its fields in the order of the protocol."""
+_stat_values: Final = attrgetter(*_STAT_NAMES)
 _CONNECT_REQUEST: Final = struct.Struct(">iqiq")
 _CONNECT_RESPONSE: Final = struct.Struct(">iiq")
 _EVENT: Final = struct.Struct(">ii")
@@ -21,36 +26,11 @@ _ID_MIN_BYTES: Final = 8
 
 
 def read_stat(reader: Reader) -> Stat:
-    czxid, mzxid, ctime_ms, mtime_ms, version, cversion, aversion, owner, length, children, pzxid = reader.fields(_STAT)
-    return Stat(
-        czxid=czxid,
-        mzxid=mzxid,
-        ctime_ms=ctime_ms,
-        mtime_ms=mtime_ms,
-        version=version,
-        cversion=cversion,
-        aversion=aversion,
-        ephemeral_owner=owner,
-        data_length=length,
-        num_children=children,
-        pzxid=pzxid,
-    )
+    return Stat(**dict(zip(_STAT_NAMES, reader.fields(_STAT), strict=True)))
 
 
 def write_stat(stat: Stat) -> bytes:
-    return _STAT.pack(
-        stat.czxid,
-        stat.mzxid,
-        stat.ctime_ms,
-        stat.mtime_ms,
-        stat.version,
-        stat.cversion,
-        stat.aversion,
-        stat.ephemeral_owner,
-        stat.data_length,
-        stat.num_children,
-        stat.pzxid,
-    )
+    return _STAT.pack(*_stat_values(stat))
 
 
 def _read_acl_entry(reader: Reader) -> Acl:

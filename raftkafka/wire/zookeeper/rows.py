@@ -11,7 +11,7 @@ from raftkafka.wire.zookeeper.jute import Reader
 from raftkafka.wire.zookeeper.op_codes import OpCode
 
 
-def empty(_: object) -> bytes:
+def _empty(_: object) -> bytes:
     """The encoding of a message without a body."""
     return b""
 
@@ -20,13 +20,13 @@ def empty(_: object) -> bytes:
 class Row:
     """How one operation is read and written. Each writer accepts only the type listed with it.
 
-    By default, the answer has no body.
+    By default, the request and the answer have no body.
     """
 
     code: OpCode
     request: type[Any]
     read_request: Callable[[Reader], Request]
-    write_request: Callable[[Any], bytes]
+    write_request: Callable[[Any], bytes] = _empty
     answer: type[Any] = Done
     read_answer: Callable[[Reader], Answer] = lambda _: Done()
-    write_answer: Callable[[Any], bytes] = empty
+    write_answer: Callable[[Any], bytes] = _empty

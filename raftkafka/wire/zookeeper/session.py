@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import struct
 from collections import deque
+from dataclasses import dataclass
 from typing import Final
 
 from raftkafka.model.errors import ProtocolError
@@ -20,6 +21,7 @@ from raftkafka.model.zookeeper.sessions import ConnectRequest, ConnectResponse
 from raftkafka.wire.zookeeper import op_codes, records
 from raftkafka.wire.zookeeper.four_letter_words import Word, word_of
 from raftkafka.wire.zookeeper.jute import MarshallingError, Reader, TooManyError, UnknownModeError
+from raftkafka.wire.zookeeper.multi import error_result
 from raftkafka.wire.zookeeper.operations import ROWS, code_of
 from raftkafka.wire.zookeeper.rows import Row
 
@@ -45,41 +47,29 @@ _STRANGERS: Final = (
 )
 
 
+@dataclass(slots=True, eq=False, repr=False)
 class Incoming:
     """A received request. If it fails before any handler runs, `error` is set and `request` is None."""
 
-    __slots__ = ("bytes", "error", "op_code", "request", "row", "xid")
-
-    def __init__(  # noqa: PLR0917 - positional, because it is made for every request
-        self,
-        xid: int,
-        op_code: int,
-        request: Request | None,
-        error: ZkErrorCode | None,
-        row: Row | None,
-        size_bytes: int,
-    ) -> None:
-        self.xid = xid
-        self.op_code = op_code
-        self.request = request
-        self.error = error
-        self.row = row
-        self.bytes = size_bytes
+    xid: int
+    op_code: int
+    request: Request | None
+    error: ZkErrorCode | None
+    row: Row | None
+    bytes: int
 
 
 Opening = Word | ConnectRequest
 
 
+@dataclass(slots=True, eq=False, repr=False)
 class Received:
     """`consumed` bytes are processed. `needed` is the size of the next, incomplete frame, or 0 if not yet known."""
 
-    __slots__ = ("consumed", "needed", "opening", "requests")
-
-    def __init__(self, opening: Opening | None, requests: list[Incoming], consumed: int, needed: int) -> None:
-        self.opening = opening
-        self.requests = requests
-        self.consumed = consumed
-        self.needed = needed
+    opening: Opening | None
+    requests: list[Incoming]
+    consumed: int
+    needed: int
 
 
 def _frame_length(view: memoryview, at: int, limit: int) -> int:
@@ -94,13 +84,9 @@ class ServerSession:
 
     def __init__(self, *, frame_max_bytes: int = FRAME_MAX_BYTES) -> None:
         self._frame_max_bytes = frame_max_bytes
-        self._opened = False
-        self._knows_read_only = True
-
-    @property
-    def opened(self) -> bool:
+        self.opened = False
         """True once the connect request or a four-letter word has arrived."""
-        return self._opened
+        self._knows_read_only = True
 
     def receive(self, view: memoryview, *, limit: int = 1_000_000) -> Received:
         """The complete messages at the start of `view`: the opening alone, or at most `limit` requests.
@@ -110,7 +96,7 @@ class ServerSession:
         Raises:
             ProtocolError: the start of `view` violates the protocol; close the connection.
         """
-        if not self._opened:
+        if not self.opened:
             return self._open(view)
         consumed, needed, size = 0, 0, len(view)
         requests: list[Incoming] = []
@@ -137,7 +123,7 @@ class ServerSession:
             return Received(None, [], 0, 0)
         start = bytes(view[:4])
         if (word := word_of(start)) is not None:
-            self._opened = True
+            self.opened = True
             return Received(word, [], 4, 0)
         for prefix, who in _STRANGERS:
             if start.startswith(prefix):
@@ -146,7 +132,7 @@ class ServerSession:
         if end > len(view):
             return Received(None, [], 0, end)
         request, self._knows_read_only = records.read_connect_request(Reader(bytes(view[4:end])))
-        self._opened = True
+        self.opened = True
         return Received(request, [], end, 0)
 
     def encode_connect(self, response: ConnectResponse) -> bytes:
@@ -190,14 +176,12 @@ def _request(frame: bytes) -> Incoming:
     return Incoming(xid, op_code, request, None, row, len(frame))
 
 
+@dataclass(slots=True, eq=False, repr=False)
 class Outcome:
     """The result of one request."""
 
-    __slots__ = ("reply", "xid")
-
-    def __init__(self, xid: int, reply: Reply) -> None:
-        self.xid = xid
-        self.reply = reply
+    xid: int
+    reply: Reply
 
 
 class ClientSession:
@@ -257,10 +241,7 @@ class ClientSession:
 
 def _answer(op_code: int, error: int, reader: Reader) -> Answer:
     if error:
-        try:
-            return ErrorResult(code=ZkErrorCode(error))
-        except ValueError:
-            raise MarshallingError(f"unknown error code {error}") from None
+        return error_result(error)
     if op_code not in ROWS:
         raise MarshallingError("the server reports success for an unknown operation")
     return ROWS[op_code].read_answer(reader)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from enum import IntEnum
 from typing import Final, TypeVar
 
@@ -29,14 +30,7 @@ def _read_set_watches(reader: Reader) -> SetWatches:
 
 
 def _read_set_watches2(reader: Reader) -> SetWatches:
-    return SetWatches(
-        relative_zxid=reader.int64(),
-        data=reader.strings(),
-        exist=reader.strings(),
-        child=reader.strings(),
-        persistent=reader.strings(),
-        persistent_recursive=reader.strings(),
-    )
+    return replace(_read_set_watches(reader), persistent=reader.strings(), persistent_recursive=reader.strings())
 
 
 def _write_set_watches(request: SetWatches) -> bytes:
