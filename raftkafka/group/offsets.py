@@ -9,9 +9,11 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
+from dataclasses import field
 from typing import Any, Final, TypeVar
 
 from raftkafka.group.records import CommittedOffset, OffsetRecord
+from raftkafka.model.frozen import mutable
 from raftkafka.model.ids import NO_TIMESTAMP, PartitionIndex
 
 Place = tuple[str, PartitionIndex]
@@ -27,35 +29,22 @@ in Kafka, the partition still counts as undecided.
 """
 
 
+@mutable
 class CommittedOffsets:
     """An *orphan* is an offset of a deleted topic. It is not visible, but its key in the log still needs a tombstone."""
 
-    __slots__ = (
-        "_count",
-        "_held",
-        "_in_transactions",
-        "_lent",
-        "_offsets",
-        "_on_their_way",
-        "_orphans",
-        "_undecided",
-        "_views",
-        "appends",
-    )
-
-    def __init__(self) -> None:
-        self._offsets: _ByTopic[CommittedOffset] = {}
-        self._count = 0
-        self._on_their_way: _ByTopic[int] = {}
-        self._orphans: _ByTopic[None] = {}
-        self._undecided: _ByTopic[_Held] = {}
-        self._in_transactions: dict[int, dict[Place, None]] = {}
-        self._held = 0
-        self._views = 0
-        self._lent: set[str] | None = None
-        """The topics whose rows an open view may share. A change copies those rows first."""
-        self.appends = 0
-        """Rises with every commit, so that work which has paused can tell whether there was one."""
+    _offsets: _ByTopic[CommittedOffset] = field(default_factory=dict)
+    _count: int = 0
+    _on_their_way: _ByTopic[int] = field(default_factory=dict)
+    _orphans: _ByTopic[None] = field(default_factory=dict)
+    _undecided: _ByTopic[_Held] = field(default_factory=dict)
+    _in_transactions: dict[int, dict[Place, None]] = field(default_factory=dict)
+    _held: int = 0
+    _views: int = 0
+    _lent: set[str] | None = None
+    """The topics whose rows an open view may share. A change copies those rows first."""
+    appends: int = 0
+    """Rises with every commit, so that work which has paused can tell whether there was one."""
 
     def __len__(self) -> int:
         return self._count

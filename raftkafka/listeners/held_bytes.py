@@ -30,31 +30,27 @@ class HeldBytes:
     def __init__(self, max_bytes: int = HELD_MAX_BYTES) -> None:
         self._max_bytes = max_bytes
         self._of: dict[Holder, int] = {}
-        self._total = 0
-
-    @property
-    def total(self) -> int:
-        return self._total
+        self.total = 0
 
     def report(self, holder: Holder, held: int) -> None:
         """Record that `holder` now holds `held` bytes."""
-        self._total += held - self._of.get(holder, 0)
+        self.total += held - self._of.get(holder, 0)
         if held < LIGHT_BYTES:
-            self._total -= held
+            self.total -= held
             self._of.pop(holder, None)
         else:
             self._of[holder] = held
-        if self._total > self._max_bytes:
+        if self.total > self._max_bytes:
             self._relieve()
 
     def forget(self, holder: Holder) -> None:
-        self._total -= self._of.pop(holder, 0)
+        self.total -= self._of.pop(holder, 0)
 
     def _relieve(self) -> None:
         self._of = {each: held for each in self._of if (held := each.held_bytes) >= LIGHT_BYTES}
-        self._total = sum(self._of.values())
-        while self._total > self._max_bytes:
+        self.total = sum(self._of.values())
+        while self.total > self._max_bytes:
             largest = max(self._of, key=self._of.__getitem__)
             held = self._of.pop(largest)
-            self._total -= held
+            self.total -= held
             largest.cut(f"all connections together hold more than {self._max_bytes} bytes, and this one {held} of them")

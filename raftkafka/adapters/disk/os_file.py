@@ -75,42 +75,39 @@ class Descriptors(Protocol):
 
 
 class OsFile:
-    """One open file. Only the loop's thread appends, truncates and closes."""
+    """One open file. Only the loop's thread appends, truncates and closes. Public attributes are read-only."""
 
     __slots__ = (
-        "_closed",
         "_cuts",
         "_disk",
         "_in_use",
         "_inode",
-        "_new",
         "_nowait_works",
-        "_path",
         "_reserved",
         "_synced",
         "descriptor",
+        "is_closed",
+        "is_new",
+        "path",
         "size",
         "truncated",
     )
 
     def __init__(self, disk: Descriptors, path: str, fd: int, status: os.stat_result, *, new: bool) -> None:
         self._disk = disk
-        self._path = path
+        self.path = path
         self.descriptor = fd  # -1 while the idle file has no descriptor
         self._inode = (status.st_dev, status.st_ino)
         self.size = self._reserved = status.st_size
         self._cuts = 0
         self._synced = (status.st_size, 0)  # size and truncation count at the last sync, or at opening
-        self._new = new
+        self.is_new = new
+        """True until its directory entry is known to be durable."""
         self._nowait_works = _KNOWS_NOWAIT
         self._in_use = 0
-        self._closed = False
+        self.is_closed = False
         self.truncated = bytearray(1)
         """Set, and replaced, before the file shrinks. Regions keep the flag that was current when they were made."""
-
-    @property
-    def path(self) -> str:
-        return self._path
 
     @property
     def is_idle(self) -> bool:
@@ -120,7 +117,7 @@ class OsFile:
     @property
     def is_removed(self) -> bool:
         fd = self.descriptor if self.descriptor >= 0 else self._opened()
-        with failures("look up", self._path):
+        with failures("look up", self.path):
             return os.fstat(fd).st_nlink == 0
 
     def rest(self) -> None:
@@ -135,14 +132,14 @@ class OsFile:
             NoDescriptorError: no descriptor is available.
             StorageError: the file was closed, replaced or removed.
         """
-        if self._closed:
-            raise StorageError(f"{self._path} is closed")
-        with failures("open", self._path):
-            fd = self._disk.open_descriptor(self._path, FILE_FLAGS)
+        if self.is_closed:
+            raise StorageError(f"{self.path} is closed")
+        with failures("open", self.path):
+            fd = self._disk.open_descriptor(self.path, FILE_FLAGS)
             status = os.fstat(fd)
         if (status.st_dev, status.st_ino) != self._inode:
             os.close(fd)
-            raise StorageError(f"{self._path} was replaced by another file")
+            raise StorageError(f"{self.path} was replaced by another file")
         self.descriptor = fd
         self._disk.open_files.opened(self)
         return fd
@@ -164,7 +161,7 @@ class OsFile:
 
     def _failed_write(self, error: OSError) -> StorageError:
         self._cut_partial_write(error)
-        return _failure("write to", self._path, error)
+        return _failure("write to", self.path, error)
 
     def _append_rest(self, whole: Bytes, written: int) -> None:
         """Complete a short write. If the disk is full, the next write raises the error."""
@@ -177,11 +174,11 @@ class OsFile:
             os.ftruncate(self.descriptor, self.size)
         except OSError as error:
             raise StorageError(
-                f"cannot write to {self._path} ({cause.strerror or cause}), and cannot truncate the partial write: {error}"
+                f"cannot write to {self.path} ({cause.strerror or cause}), and cannot truncate the partial write: {error}"
             ) from error
 
     def write_at(self, position: int, content: Bytes) -> None:
-        raise InvariantViolationError(f"{self._path} is open only for appending")
+        raise InvariantViolationError(f"{self.path} is open only for appending")
 
     def read(self, position: int, count: int) -> bytes:
         fd = self.descriptor if self.descriptor >= 0 else self._opened()
@@ -199,7 +196,7 @@ class OsFile:
                 missing -= len(chunk)
             return b"".join(parts)
         except OSError as error:
-            raise _failure("read", self._path, error) from error
+            raise _failure("read", self.path, error) from error
 
     def read_cached(self, position: int, count: int) -> bytes | memoryview | None:
         count = min(count, self.size - position)
@@ -217,12 +214,12 @@ class OsFile:
             if error.errno in _NO_NOWAIT:
                 self._nowait_works = False  # per file: other files may be on other file systems
                 return self.read(position, count)
-            raise StorageError(f"cannot read {self._path}: {error.strerror or error}") from error
+            raise StorageError(f"cannot read {self.path}: {error.strerror or error}") from error
         return memoryview(buffer).toreadonly() if got == count else None
 
     def truncate(self, size: int) -> None:
         fd = self.descriptor if self.descriptor >= 0 else self._opened()
-        with failures("truncate", self._path):
+        with failures("truncate", self.path):
             before = os.fstat(fd)
             if size < before.st_size:
                 self.truncated[0] = 1
@@ -243,8 +240,8 @@ class OsFile:
             self._reserved = size
 
     def close(self) -> None:
-        if not self._closed:
-            self._closed = True
+        if not self.is_closed:
+            self.is_closed = True
             if self._in_use == 0:
                 self._let_go_for_good()
 
@@ -256,8 +253,8 @@ class OsFile:
 
     def hold(self) -> int:
         """Return the descriptor and keep it open until `let_go`. Call only on the loop's thread."""
-        if self._closed and not self._in_use:
-            raise StorageError(f"{self._path} is closed")
+        if self.is_closed and not self._in_use:
+            raise StorageError(f"{self.path} is closed")
         fd = self.descriptor if self.descriptor >= 0 else self._opened()
         if not self._in_use:
             self._disk.open_files.hold_began()
@@ -268,7 +265,7 @@ class OsFile:
         self._in_use -= 1
         if not self._in_use:
             self._disk.open_files.hold_ended()
-            if self._closed:
+            if self.is_closed:
                 self._let_go_for_good()
 
     def state(self) -> tuple[int, int]:
@@ -278,17 +275,8 @@ class OsFile:
     def note_synced(self, state: tuple[int, int]) -> None:
         self._synced = state
 
-    @property
-    def is_closed(self) -> bool:
-        return self._closed
-
-    @property
-    def is_new(self) -> bool:
-        """True until its directory entry is known to be durable."""
-        return self._new
-
     def entry_is_durable(self) -> None:
-        self._new = False
+        self.is_new = False
 
 
 class InPlaceFile(OsFile):
@@ -310,7 +298,7 @@ class InPlaceFile(OsFile):
         try:
             self._write(position, content)
         except OSError as error:
-            raise _failure("write to", self._path, error) from error
+            raise _failure("write to", self.path, error) from error
 
     def _write(self, position: int, content: Bytes) -> None:
         fd = self.descriptor if self.descriptor >= 0 else self._opened()

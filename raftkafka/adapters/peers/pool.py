@@ -31,6 +31,7 @@ from raftkafka.model.api import Request, Response
 from raftkafka.model.api.broker_lifecycle import BrokerHeartbeat
 from raftkafka.model.api.cluster import ApiVersions
 from raftkafka.model.errors import ApiError
+from raftkafka.model.frozen import mutable
 from raftkafka.model.ids import NodeId
 from raftkafka.ports.peer import FETCH, LISTS_PARTITIONS, PeerUnavailableError
 from raftkafka.ports.tls import Tls
@@ -42,17 +43,15 @@ IDLE_S: Final = 1.0
 """A connection that has been silent for longer is checked, which costs its request one more round trip."""
 
 
+@mutable
 class _PeerConnection:
     """The connection to one node for one purpose, and its state."""
 
-    __slots__ = ("address", "connection", "failures", "not_before", "opening")
-
-    def __init__(self) -> None:
-        self.connection: Connection | None = None
-        self.address: tuple[str, int] | None = None
-        self.opening: asyncio.Task[Connection] | None = None
-        self.failures = 0
-        self.not_before = 0.0
+    connection: Connection | None = None
+    address: tuple[str, int] | None = None
+    opening: asyncio.Task[Connection] | None = None
+    failures: int = 0
+    not_before: float = 0.0
 
 
 class NodePeers:

@@ -87,7 +87,7 @@ class RaftConsensus:
         snapshot_chunk_bytes: int = CHUNK_BYTES,
         tls: Tls | None = None,
     ) -> None:
-        self._node_id = node_id
+        self.node_id = node_id
         alone = Voter(node_id=node_id, host="", port=0)
         bootstrap = [RaftVoter(node_id=each.node_id, host=each.host, port=each.port) for each in voters or (alone,)]
         self._own = next((voter for voter in voters if voter.node_id == node_id), None)
@@ -99,7 +99,7 @@ class RaftConsensus:
         self._directory_id = b""
         self._listen = listen
         self._disk = disk
-        self._directory = directory
+        self.directory = directory
         self._probe = probe
         self._on_fatal = on_fatal
         self._patience = Patience(stall_min_s=settings.election_timeout_min_ms / 2000)
@@ -167,13 +167,13 @@ class RaftConsensus:
         """
         check_library()
         self._loop = asyncio.get_running_loop()
-        self._disk.make_dir(self._directory)
-        self._lock: Lock = self._disk.lock(f"{self._directory}/lock")
+        self._disk.make_dir(self.directory)
+        self._lock: Lock = self._disk.lock(f"{self.directory}/lock")
         try:
-            self._directory_id = load_directory_id(self._disk, self._directory, self._new_directory_id)
-            if self._disk.exists(f"{self._directory}/{WITHOUT_VOTE_FILE}"):
+            self._directory_id = load_directory_id(self._disk, self.directory, self._new_directory_id)
+            if self._disk.exists(f"{self.directory}/{WITHOUT_VOTE_FILE}"):
                 self._has_forgotten = True
-                self._book.leave_out(self._node_id)
+                self._book.leave_out(self.node_id)
             listener = self._listener()
             if listener is not None:
                 await self._network.listen(listener)
@@ -200,13 +200,13 @@ class RaftConsensus:
         return Listener(name="CONTROLLER", host=self._own.host, port=self._own.port)
 
     def _dial(self) -> None:
-        others = [each for each in self._book.current if each.node_id != self._node_id]
+        others = [each for each in self._book.current if each.node_id != self.node_id]
         votes = len(others) < len(self._book.current)
         if self._hint[0] > self._book.index:
             # All known voters may have moved or been replaced while this node was down.
-            others += [each for each in self._hint[1] if each.node_id != self._node_id]
+            others += [each for each in self._hint[1] if each.node_id != self.node_id]
         known = {each.node_id for each in others}
-        patiently = {each for each in known if votes and each > self._node_id}
+        patiently = {each for each in known if votes and each > self.node_id}
         # Either the log or the settings may be outdated. Nodes that only the settings name are dialled only while no
         # leader is known.
         lost = self._announced[0] is None
@@ -218,12 +218,12 @@ class RaftConsensus:
         """Where this node listens, see `Moves`."""
         if self._own is not None and self._own.port:
             return RaftVoter(
-                node_id=self._node_id, host=self._own.host, port=self._own.port, directory_id=self._directory_id
+                node_id=self.node_id, host=self._own.host, port=self._own.port, directory_id=self._directory_id
             )
         if self._listen is None or self.port is None:
             return None
         host = "" if self._listen.host in ANY_HOST else self._listen.host
-        return RaftVoter(node_id=self._node_id, host=host, port=self.port)
+        return RaftVoter(node_id=self.node_id, host=host, port=self.port)
 
     @property
     def _lacks_directories(self) -> bool:
@@ -245,7 +245,7 @@ class RaftConsensus:
             _log.error(
                 "node %d is a voter with another disk than this one: it follows without a vote until it is removed from "
                 "the voters and added again, by an operator or by controller.quorum.auto.rejoin.enable",
-                self._node_id,
+                self.node_id,
             )
 
     def _tell_voters(self, node_id: NodeId) -> None:
@@ -308,7 +308,7 @@ class RaftConsensus:
             return
         self._failure = error
         if not isinstance(error, ForeignHistoryError):  # the node logs its refusal
-            _log.critical("Raft stops on node %d: %s", self._node_id, error)
+            _log.critical("Raft stops on node %d: %s", self.node_id, error)
         if self._parts is not None:
             self._halt(self._parts)
         self._network.halt()
@@ -336,7 +336,7 @@ class RaftConsensus:
         """See `ports.consensus`."""
         parts = self._parts
         if parts is None or not self.is_leader:
-            raise NotLeaderError(f"node {self._node_id} does not lead Raft")
+            raise NotLeaderError(f"node {self.node_id} does not lead Raft")
         confirmed = parts.transport.confirm(witness)
         if not confirmed.done():
             parts.kick()
@@ -345,7 +345,7 @@ class RaftConsensus:
             except TimeoutError as error:
                 raise OutcomeUnknownError("no majority has answered in time") from error
         if not confirmed.result():
-            raise NotLeaderError(f"node {self._node_id} no longer leads Raft")
+            raise NotLeaderError(f"node {self.node_id} no longer leads Raft")
 
     def _with_slack(self, timeout_s: float) -> float:
         """A commit takes a round trip, and a sync on the way."""
@@ -354,10 +354,10 @@ class RaftConsensus:
     async def _submit(self, payload: bytes, kind: int, timeout_s: float) -> object:
         parts = self._parts
         if parts is None or not self.is_leader:
-            raise NotLeaderError(f"node {self._node_id} does not lead Raft")
+            raise NotLeaderError(f"node {self.node_id} does not lead Raft")
         if parts.journal.refusal is not None:
             # A single node stays leader on a full disk. Refuse proposals so that they do not pile up.
-            raise NotLeaderError(f"node {self._node_id} leads Raft, but cannot write: {parts.journal.refusal}")
+            raise NotLeaderError(f"node {self.node_id} leads Raft, but cannot write: {parts.journal.refusal}")
         started, term = self._loop.time(), self.term
         future = self._proposals.submit(parts.core, payload, kind)
         parts.kick()
@@ -444,7 +444,7 @@ class RaftConsensus:
         """Whether the log distinguishes this node's disk from the one it lost. Until then the node grants no votes: it
         may already have voted in the term, and may have acknowledged entries that it no longer has.
         """
-        own = [each for each in self._book.current if each.node_id == self._node_id]
+        own = [each for each in self._book.current if each.node_id == self.node_id]
         return self._book.index > 0 and all(each.directory_id for each in own)
 
     def _after_turn(self) -> None:
@@ -458,10 +458,10 @@ class RaftConsensus:
         if core.is_leader and self._lacks_directories and self._changes.adopt_directories():
             self._parts.kick()
         if core.is_leader and not self._quorum.is_voter and core.commit_index >= self._book.index:
-            _log.info("node %d is no longer a voter and steps down as leader", self._node_id)
+            _log.info("node %d is no longer a voter and steps down as leader", self.node_id)
             core.step_down()
         leader = core.leader_id()
-        if leader == self._node_id and not self._has_applied_no_op(core):
+        if leader == self.node_id and not self._has_applied_no_op(core):
             leader = None
         if (leader, core.term) != self._announced:
             had_leader = self._announced[0] is not None
@@ -478,14 +478,6 @@ class RaftConsensus:
         return core.is_leader and no_op is not None and core.applied_index >= no_op
 
     # Public state
-
-    @property
-    def node_id(self) -> NodeId:
-        return self._node_id
-
-    @property
-    def directory(self) -> str:
-        return self._directory
 
     @property
     def port(self) -> int | None:
@@ -531,11 +523,11 @@ class RaftConsensus:
     def voters(self) -> tuple[VoterState, ...]:
         """All voters, sorted by id. The match indexes of other voters are known only on the leader."""
         states = [self._state_of(node_id) for node_id in self._quorum.others]
-        if any(each.node_id == self._node_id for each in self._book.current):
+        if any(each.node_id == self.node_id for each in self._book.current):
             own_index = -1 if self._parts is None else self._parts.journal.durable_index
             states.append(
                 VoterState(
-                    node_id=self._node_id,
+                    node_id=self.node_id,
                     match_index=RaftIndex(own_index),
                     connected=True,
                     has_vote=self._quorum.is_voter,
@@ -558,7 +550,7 @@ class RaftConsensus:
         )
 
     def is_connected(self, node_id: NodeId) -> bool:
-        return node_id == self._node_id or (node_id in self._network.connected and not self.is_foreign(node_id))
+        return node_id == self.node_id or (node_id in self._network.connected and not self.is_foreign(node_id))
 
     def is_foreign(self, node_id: NodeId) -> bool:
         """Whether the node has shown another history of the cluster."""
@@ -595,7 +587,7 @@ class RaftConsensus:
         """Explain to the operator why this node knows no leader; None if it knows one."""
         if self._announced[0] is not None:
             return None
-        others = [voter for voter in self._book.current if voter.node_id != self._node_id]
+        others = [voter for voter in self._book.current if voter.node_id != self.node_id]
         missing = [voter for voter in others if not self.is_connected(voter.node_id)]
         replaced = [voter.node_id for voter in self._book.current if self._is_replaced(voter.node_id)]
         if self.reaches_majority:
@@ -618,7 +610,7 @@ class RaftConsensus:
 
     def _is_replaced(self, node_id: NodeId) -> bool:
         """Whether this voter is connected with a different disk than the voter set records."""
-        if node_id == self._node_id:
+        if node_id == self.node_id:
             return self._quorum.is_replaced
         return self.is_connected(node_id) and not self._quorum.counts(node_id)
 

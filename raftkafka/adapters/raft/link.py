@@ -71,7 +71,7 @@ class Link(asyncio.Protocol):
         self._transport: asyncio.Transport | None = None
         self._received = bytearray()
         self._handshake_timer: asyncio.TimerHandle | None = None
-        self._remote = self._remote_address = "?"
+        self.remote_host = self._remote_address = "?"
         self._challenged = False
         self._aborted = False
         self._is_paused = False
@@ -89,9 +89,9 @@ class Link(asyncio.Protocol):
             return
         name = transport.get_extra_info("peername")
         if isinstance(name, tuple):
-            self._remote, self._remote_address = str(name[0]), f"{name[0]}:{name[1]}"
+            self.remote_host, self._remote_address = str(name[0]), f"{name[0]}:{name[1]}"
         else:
-            self._remote = self._remote_address = str(name)
+            self.remote_host = self._remote_address = str(name)
         self._handshake_timer = self._loop.call_later(
             self._handshake_timeout_s, self._refuse, "authentication timed out"
         )
@@ -211,10 +211,6 @@ class Link(asyncio.Protocol):
         return self._auth.compares_histories
 
     @property
-    def remote_host(self) -> str:
-        return self._remote
-
-    @property
     def is_closing(self) -> bool:
         return self._transport is None or self._transport.is_closing()
 
@@ -226,10 +222,12 @@ class Link(asyncio.Protocol):
     def _refuse(self, reason: str) -> None:
         if not self.is_closing:
             known = "" if self.peer is None else f"node {self.peer} at "
-            self._complaints.say(known + self._remote, reason, self._loop.time(), address=known + self._remote_address)
+            self._complaints.say(
+                known + self.remote_host, reason, self._loop.time(), address=known + self._remote_address
+            )
             self._note_failed_login(reason)
             self.abort()
 
     def _note_failed_login(self, reason: str) -> None:
         if self.peer is None and self._on_failed_login is not None:
-            self._on_failed_login(self._remote, reason)
+            self._on_failed_login(self.remote_host, reason)

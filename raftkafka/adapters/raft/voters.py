@@ -112,26 +112,20 @@ class VoterBook:
         """Raises CorruptionError for a malformed entry, which is fatal on every node."""
         command, index, _ = entry
         if command[0] == COMMAND_VOTERS and index > self.index:
-            self._note(lambda: self._changes.append((index, decode(command[1:]))))
+            self._set(self._base, [*self._changes, (index, decode(command[1:]))])
 
     def truncated_from(self, index: int) -> None:
         if self._changes and self._changes[-1][0] >= index:
-            kept = [each for each in self._changes if each[0] < index]
-            self._note(lambda: setattr(self, "_changes", kept))
+            self._set(self._base, [each for each in self._changes if each[0] < index])
 
     def restored(self, index: int, voters: bytes | None) -> None:
         """Replace all sets up to `index` with the set from a snapshot."""
         base = self._base if voters is None else (index, decode(voters))
+        self._set(base, [each for each in self._changes if each[0] > index])
 
-        def begin() -> None:
-            self._base = base
-            self._changes = [each for each in self._changes if each[0] > index]
-
-        self._note(begin)
-
-    def _note(self, change: Callable[[], object]) -> None:
+    def _set(self, base: tuple[int, VoterSet], changes: list[tuple[int, VoterSet]]) -> None:
         before = self.current
-        change()
+        self._base, self._changes = base, changes
         if self.current != before:
             self._on_change()
 

@@ -1,6 +1,6 @@
 """The members of one group, and how they vote for a protocol.
 
-Layer 1, pure. Invariant: `_votes` counts, for each protocol, the members that support it, and `_joining` those with a
+Layer 1, pure. Invariant: `_votes` counts, for each protocol, the members that support it, and `joining` those with a
 pending join. Checks over all members therefore need no scan, which matters when thousands join in a row.
 """
 
@@ -64,13 +64,14 @@ class Member:
 class Members:
     """The members in join order, which keeps outcomes deterministic. Only this class changes `Member.join`."""
 
-    __slots__ = ("_joining", "_members", "_static", "_votes")
+    __slots__ = ("_members", "_static", "_votes", "joining")
 
     def __init__(self) -> None:
         self._members: dict[MemberId, Member] = {}
         self._static: dict[str, MemberId] = {}
         self._votes: dict[str, int] = {}
-        self._joining = 0
+        self.joining = 0
+        """The number of members waiting for the next generation."""
 
     def __iter__(self) -> Iterator[Member]:
         return iter(list(self._members.values()))
@@ -97,28 +98,23 @@ class Members:
         if member.group_instance_id is not None:
             self._static[member.group_instance_id] = member.member_id
         self._count(member, 1)
-        self._joining += member.join is not None
+        self.joining += member.join is not None
 
     def remove(self, member_id: MemberId) -> Member:
         member = self._members.pop(member_id)
         if member.group_instance_id is not None:
             self._static.pop(member.group_instance_id, None)
         self._count(member, -1)
-        self._joining -= member.join is not None
+        self.joining -= member.join is not None
         return member
 
-    @property
-    def joining(self) -> int:
-        """The number of members waiting for the next generation."""
-        return self._joining
-
     def begin_join(self, member: Member, ticket: Ticket) -> None:
-        self._joining += member.join is None
+        self.joining += member.join is None
         member.join = ticket
 
     def end_join(self, member: Member) -> Ticket | None:
         ticket, member.join = member.join, None
-        self._joining -= ticket is not None
+        self.joining -= ticket is not None
         return ticket
 
     def rename(self, old: MemberId, new: MemberId) -> Member:

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Sequence
+from dataclasses import dataclass
 from typing import Any
 
 from raftkafka.broker.requests.pending import Pending
@@ -15,18 +16,16 @@ from raftkafka.ports.sender import FramePart
 from raftkafka.wire.session import Incoming
 
 
+@dataclass(slots=True, eq=False, repr=False)
 class Slot:
     """The place of one response. `frame` is None until the response is encoded."""
 
-    __slots__ = ("bytes", "frame", "incoming", "parts", "pending", "reserved")
-
-    def __init__(self, incoming: Incoming, pending: Pending[Any] | None, parts: int) -> None:
-        self.incoming = incoming
-        self.parts = parts
-        self.pending = pending
-        self.reserved: Reserved | None = None
-        self.frame: Sequence[FramePart] | None = None
-        self.bytes = 0
+    incoming: Incoming
+    pending: Pending[Any] | None
+    parts: int
+    reserved: Reserved | None = None
+    frame: Sequence[FramePart] | None = None
+    bytes: int = 0
 
 
 class ResponseQueue:

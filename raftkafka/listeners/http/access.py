@@ -63,7 +63,7 @@ class Access:
         self._users = users
         self._operator = operator
         self._token = None if token is None else hashlib.sha256(token).digest()
-        self._cookie_name = cookie_name
+        self.cookie_name = cookie_name
         self._now = now
         self._key = secrets.token_bytes(32)
         self._logins: dict[str, _Login] = {}
@@ -77,14 +77,6 @@ class Access:
     @property
     def has_users(self) -> bool:
         return self._users is not None
-
-    @property
-    def operator(self) -> str:
-        return self._operator
-
-    @property
-    def cookie_name(self) -> str:
-        return self._cookie_name
 
     def caller(self, *, cookie: str | None, bearer: str | None, address: str) -> Caller:
         """Identify the caller.
