@@ -73,6 +73,8 @@ class FetchRow:
     sent_log_start: Offset = NO_OFFSET
     noted_epoch: LeaderEpoch = NO_EPOCH
     """The leader epoch in which the follower's fetch offset was recorded as its progress."""
+    has_failed: bool = False
+    """The last download has failed. That is reported until another one succeeds, however long the fetch waits."""
 
     def news(self, *, urgent: bool) -> None:
         session = self.session
@@ -83,12 +85,6 @@ class FetchRow:
             session.has_news = True
             if session.delayed is not None:
                 session.delayed.wake()
-
-    def look_again(self) -> None:
-        """A download that this due row has waited for has ended."""
-        self.session.has_news = True
-        if self.session.delayed is not None:
-            self.session.delayed.wake()
 
     def subscribe(self, partition: Partition) -> None:
         """Subscribe to future changes. The caller is reading the partition's current state."""
@@ -178,8 +174,9 @@ class FetchSession:
                 if image is not None and (topic := image.topics.get(asked.topic_id)) is not None:
                     row.topic = topic.name
             else:
-                if asked.current_leader_epoch != row.asked.current_leader_epoch:
-                    # The follower discards responses for an older epoch, including their high watermark.
+                is_repeated = self.is_follower and asked == row.asked
+                if is_repeated or asked.current_leader_epoch != row.asked.current_leader_epoch:
+                    # The follower has discarded a response, or will discard those for an older epoch, with their watermark.
                     row.sent_watermark = NO_OFFSET
                 row.asked = asked
                 row.noted_epoch = NO_EPOCH
@@ -190,6 +187,12 @@ class FetchSession:
         if row is not None:
             row.unsubscribe()
             self.due.pop(row, None)
+
+    def look_again(self) -> None:
+        """A download for a due row has ended."""
+        self.has_news = True
+        if self.delayed is not None:
+            self.delayed.wake()
 
     def move_to_end(self, row: FetchRow) -> None:
         if row in self.due:

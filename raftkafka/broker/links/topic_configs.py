@@ -10,6 +10,7 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from functools import partial
 from typing import Final, NamedTuple
 
+from raftkafka.broker.links import tiering
 from raftkafka.broker.links.configs import mirrored_configs
 from raftkafka.broker.links.lacking import is_lacking
 from raftkafka.broker.links.progress import Progress, places_of
@@ -23,7 +24,7 @@ from raftkafka.metadata.links import follows
 from raftkafka.metadata.topic_configs import TOPIC_CONFIGS, spelled, why_invalid, why_not_yet
 from raftkafka.model.api.configs import ResourceType
 from raftkafka.model.errors import ApiError, ErrorCode
-from raftkafka.model.features import LINKS
+from raftkafka.model.features import LINKS, TIERING
 from raftkafka.model.ids import NO_TOPIC_ID
 from raftkafka.model.settings.values import LogSettings
 from raftkafka.model.slices import sliced
@@ -35,7 +36,7 @@ KEEPS_ALL: Final = {"cleanup.policy": "delete", "retention.bytes": "-1", "retent
 """These stand in for values of the source that are unknown. Our defaults could delete records after a promotion."""
 
 _FOR_WRITERS: Final = ("max.message.bytes", "min.insync.replicas")
-_NEWER: Final = [name for name, each in TOPIC_CONFIGS.items() if each.since_level > LINKS]
+_NEWER: Final = [name for name, each in TOPIC_CONFIGS.items() if LINKS < each.since_level != TIERING]
 """`mirrored_configs` leaves these out, because a cluster with links may be too old for them."""
 _WORD: Final = re.compile(r"\w+(?:\.\w+)+")
 
@@ -136,10 +137,16 @@ class TopicConfigs:
 
     def for_new(self, name: str, told: Told, held: Mapping[str, str]) -> dict[str, str]:
         """The configs of a topic that becomes a mirror. Raises ApiError."""
-        return self._noted(name, self._translated(told, held, is_new=True))
+        return self._noted(name, self._translated(name, told, held, is_new=True))
 
-    def _translated(self, told: Told, held: Mapping[str, str], *, is_new: bool) -> Translation:
-        return translated(told, self._site.live.log, held, level=self._site.store.image.feature_level, is_new=is_new)
+    def _translated(self, name: str, told: Told, held: Mapping[str, str], *, is_new: bool) -> Translation:
+        site, others = self._site, {key: value for key, value in held.items() if key not in tiering.DEFAULTS}
+        result = translated(told, site.live.log, others, level=site.store.image.feature_level, is_new=is_new)
+        added, why = tiering.tiering_of(site, name, {} if isinstance(told, ApiError) else told, held, result.configs)
+        result.configs.update(added | KEEPS_ALL if why and added else added)
+        if why:
+            (result.problems if added else result.notes).append(why)
+        return result
 
     def _noted(self, name: str, translation: Translation) -> dict[str, str]:
         self.forget([name])
@@ -187,7 +194,7 @@ class TopicConfigs:
         for topic in sliced(topics):
             name, ours, theirs = topic.name, image.topics.get(topic.topic_id), cluster.topics[topic.name]
             try:
-                translation = self._translated(told[name], (ours or topic).configs, is_new=False)
+                translation = self._translated(name, told[name], (ours or topic).configs, is_new=False)
             except ApiError as error:
                 unread[name], self.problems[name] = error, str(error)
                 continue

@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Iterable, Sequence
-from typing import TypeVar
+from dataclasses import asdict
+from typing import Any, TypeVar
 
 from raftkafka.client.admin.admin import Admin
 from raftkafka.client.types import TopicPartition
 from raftkafka.model.api.cluster import TopicMetadata
+from raftkafka.model.api.tiers import DescribeTiersResponse
 from raftkafka.model.errors import ApiError
 
 _T = TypeVar("_T")
@@ -37,6 +39,17 @@ async def sizes_of(admin: Admin, topics: Sequence[TopicMetadata], wait_s: float)
             place = TopicPartition(each.topic, each.partition)
             sizes[place] = max(sizes.get(place, 0), each.size_bytes)
     return sizes
+
+
+async def tiers_of(admin: Admin, topics: Sequence[TopicMetadata], wait_s: float) -> dict[TopicPartition, Any]:
+    """The fields of each `TieredPartition`, other than its name. Needs DESCRIBE on the cluster."""
+    rows = map(asdict, (await ask_tiers(admin, [each.name for each in topics], wait_s)).partitions)
+    return {TopicPartition(row.pop("topic"), row.pop("partition")): row for row in rows}
+
+
+async def ask_tiers(admin: Admin, topics: Iterable[str], wait_s: float) -> DescribeTiersResponse:
+    asked = admin.describe_tiers(topics, wait_ms=min(30_000, int(wait_s * 800)))
+    return next(iter(await _answered([asked], (), wait_s)), DescribeTiersResponse())
 
 
 async def _answered(calls: Iterable[Awaitable[_T]], topics: Sequence[TopicMetadata], wait_s: float) -> list[_T]:

@@ -25,17 +25,17 @@ from raftkafka.storage.read import lookup, runs
 from raftkafka.storage.read.planned_read import ReadResult
 from raftkafka.storage.tier.formats import Block, Index
 
-BLOCK_BYTES: Final = 2 << 20
-"""A block has at most this size, unless it is a single batch."""
-PART_BYTES: Final = 8 << 20
-"""The most batches in one object. Every store takes it in one request, so no upload leaves parts behind."""
+BLOCK_BYTES: Final = 2_000_000
+"""A block has at most this size, unless it is a single batch. Two default fetches of 1 MiB usually leave no rest."""
+PART_BYTES: Final = 7_800_000
+"""The most batches in one object, usually four blocks. Every store takes it in one request, so no upload leaves parts."""
 
 _FIELDS: Final = Struct(">qi9xhiqq").unpack_from
 _BATCHES_AT_ONCE: Final = 512
 
 
-def split(records: Content, part: int) -> list[Block]:
-    """The blocks of verified batches. Has marks."""
+def split(records: Content, part: int, *, is_light: bool = False) -> list[Block]:
+    """The blocks of verified batches. Has marks. If `is_light`, it may raise HeavySearchError."""
     view, blocks, position = memoryview(records), list[Block](), 0
     while position < len(view):
         begin, start, end, largest, count = position, _FIELDS(view, position)[0], 0, -1, 0
@@ -46,7 +46,7 @@ def split(records: Content, part: int) -> list[Block]:
                 break
             if max_ms < first_ms and not attributes & (LOG_APPEND_TIME | CONTROL):
                 # Earlier releases stored the field as the producer sent it, and some clients leave it at -1.
-                found = lookup.search_batch(bytes(view[position:stop]), 0, TIME_MAX, is_light=False)
+                found = lookup.search_batch(bytes(view[position:stop]), 0, TIME_MAX, is_light=is_light)
                 max_ms = max_ms if found is None or found[1] < 0 else found[0]
                 pause()
             position, end, count = stop, base + delta + 1, count + 1
@@ -66,16 +66,20 @@ def checked(block: Block, content: Content) -> memoryview:
     return memoryview(content)
 
 
-def read(index: Index, block: Block, content: memoryview, offset: Offset, *, max_bytes: int, end: int) -> ReadResult:
-    """As `PlannedRead.read_cached`, with the aborted transactions of the records. Raises CorruptionError."""
-    position, _, base, _ = _run(index, content, block.start, offset) if offset > block.start else (0, 0, block.start, 0)
-    size, first, following, unfit = _run(index, content[position:][: max(max_bytes, HEADER_BYTES)], base, end)
+def read(
+    index: Index, block: Block, content: memoryview, offset: Offset, *, max_bytes: int, end: int
+) -> tuple[ReadResult, Block]:
+    """As `PlannedRead.read_cached`, with the aborted transactions. `block` may be the rest of one, as returned here."""
+    rest = content[-block.size :]
+    position, _, base, _ = _run(index, rest, block.start, offset) if offset > block.start else (0, 0, block.start, 0)
+    size, first, following, unfit = _run(index, rest[position:][: max(max_bytes, HEADER_BYTES)], base, end)
     if not size or size > max_bytes:
-        return ReadResult(b"", offset, offset, unfit_bytes=size or unfit, aborted=index.aborted)
-    records: Content = content[position : position + size]
-    if size < len(content) // 4:
+        return ReadResult(b"", offset, offset, unfit_bytes=size or unfit, aborted=index.aborted), block
+    records: Content = rest[position : position + size]
+    if size < len(content) // 3:
         records = bytes(records)  # a small response must not keep a whole block in memory
-    return ReadResult(records, Offset(first), Offset(following), following >= block.end, aborted=index.aborted)
+    result = ReadResult(records, Offset(first), Offset(following), following >= block.end, aborted=index.aborted)
+    return result, block._replace(start=Offset(following), size=len(rest) - position - size)
 
 
 def _run(index: Index, content: memoryview, base_offset: int, end: int) -> Run:

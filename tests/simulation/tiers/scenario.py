@@ -1,0 +1,110 @@
+"""The scenario `tiers`: one tiered topic, its clients and its operator, under the faults of the cluster and the store."""
+
+from __future__ import annotations
+
+from functools import partial
+from random import Random
+
+from raftkafka.model.settings.values import (
+    ControllerSettings,
+    GroupSettings,
+    LogSettings,
+    ReplicaSettings,
+    ShareGroupSettings,
+    TransactionSettings,
+)
+from tests.simulation import health
+from tests.simulation.links.faults import DESTROY_DATA
+from tests.simulation.links.feature import OF_A_CLUSTER
+from tests.simulation.moves import Moves, Reassignments
+from tests.simulation.run import Run, Scenario, configure
+from tests.simulation.storm import Storm
+from tests.simulation.tiers import faults
+from tests.simulation.tiers.archive import Archive, is_quiet, is_unclean
+from tests.simulation.tiers.clients import TOPIC
+from tests.simulation.tiers.feature import Store
+from tests.simulation.tiers.queue import LateQueue
+from tests.simulation.world import World
+
+
+def make_world(seed: int, random: Random) -> World:
+    world = World(
+        seed=seed,
+        observers=random.choice([0, 0, 1]),
+        log=LogSettings(min_insync_replicas=2, index_interval_bytes=200, retention_check_interval_ms=300),
+        replica=ReplicaSettings(
+            lag_time_max_ms=1_500, fetch_wait_max_ms=1_000, fetch_max_bytes=random.choice([1 << 10, 1 << 20])
+        ),
+        controller=ControllerSettings(
+            broker_session_timeout_ms=1_500,
+            broker_heartbeat_interval_ms=500,
+            raft_heartbeat_ms=200,
+            election_timeout_min_ms=650,
+            election_timeout_max_ms=900,
+            snapshot_min_entries=random.choice([20, 20_000]),
+            leader_imbalance_check_interval_s=random.choice([1, 300]),
+        ),
+        groups=GroupSettings(
+            offsets_topic_num_partitions=1,
+            offsets_commit_timeout_ms=1_000,
+            share=ShareGroupSettings(session_timeout_ms=1_500, record_lock_duration_ms=2_000),
+        ),
+    )
+    world.look_interval_s = 0.25
+    transactions = TransactionSettings(abort_interval_ms=500, topic_num_partitions=1)
+    configure(world.nodes.values(), auto_create_topics_enable=False, transactions=transactions)
+    return world
+
+
+class LoneArchive(Archive):
+    """In the end, the topic may be deleted."""
+
+    async def strike(self) -> None:
+        self.clients.is_quiet = is_quiet(self.run)
+        await super().strike()
+
+    async def finish(self) -> None:
+        await super().finish()
+        await health.come_to_rest(self.world, self.world.nodes.values())
+        await health.read_replicas(self.world)
+        for each in self.watch.replicas():
+            self.watch.check_producers(*each)
+        if self.random.random() < 0.3:
+            await self._within("the deletion", self._delete_topic())
+        await self.store.until_swept()
+
+    def violations(self) -> list[str]:
+        if self._is_unclean:
+            self.run.history.members.clear()
+        return super().violations()
+
+
+class TierStorm(Storm):
+    def __init__(self, run: Run) -> None:
+        run.without += (faults.DISK_TIGHT,) * is_quiet(run) + DESTROY_DATA * is_unclean(run)
+        super().__init__(run, without=faults.NAMES)
+
+    def tune(self) -> None:
+        super().tune()
+        self.faults.mean_pause_s = 1e9 if is_quiet(self.run) else self.random.choice([0.4, 0.8, 1.5])
+        self.faults.mean_repair_s = self.random.choice([0.3, 1.0, 2.0])
+
+
+class MovingArchive(Reassignments):
+    def choose(self) -> Moves:
+        partitions = self.run.feature(Archive).partitions
+        return Moves(self.world, self.new_random(), topic=TOPIC, partitions=partitions, growing=[])
+
+    async def start(self) -> None:
+        await super().start()
+        if is_quiet(self.run):
+            await self.moves.stop()
+
+
+SCENARIO = Scenario(
+    shape=make_world,
+    features=(LoneArchive, TierStorm, partial(Store, topics=(TOPIC,)), MovingArchive, partial(LateQueue, every=7)),
+    faults_s=6.0,
+    salt=0x71E5,
+    invariants=(*OF_A_CLUSTER, "I17"),
+)
