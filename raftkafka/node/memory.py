@@ -52,8 +52,13 @@ def within_memory(settings: Settings, limit_bytes: int | None) -> Settings:
         "log.journal.bytes", log.journal_bytes, usual.log.journal_bytes, JOURNAL_DIVISOR * len(settings.log_dirs)
     )
     unsent = budget("socket.unsent.max.bytes", network.unsent_max_bytes, usual.network.unsent_max_bytes, UNSENT_DIVISOR)
+    store = settings.object_store
+    if store.is_enabled:
+        cache = budget("object.store.cache.bytes", store.cache_bytes, usual.object_store.cache_bytes, FETCH_DIVISOR)
+        store = replace(store, cache_bytes=cache)
     return replace(
         settings,
+        object_store=store,
         fetch_memory_max_bytes=fetch,
         log=replace(log, cleaner_dedupe_buffer_bytes=cleaner, journal_bytes=journal),
         network=replace(network, unsent_max_bytes=unsent),

@@ -22,6 +22,7 @@ SEEDS = {
     "standby": "--seeds 200",
     "zookeeper": "--seeds 100",
     "journal": "--seeds 2000",
+    "tiers": "--seeds 200",
     "everything": "--seeds 50",
 }
 _FRESH = "--first $RAFTKAFKA_SEED"

@@ -67,7 +67,7 @@ group protocols that it lacks. It reports and ignores these values.
 _TOPICS_AND_ERRORS: Final = """
 ## Topic configs
 
-Topics accept Kafka's configs, except `remote.storage.enable=true`. Some are accepted but ignored: `remote.storage.enable=false`,
+Topics accept Kafka's configs. Those of [tiered storage](../operations/tiered-storage.md) need feature level 12. Some are accepted but ignored:
 `message.downconversion.enable`, `message.format.version`, and compression levels such as `compression.zstd.level`.
 `errors.deadletterqueue.group.enable=true` lets share groups write dead letters to the topic, and needs [feature level](../operations/compatibility.md#rolling-upgrades) 7.
 
@@ -115,7 +115,7 @@ but have no effect. At most 10,000 groups can have configs. Their ids are limite
 
 A broker describes its settings and the keys in its file. It also describes Kafka's keys whose
 value follows from how the node works, such as `log.cleaner.enable=true`, `num.io.threads=1` and `process.roles`. Keys of
-features that do not exist here, such as tiered storage, are left out.
+features that do not exist here, such as Kerberos, are left out.
 
 `log.retention.ms` and `log.roll.ms` always show the value in force. As in Kafka, `log.retention.hours` and `log.roll.hours`
 show 168 unless the file sets them. If the heartbeat and assignment intervals of groups are not set, they show

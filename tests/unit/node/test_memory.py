@@ -51,3 +51,8 @@ def test_the_journals_fit_into_the_memory_of_a_start_after_a_crash():
 def test_a_budget_that_a_program_has_set_stays():
     settings = replace(Settings(), fetch_memory_max_bytes=200 * MIB)
     assert within_memory(settings, 512 * MIB).fetch_memory_max_bytes == 200 * MIB
+
+
+def test_a_limit_lowers_the_cache_of_an_object_store():
+    settings = Settings(object_store=replace(Settings().object_store, url="file:///objects"))
+    assert within_memory(settings, 512 * MIB).object_store.cache_bytes == 64 * MIB
