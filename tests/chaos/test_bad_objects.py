@@ -100,7 +100,6 @@ def fetches(cluster):
             counts = re.findall(
                 r'(?im)^raftkafka_kafka_requests_total\{.*api="fetch".*\} (\S+)', response.read().decode()
             )
-        assert counts
         total += sum(map(float, counts))
     return total
 
@@ -153,8 +152,8 @@ async def test_consumers_wait_at_a_bad_object_until_it_is_put_back(tmp_path):
             began, before = time.monotonic(), fetches(cluster)
             await asyncio.sleep(10)
             rate = (fetches(cluster) - before) / (time.monotonic() - began)
-            print(f"three stuck consumers and the followers send {rate:.0f} fetches a second")
-            assert rate < FETCHES_PER_S_MAX
+            print(f"three stuck consumers send {rate:.0f} fetches a second")
+            assert 0 < rate < FETCHES_PER_S_MAX
             for (client, numbers), at in itertools.product(readers.items(), range(len(CASES))):
                 assert numbers(at) == list(range(len(numbers(at)))), (client, CASES[at])
                 assert len(numbers(at)) < counts[at] - 3, (client, CASES[at])
