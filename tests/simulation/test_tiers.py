@@ -14,6 +14,7 @@ PATHS = {
     "chunks of several parts",
     "chunks with aborted transactions",
     "deletions of records",
+    "leaders that start again after the head",
     "logs that start with producers",
     "looks after disk pressure",
     "looks at a full cache",

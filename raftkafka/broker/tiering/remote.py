@@ -106,9 +106,8 @@ class Remote:
             return None  # this node's image is behind the leader's
         with suppress(NotLoadedError, ApiError), self._reading(partition):
             for chunk in self._objects.chunks(directory, head.manifest, offset - 1):
-                name = f"{directory}/{chunk.name}"
+                load = partial(self._load_producers, name := f"{directory}/{chunk.name}", chunk.end)
                 try:
-                    load = partial(self._load_producers, name, chunk.end)
                     return self._objects.lists.get((name, "producers"), load).without_transactions()
                 except BadObjectError as error:
                     self._problems.note(Work.READ, partition, str(error))  # the next chunk serves as well

@@ -7,7 +7,6 @@ out once it is older than the grace period. Invariants: an object is deleted onl
 
 from __future__ import annotations
 
-from collections import deque
 from collections.abc import Callable, Sequence
 from random import Random
 from typing import Final
@@ -44,7 +43,7 @@ class Sweep:
         self._random = random
         self._grace_ms = grace_ms
         self._swept_ms: int | None = None
-        self._listed: deque[tuple[int, set[str]]] = deque(maxlen=LISTS_KEPT)
+        self._listed: list[tuple[int, set[str]]] = []
         self._reached: tuple[TopicIdPartition, Head, set[str] | None] | None = None
         self._unreadable: BadObjectError | None = None
         self.deleted = 0
@@ -68,12 +67,11 @@ class Sweep:
 
     async def _sweep(self, prefix: str, is_active: Callable[[], bool]) -> None:
         garbage, now_ms = list[str](), self._clock.now_ms()
-        waiting = [each for each in self._listed if 0 <= now_ms - each[0] < self._grace_ms * 3 // 2]
-        self._listed = deque(waiting, LISTS_KEPT)
+        self._listed = [each for each in self._listed if 0 <= now_ms - each[0] < self._grace_ms * 3 // 2]
         async for page in self._objects.store.list(f"{prefix}/{names.TOPICS}"):
             if not is_active():
                 return
-            garbage += await self._garbage([name for name in page if not any(name in each for _, each in waiting)])
+            garbage += await self._garbage([name for name in page if all(name not in its for _, its in self._listed)])
             if len(garbage) >= NAMES_MAX:
                 await self._store_list(prefix, garbage)
                 garbage = []
@@ -86,7 +84,7 @@ class Sweep:
         if garbage := await self._garbage(garbage):
             name = f"{prefix}/{names.GARBAGE}/{names.new_stem(self._clock.now_ms(), self._random.getrandbits)}"
             await self._objects.put(name, formats.seal(name, garbage))
-            self._listed.append((self._clock.now_ms(), set(garbage)))
+            self._listed = [*self._listed[1 - LISTS_KEPT :], (self._clock.now_ms(), set(garbage))]
 
     async def _carry_out(self, name: str) -> None:
         try:

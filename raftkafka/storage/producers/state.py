@@ -289,7 +289,7 @@ class ProducerState:
 
     def snapshot_at(self, offset: int) -> bytes | None:
         """The content of the snapshot at this offset, if there is a whole one."""
-        content = self._disk.read_file(self._path(offset)) if offset in self._offsets else b""
+        content = self._disk.read_file(self._path(offset)) if self.has_snapshot(offset) else b""
         return None if rows(content) is None else content
 
     def save(self, table: ProducerTable) -> None:

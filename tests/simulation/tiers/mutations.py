@@ -12,7 +12,7 @@ from raftkafka.broker.tiering.objects import Objects
 from raftkafka.broker.tiering.owner import Owner
 from raftkafka.broker.tiering.remote import Remote
 from raftkafka.broker.tiering.sweep import Sweep
-from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.errors import ApiError
 from raftkafka.ports.object_store import StoreError
 from raftkafka.replica.aborted import AbortedTransactions
 from raftkafka.replica.producers import ProducerTable
@@ -96,14 +96,14 @@ def lose_producers_with_their_segments() -> Bug:
 
 
 def take_a_failure_for_a_gap() -> Bug:
-    """A read that the store fails is out of range."""
+    """A read that the store fails goes on with the local log."""
 
     def make(original: Any) -> Any:
         def read(self: Remote, partition: Partition, offset: int, **named: Any) -> Any:
             try:
                 return original(self, partition, offset, **named)
             except ApiError:
-                raise ApiError(ErrorCode.OFFSET_OUT_OF_RANGE) from None
+                return partition.log.reads.read(partition.log.log_start_offset, max_bytes=1 << 20, end=named["end"])
 
         return read
 
@@ -141,7 +141,7 @@ HUNTS = Hunts(
     SCENARIO,
     Hunt(upload_open_transactions, "O1"),
     Hunt(count_failed_uploads, "O2", ("store_errors", "store_down")),
-    Hunt(lead_below_the_head, "O3", ("kill", "isolate", "kill_several"), seed_step=UNCLEAN_EVERY),
+    Hunt(lead_below_the_head, "O3", ("reset",), seed_step=UNCLEAN_EVERY),
     Hunt(free_the_disk_before_the_upload, "O4"),
     Hunt(begin_at_the_local_start, "O5"),
     Hunt(forget_aborts_in_the_store, "O6"),

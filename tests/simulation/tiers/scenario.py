@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from functools import partial
 from random import Random
 
@@ -89,6 +90,26 @@ class TierStorm(Storm):
         self.faults.mean_pause_s = 1e9 if is_quiet(self.run) else self.random.choice([0.4, 0.8, 1.5])
         self.faults.mean_repair_s = self.random.choice([0.3, 1.0, 2.0])
 
+    async def strike(self) -> None:
+        await super().strike()
+        self._stranding = self.run.background(self._strand()) if is_unclean(self.run) else None
+
+    async def calm(self) -> None:
+        if self._stranding is not None:
+            self._stranding.cancel()
+        await super().calm()
+
+    async def _strand(self) -> None:
+        """A follower is away while its leader writes and uploads, and returns when the leader has gone."""
+        world, topic = self.world, self.world.newest_image.topic_by_name(TOPIC)
+        state = None if topic is None else topic.partitions[0]
+        for node_id in sorted(state.replicas, key=lambda each: each == state.leader)[-2:] if state else ():
+            if world.nodes[node_id].is_up:
+                world.kill(node_id)
+            away_s = self.random.uniform(2.2, 3.5)
+            self.faults._down_until[node_id] = world.loop.now + away_s
+            await asyncio.sleep(away_s)
+
 
 class MovingArchive(Reassignments):
     def choose(self) -> Moves:
@@ -96,9 +117,9 @@ class MovingArchive(Reassignments):
         return Moves(self.world, self.new_random(), topic=TOPIC, partitions=partitions, growing=[])
 
     async def start(self) -> None:
-        await super().start()
-        if is_quiet(self.run):
-            await self.moves.stop()
+        self.moves = self.choose()
+        if not is_quiet(self.run) and self.random.random() < (0.2 if is_unclean(self.run) else 0.6):
+            self.moves.start()
 
 
 SCENARIO = Scenario(
