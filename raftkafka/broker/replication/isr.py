@@ -67,7 +67,7 @@ class IsrProposer:
         self._task.start()
 
     def _may_join(self, partition: Partition, node_id: NodeId) -> bool:
-        start = partition.log.log_start_offset
+        start = partition.earliest_offset
         return self._is_eligible(node_id) and not partition.follower_starts.is_behind(node_id, start)
 
     def sweep(self, partitions: Iterable[Partition]) -> None:

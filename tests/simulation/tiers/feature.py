@@ -20,7 +20,7 @@ from tests.simulation.tiers.faults import RIVAL, StoreFaults
 from tests.simulation.tiers.rival import Rival
 from tests.simulation.tiers.store import Bucket, SimStore
 from tests.simulation.tiers.watch import Watch
-from tests.simulation.world import World
+from tests.simulation.world import SimNode, World
 
 GRACE_S: Final = 1.6
 CATCH_UP_S: Final = 30.0
@@ -41,6 +41,7 @@ class Store(Feature):
         names = run.faults or tuple(each for each, chance in chances.items() if random.random() < chance)
         self.names = tuple(each for each in names if each in chances and each not in run.without + self.without)
         self._rival = Rival(self.watch, self.new_random())
+        self._is_calm = False
         self._tasks: list[asyncio.Task[None]] = []
         for node in nodes:
             node.object_store = SimStore(self.bucket, node.host)
@@ -96,6 +97,7 @@ class Store(Feature):
         for task in self._tasks:
             task.cancel()
         self._faults.heal()
+        self._is_calm = True
         self._settling = self.run.background(self._settle())
 
     async def _settle(self) -> None:
@@ -129,6 +131,12 @@ class Store(Feature):
             for node in self.world.nodes.values():
                 if node.is_up and node.node is not None and node.node._parts is not None:
                     self._look_at(node.host, node.node.parts.tiering)
+                    self._restart_after_failed_sync(node)
+
+    def _restart_after_failed_sync(self, node: SimNode) -> None:
+        """A sync that fails during retention takes only its replica offline, until an operator restarts the node."""
+        if self._is_calm and node.disk.failed_syncs and any(each.offline for each in node.partitions()):
+            self.world.kill(node.node_id)
 
     def _look_at(self, host: str, its: Any) -> None:
         """O8: a cache exceeds its capacity only for a value that is alone."""
