@@ -25,11 +25,7 @@ from raftkafka.broker.shares.share_partition import SharePartition
 from raftkafka.broker.shares.syncing import NOT_STORED, synced
 from raftkafka.broker.shares.table import ShareTable
 from raftkafka.broker.turns import in_slices
-from raftkafka.model.api.share_fetch import (
-    Caution,
-    ShareFetch,
-    ShareFetchResponse,
-)
+from raftkafka.model.api.share_fetch import Caution, ShareFetch, ShareFetchResponse
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode, StorageError
 from raftkafka.model.ids import TopicIdPartition
@@ -253,9 +249,12 @@ class ShareFetching:
     def _read(self, row: Row, share: SharePartition) -> None:
         session, count = self._session, len(self._reader.taken)
         try:
-            has_more = self._reader.read(share)
-            self._errors.pop(row.key, None)
-            row.error = _NONE
+            has_more = self._reader.read(share, row.look_again)
+            if self._reader.store_error is None:
+                self._errors.pop(row.key, None)
+                row.error = _NONE
+            elif not row.error:  # only once, because clients pause all partitions of a broker after an error
+                raise self._reader.store_error
         except (ApiError, CorruptionError, StorageError) as error:
             self._fail(row, error)
             has_more = True
@@ -277,7 +276,7 @@ class ShareFetching:
                 session.due[row] = None  # the partitions take turns
             elif not has_more:
                 share.sleep(row)
-            else:
+            elif not self._reader.awaits_store:
                 self._has_news = self._has_news or not (
                     self._reader.is_full or self._reader.has_left_suspect or row.error
                 )

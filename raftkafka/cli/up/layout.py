@@ -18,6 +18,7 @@ from raftkafka.model.frozen import frozen
 from raftkafka.model.settings.values import Listener
 
 HOST: Final = "127.0.0.1"
+OBJECTS: Final = "objects"  # the store that all nodes share, beside their log directories
 
 
 class Ports(NamedTuple):
@@ -114,6 +115,7 @@ def prepare(
     *,
     voters: Container[int] | None = None,
     more: Callable[[NodePlace], Sequence[str]] = lambda place: (),
+    has_store: bool = False,
 ) -> None:
     """Write the settings of all nodes, and their shared secret if it does not exist yet.
 
@@ -126,7 +128,7 @@ def prepare(
         write_secret(secret)
     voting = [place for place in places if voters is None or place.node_id in voters]
     for place in places:
-        text = properties_of(place, places, secret, voting=voting, more=more(place))
+        text = properties_of(place, places, secret, voting=voting, more=more(place), has_store=has_store)
         place.properties.write_text(text, encoding="utf-8")
 
 
@@ -144,6 +146,7 @@ def properties_of(
     *,
     voting: Sequence[NodePlace] | None = None,
     more: Sequence[str] = (),
+    has_store: bool = False,
 ) -> str:
     """The `server.properties` of one node. `voting` are the voters; None means all nodes."""
     nodes = len(places)
@@ -155,6 +158,8 @@ def properties_of(
         f"default.replication.factor={min(3, nodes)}",
         f"min.insync.replicas={2 if nodes >= 3 else 1}",
     ]
+    if has_store:
+        lines.append(f"object.store.url=file://{place.directory.with_name(OBJECTS)}")
     if place.registry is not None:
         lines.append(f"schema.registry.listener={place.registry}")
     if nodes > 1:
