@@ -174,9 +174,9 @@ class FetchSession:
                 if image is not None and (topic := image.topics.get(asked.topic_id)) is not None:
                     row.topic = topic.name
             else:
-                is_repeated = self.is_follower and asked == row.asked
-                if is_repeated or asked.current_leader_epoch != row.asked.current_leader_epoch:
-                    # The follower has discarded a response, or will discard those for an older epoch, with their watermark.
+                is_tiered = self.is_follower and row.partition is not None and row.partition.log.config.is_tiered
+                if (is_tiered and asked == row.asked) or asked.current_leader_epoch != row.asked.current_leader_epoch:
+                    # A follower drops responses while it waits for the store, and those for an older epoch.
                     row.sent_watermark = NO_OFFSET
                 row.asked = asked
                 row.noted_epoch = NO_EPOCH

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from dataclasses import replace
 from random import Random
 
 import pytest
@@ -104,6 +105,14 @@ async def test_the_watermark_is_told_again_in_a_new_epoch(world, topics, followe
     assert follower.ask(follower.row(topics[0], 1, last_fetched_epoch=0)).partitions == ()
     (told,) = follower.ask(follower.row(topics[0], 1, last_fetched_epoch=0, current_leader_epoch=NO_EPOCH)).partitions
     assert told.high_watermark == 1
+
+
+async def test_the_watermark_of_a_tiered_log_is_told_again_for_a_repeated_row(world, topics, follower):
+    """The follower has dropped the response, because it waits for the store."""
+    topics[0].log.appender.config = replace(topics[0].log.config, is_tiered=True)
+    for _ in range(3):
+        (told,) = follower.ask(follower.row(topics[0], 0)).partitions
+        assert told.high_watermark == 0
 
 
 async def test_a_log_start_that_moved_is_news(world, topics, follower):
