@@ -14,6 +14,7 @@ from tests.object_stores import isolated
 
 pytestmark = [
     pytest.mark.release,
+    pytest.mark.timeout(900),
     pytest.mark.skipif(sys.platform != "linux" or not shutil.which("cc"), reason="needs Linux and a C compiler"),
 ]
 
