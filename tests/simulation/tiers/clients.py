@@ -172,7 +172,7 @@ class Clients:
             return Fetch(max_wait_ms=wait_ms, isolation_level=committed, partitions=(row,), rack_id="far" * any_replica)
 
         answer = await self._ask(links, key, request, any_replica=any_replica)
-        if position >= line.head.end:
+        if position >= line.head.end and line.era == era:
             self._check_prompt(began, "a local read")
         if answer is None:
             return position
