@@ -8,6 +8,7 @@ be elected (I13).
 from __future__ import annotations
 
 import asyncio
+from asyncio.tasks import sleep
 from collections.abc import Awaitable, Callable, Iterable
 from functools import partial
 from operator import eq
@@ -77,7 +78,7 @@ class DeleteRecordsHandler:
                 if (refusal := await _raise_head(*raised[at := tiered.pop()], until)) is not None:
                     answers[at] = _refusal(request.partitions[at], refusal)
                     del raised[at]
-                await asyncio.sleep(0)
+                await sleep(0)
 
         def answer_from(first: int, failure: ApiError | None) -> int | None:
             """Answer the rows in order. Return the first one that has to wait."""

@@ -6,6 +6,7 @@ Layer 3.
 from __future__ import annotations
 
 import asyncio
+from asyncio.tasks import sleep
 from collections.abc import Awaitable, Callable
 from functools import partial
 from typing import Final
@@ -117,7 +118,7 @@ class OffsetsHandler:
                 wanted = request.partitions[at]
                 rows[at] = _refusal(wanted, _TIMED_OUT) if is_late else await _search_remote(wanted, search)
                 is_late = rows[at].error_code is _TIMED_OUT
-                await asyncio.sleep(0)
+                await sleep(0)
 
         await asyncio.gather(*[search_on() for _ in range(min(len(remote), SEARCHES_AT_ONCE))])
         return ListOffsetsResponse(partitions=tuple(rows))
