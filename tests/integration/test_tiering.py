@@ -10,7 +10,7 @@ from raftkafka.testing import Cluster
 from tests.clusters import eventually
 from tests.tiers import TIERED, objects_in, offset_of, until_remote, with_store
 
-pytestmark = pytest.mark.integration
+pytestmark = [pytest.mark.integration, pytest.mark.core]
 
 T0 = TopicPartition("t", 0)
 

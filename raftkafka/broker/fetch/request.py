@@ -157,6 +157,7 @@ class FetchRequest(FetchAnswer):
         self, row: FetchRow, partition: Partition, max_bytes: int, end: Offset
     ) -> FetchPartitionResponse | None:
         """The row stays due while its records are downloaded, and the other partitions do not wait for them (O7)."""
+        keep_freed_buffers()
         remote, reservation = partition.remote_tier(), self.reservation
         wake = reservation.waker(self.session.look_again)
         read_at_most = partial(remote.read, partition, row.asked.fetch_offset, end=end, wake=wake)
