@@ -23,7 +23,8 @@ from raftkafka.ports.object_store import ObjectStore, StoreError
 from raftkafka.storage.tier import names
 
 UNCONFIRMED: Final = "the controller has not confirmed yet that this cluster owns its objects"
-NO_TOKEN: Final = "none"
+MISSING: Final = "none"
+"""Stands for the token in `object.store.takeover` if there is no object `owner`."""
 CHECK_S: Final = 30.0
 """A node that uploads looks at `owner` this often, and after a failure once a second."""
 
@@ -129,7 +130,7 @@ class Owner:
         name = self._objects.describe(_name(claim))
         if not token:
             text = "is missing; all nodes need the same object.store.url, and it must have the cluster's objects"
-            return f"{name} {text}; if that object is lost, set object.store.takeover=keep:{NO_TOKEN}"
+            return f"{name} {text}; if that object is lost, set object.store.takeover=keep:{MISSING}"
         text = "names another cluster with the same origin; if that is gone for good, set object.store.takeover"
         return f"{name} {text} to adopt:{token} to continue its history, or to keep:{token} to continue this one's"
 

@@ -10,7 +10,7 @@ from __future__ import annotations
 from typing import Final
 
 from raftkafka.broker.tiering.objects import Objects
-from raftkafka.broker.tiering.owner import NO_TOKEN, Owner
+from raftkafka.broker.tiering.owner import MISSING, Owner
 from raftkafka.metadata.applying.tiers import is_tiered
 from raftkafka.metadata.commands import AdoptHead, SkipProducerIds
 from raftkafka.metadata.image import Image
@@ -26,7 +26,7 @@ async def take_over(objects: Objects, owner: Owner, image: Image, order: str) ->
     """Do nothing unless `order` has the owner's token. Raises as `Owner.renew`."""
     how, _, wanted = order.partition(":")
     token, _ = await owner.read(image.claim)
-    if (token or NO_TOKEN) != wanted:
+    if (token or MISSING) != wanted:
         return
     if how == "adopt":
         await owner.commit(SkipProducerIds(below=ProducerId(image.next_producer_id + SKIPPED_IDS)))
