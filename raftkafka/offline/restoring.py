@@ -13,6 +13,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from dataclasses import replace
+from zlib import crc32
 
 from raftkafka.adapters.disk.os_disk import OsDisk
 from raftkafka.adapters.metrics.prometheus import PrometheusProbe
@@ -24,10 +25,11 @@ from raftkafka.adapters.raft.library import COMMAND_NO_OP, COMMAND_VOTERS
 from raftkafka.adapters.raft.snapshot import Snapshot, SnapshotStore
 from raftkafka.metadata import snapshot as image_snapshot
 from raftkafka.metadata.applying.draft import Draft
+from raftkafka.metadata.applying.tiers import is_tiered
 from raftkafka.metadata.znodes import kafka_znodes
 from raftkafka.model.errors import ConfigurationError, StartupError
 from raftkafka.model.frozen import frozen
-from raftkafka.model.ids import DirectoryId, NodeId, RaftIndex
+from raftkafka.model.ids import DirectoryId, LeaderEpoch, NodeId, RaftIndex
 from raftkafka.model.settings.values import Settings
 from raftkafka.node.raft_contents import read
 from raftkafka.node.raft_files import default_path, raft_path, remove_raft_files, with_raft_files
@@ -90,6 +92,7 @@ async def begin(settings: Settings, *, cluster_id: str, directory_id: bytes) -> 
         draft = Draft(found.image, RaftIndex(index))
         draft.cluster_id = cluster_id
         kafka_znodes.named(draft, cluster_id)
+        _skip_epochs(draft, (1 << 16) + crc32(cluster_id.encode()) % (1 << 16))
         image, _ = draft.freeze()
         snapshot = Snapshot(
             previous=(bytes([COMMAND_NO_OP]), index - 1, term),
@@ -104,6 +107,13 @@ async def begin(settings: Settings, *, cluster_id: str, directory_id: bytes) -> 
         await _raise_term(disk, path, term)
         SnapshotStore(disk, path).install(raft_snapshot.encode(snapshot), snapshot)
     return look(settings)
+
+
+def _skip_epochs(draft: Draft, count: int) -> None:
+    """The original has uploaded records in the next leader epochs. New records must not pass for those (O3)."""
+    for topic in [each for each in draft.topics.values() if is_tiered(each.configs)]:
+        for state in topic.partitions:
+            draft.set_partition(topic.topic_id, replace(state, leader_epoch=LeaderEpoch(state.leader_epoch + count)))
 
 
 def join(settings: Settings, *, cluster_id: str) -> None:

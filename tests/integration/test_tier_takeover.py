@@ -9,6 +9,8 @@ import pytest
 
 from raftkafka.client import Admin, Producer, TopicPartition
 from raftkafka.model.api.offsets import LATEST, LATEST_TIERED
+from raftkafka.node.main import load_settings
+from raftkafka.offline.restoring import begin
 from tests.clusters import eventually
 from tests.tiers import TIERED, objects_in, offset_of, until_remote, with_store
 
@@ -32,7 +34,7 @@ async def started(new_cluster, nodes, properties):
     return cluster
 
 
-async def restart(cluster, *, swaps_disks=False, takeover=""):
+async def restart(cluster, *, swaps_disks=False, restores=False, takeover=""):
     if cluster.is_running(1):
         await cluster.stop()
     for node_id in cluster.node_ids:
@@ -42,6 +44,9 @@ async def restart(cluster, *, swaps_disks=False, takeover=""):
             aside = own.rename(cluster.directory / "aside")
             other.rename(own)
             aside.rename(other)
+    if restores:
+        cluster.configure(1, {"controller.quorum.voters": f"1@127.0.0.1:{cluster.place(1).ports.raft}"})
+        await begin(load_settings(str(cluster.place(1).properties)), cluster_id="5a" * 16, directory_id=bytes(range(16)))
     cluster.start()
     await cluster.ready()
 
@@ -91,6 +96,23 @@ async def test_a_restored_cluster_continues_after_the_newest_uploads(new_cluster
     await write(cluster, range(50, 60), uploaded=60)
     await restart(cluster)
     assert await numbers_in(cluster) == list(range(60))
+
+
+async def test_adopted_records_replace_those_written_since_the_restore(new_cluster, tmp_path):
+    """Both clusters would elect their leaders in the same epochs, so that their different records looked alike."""
+    patient = {**with_store(tmp_path / "store"), "object.store.delete.delay.ms": "3600000"}
+    cluster = await started(new_cluster, 1, patient)
+    await write(cluster, range(20, 50), uploaded=50)
+    await restart(cluster, swaps_disks=True, restores=True)
+    await write(cluster, range(100, 140))
+    await restart(cluster, takeover=f"adopt:{await token_of_owner(cluster)}")
+    async with Admin(cluster.bootstrap) as admin:
+
+        async def has_adopted():
+            return await offset_of(admin, T0, LATEST_TIERED) >= 49
+
+        await eventually(has_adopted, "the partition has the newest upload")
+    assert await numbers_in(cluster) == list(range(50))
 
 
 async def test_an_original_takes_its_objects_back_from_a_copy(new_cluster, tmp_path):
