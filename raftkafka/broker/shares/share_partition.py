@@ -152,6 +152,8 @@ class SharePartition:
 
     def ready(self) -> Deliveries | None:
         """The state, if records may be delivered now. It has dropped the records that the log has deleted."""
+        if self.stored.deliveries is None and self.stored.awaits_store():
+            return None
         deliveries, leader = self.stored.deliveries, self.partition.leader
         if not self.stored.is_open() or deliveries is None or leader is None or not leader.hw_serves_consumers():
             return None
@@ -167,6 +169,8 @@ class SharePartition:
         stored, settings, leader = self.stored, self.settings, self.partition.leader
         if not (stored.is_loaded and stored.deliveries is None and leader is not None and leader.hw_serves_consumers()):
             return False
+        if stored.awaits_store() or stored.deliveries is not None:
+            return stored.deliveries is not None
         if self._search is not None and not self._search.done():
             return False
         if self._search_errors:

@@ -57,6 +57,7 @@ class StoredDeliveries:
         self._outcomes = outcomes
         self._on_change = on_change
         self._claim = NO_CLAIM
+        self._unchecked: tuple[snapshot.Summary, bytes] | None = None
         self._stored_version = self._sent_version = 0
         self._number = 0
         self._base = NO_BASE
@@ -195,25 +196,39 @@ class StoredDeliveries:
     def _load(self, result: ShareStateResult) -> None:
         if result.snapshot:
             try:
-                summary = snapshot.summary(result.snapshot)
+                self._unchecked = snapshot.summary(result.snapshot), result.snapshot
             except CorruptionError as error:
                 _log.error("%s, group %s: %s; reset its offsets", self._partition, self._group_id, error)
                 self.close(ErrorCode.UNKNOWN_SERVER_ERROR)
                 return
-            end = self._valid_below(summary)
-            spans = [each for each in snapshot.spans_of(result.snapshot) if each.first < end]
-            if spans:
-                spans[-1].last = min(spans[-1].last, end - 1)
-            self.deliveries = Deliveries(end, spans, self._outcomes)
-            self.deliveries.losses = summary.losses
         self._claim = result.claim
+        self._restore()
         self._on_change()
 
-    def _valid_below(self, summary: snapshot.Summary) -> int:
+    def awaits_store(self) -> bool:
+        """Whether the loaded state needs leader epochs that are being downloaded. Once they are here, it takes effect."""
+        if self._unchecked is not None and self.is_open() and self._restore():
+            self._on_change()
+        return self._unchecked is not None
+
+    def _restore(self) -> bool:
+        if self._unchecked is None or (end := self._valid_below(self._unchecked[0])) is None:
+            return False
+        (summary, content), self._unchecked = self._unchecked, None
+        spans = [each for each in snapshot.spans_of(content) if each.first < end]
+        if spans:
+            spans[-1].last = min(spans[-1].last, end - 1)
+        self.deliveries = Deliveries(end, spans, self._outcomes)
+        self.deliveries.losses = summary.losses
+        return True
+
+    def _valid_below(self, summary: snapshot.Summary) -> int | None:
         """After an unclean election or a restore, other records get offsets that the state takes for finished."""
         partition, log, epoch = self._partition, self._partition.log, LeaderEpoch(summary.leader_epoch)
         _, end = log.epochs.end_offset_for(epoch, log.log_end_offset)
-        if partition.remote and partition.is_remote(end - 1) and (older := partition.remote.epochs(partition)):
+        if partition.remote and partition.is_remote(end - 1) and epoch < partition.head.last_epoch:
+            if (older := partition.remote.epochs(partition)) is None:
+                return None
             end = min(end, older.end_offset_for(epoch, end)[1])
         if not 0 <= end < summary.next_offset:
             return summary.next_offset

@@ -247,7 +247,7 @@ def test_a_group_continues_where_its_records_were_lost_also_if_only_the_store_ha
     leader.scatter(40)
     leader.log = SimpleNamespace(log_end_offset=200, epochs=EpochHistory([(2, 100)]))
     leader.remote = SimpleNamespace(epochs=lambda _: EpochHistory([(1, 0), (2, 50)]))
-    leader.is_remote = range(100).__contains__
+    leader.is_remote, leader.head = range(100).__contains__, SimpleNamespace(last_epoch=2)
     assert leader.deliveries.next_offset > 50
     leader.load()
     assert leader.deliveries.next_offset == 50
@@ -303,3 +303,20 @@ def test_the_next_coordinator_removes_the_changes_of_a_deletion_that_was_cut_sho
     coordinator.write(coordinator.group.states.tombstones(TOPIC)[0])
     coordinator.reload()
     assert coordinator.keys() == {Kind.EPOCH: 1}
+
+
+@pytest.mark.parametrize(("rewritten_from", "next_offset"), [(2, 2), (7, 5)])
+def test_a_state_waits_for_the_leader_epochs_that_only_the_store_has(rewritten_from, next_offset):
+    leader = Leader(Coordinator())
+    for _ in range(5):
+        leader.run_job()
+    downloaded = []
+    leader.leader_epoch, leader.head = 3, SimpleNamespace(last_epoch=2)
+    leader.log = SimpleNamespace(log_end_offset=12, epochs=EpochHistory([(3, 10)]))
+    leader.remote = SimpleNamespace(epochs=lambda _: downloaded[0] if downloaded else None)
+    leader.is_remote = lambda offset: 0 <= offset < 10
+    leader.state = StoredDeliveries("g", leader, leader, Counter(), lambda: None)
+    leader.store()
+    assert (leader.state.awaits_store(), leader.state.deliveries) == (True, None)
+    downloaded.append(EpochHistory([(1, 0), (2, rewritten_from)]))
+    assert (leader.state.awaits_store(), leader.state.deliveries.next_offset) == (False, next_offset)
