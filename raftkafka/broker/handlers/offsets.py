@@ -52,6 +52,8 @@ from raftkafka.storage.read.lookup import Finished, Found, HeavySearchError, onl
 
 SEARCHES_AT_ONCE: Final = 32
 """In the object store, for one request."""
+DOWNLOAD_S: Final = 0.25
+"""The wait for leader epochs that only the store has. librdkafka repeats a refused request at once."""
 _TIMED_OUT: Final = ErrorCode.REQUEST_TIMED_OUT
 _PLACES: Final = frozenset({EARLIEST, EARLIEST_LOCAL, LATEST_TIERED, EARLIEST_NOT_TIERED})
 
@@ -170,13 +172,22 @@ class OffsetsHandler:
 
     def offset_for_leader_epoch(
         self, context: RequestContext, request: OffsetForLeaderEpoch
-    ) -> OffsetForLeaderEpochResponse:
-        return OffsetForLeaderEpochResponse(
-            partitions=tuple([self._epoch_end(context, wanted) for wanted in sliced(request.partitions)])
-        )
+    ) -> OffsetForLeaderEpochResponse | Awaitable[OffsetForLeaderEpochResponse]:
+        downloading: set[Partition] = set()
+
+        def answer() -> OffsetForLeaderEpochResponse:
+            rows = [self._epoch_end(context, wanted, downloading) for wanted in sliced(request.partitions)]
+            return OffsetForLeaderEpochResponse(partitions=tuple(rows))
+
+        async def answer_later() -> OffsetForLeaderEpochResponse:
+            await asyncio.sleep(DOWNLOAD_S)
+            return await in_slices(answer)
+
+        response = answer()
+        return answer_later() if downloading else response
 
     def _epoch_end(
-        self, context: RequestContext, wanted: OffsetForLeaderEpochPartition
+        self, context: RequestContext, wanted: OffsetForLeaderEpochPartition, downloading: set[Partition]
     ) -> OffsetForLeaderEpochPartitionResponse:
         try:
             partition = self._leading(wanted.topic_id, wanted.partition, wanted.current_leader_epoch)
@@ -189,11 +200,16 @@ class OffsetsHandler:
             return OffsetForLeaderEpochPartitionResponse(topic_id=wanted.topic_id, partition=wanted.partition)
         log = partition.log
         epoch, end_offset = log.epochs.end_offset_for(wanted.leader_epoch, log.log_end_offset)
-        # Without the older epochs, the local start is a safe answer. A consumer of local records must not wait for them.
-        is_older = wanted.leader_epoch < log.epochs.span_at(log.log_start_offset)[0] and partition.remote is not None
-        if is_older and (older := partition.remote_tier().epochs(partition)) is not None:
-            epoch, end_offset = older.end_offset_for(wanted.leader_epoch, partition.head.end)
-            end_offset = end_offset if end_offset < 0 else max(end_offset, partition.earliest_offset)
+        is_older = 0 <= wanted.leader_epoch < log.epochs.span_at(log.log_start_offset)[0]
+        if is_older and partition.remote is not None:
+            if (older := partition.remote.epochs(partition)) is not None:
+                epoch, end_offset = older.end_offset_for(wanted.leader_epoch, partition.head.end)
+                end_offset = end_offset if end_offset < 0 else max(end_offset, partition.earliest_offset)
+            elif wanted.leader_epoch < partition.head.last_epoch and partition.is_remote(end_offset - 1):
+                downloading.add(partition)  # the local start would hide a truncation
+                return OffsetForLeaderEpochPartitionResponse(
+                    topic_id=wanted.topic_id, partition=wanted.partition, error_code=ErrorCode.KAFKA_STORAGE_ERROR
+                )
         return OffsetForLeaderEpochPartitionResponse(
             topic_id=wanted.topic_id, partition=wanted.partition, leader_epoch=epoch, end_offset=end_offset
         )

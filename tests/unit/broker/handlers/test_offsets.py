@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from types import SimpleNamespace
 
 import pytest
 
@@ -19,8 +20,10 @@ from raftkafka.model.api.offsets import (
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import CorruptionError, ErrorCode
 from raftkafka.model.ids import NO_NODE, NodeId, PartitionIndex, TopicId, TopicIdPartition
+from raftkafka.model.tiers import Head
 from raftkafka.record.build import encode_records, encode_values
 from raftkafka.record.header import GZIP
+from raftkafka.replica.epochs import EpochHistory
 from raftkafka.storage.read import lookup
 
 
@@ -110,6 +113,28 @@ async def test_the_end_of_an_epoch(world, shared):
 
     assert [(end(each).leader_epoch, end(each).end_offset) for each in (0, 1, 2)] == [(0, 3), (0, 3), (2, 3)]
     assert end(0, current=1).error_code is ErrorCode.FENCED_LEADER_EPOCH
+
+
+async def test_the_end_of_an_epoch_that_only_the_store_has_is_not_guessed(world, shared):
+    for node_id in (2, 1):
+        world.set_leader(shared.topic_partition, node_id)
+    downloaded = []
+    shared._set_head(Head(generation=1, manifest="m", end=3, last_epoch=1))
+    shared.log.cleanup.advance_log_start(3)
+    shared.remote = SimpleNamespace(epochs=lambda _: downloaded[0] if downloaded else None)
+
+    async def end(epoch: int):
+        topic_id, index = shared.topic_partition
+        row = OffsetForLeaderEpochPartition(topic_id=topic_id, partition=index, leader_epoch=epoch)
+        handler = OffsetsHandler(replicas=world.replicas, store=world.store)
+        context = RequestContext(listener="PLAINTEXT", client_address="test")
+        response = handler.offset_for_leader_epoch(context, OffsetForLeaderEpoch(partitions=(row,)))
+        (answer,) = (await response if epoch == 0 and not downloaded else response).partitions
+        return answer.error_code or answer.end_offset
+
+    assert [await end(each) for each in range(3)] == [ErrorCode.KAFKA_STORAGE_ERROR, 3, 3]
+    asyncio.get_running_loop().call_soon(downloaded.append, EpochHistory([(0, 0), (1, 2)]))
+    assert [await end(each) for each in (0, 0, 1, 2)] == [2, 2, 3, 3]
 
 
 async def test_batches_that_decompress_to_megabytes_are_searched_in_a_thread(world, monkeypatch):
