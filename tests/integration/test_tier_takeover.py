@@ -46,7 +46,9 @@ async def restart(cluster, *, swaps_disks=False, restores=False, takeover=""):
             aside.rename(other)
     if restores:
         cluster.configure(1, {"controller.quorum.voters": f"1@127.0.0.1:{cluster.place(1).ports.raft}"})
-        await begin(load_settings(str(cluster.place(1).properties)), cluster_id="5a" * 16, directory_id=bytes(range(16)))
+        await begin(
+            load_settings(str(cluster.place(1).properties)), cluster_id="5a" * 16, directory_id=bytes(range(16))
+        )
     cluster.start()
     await cluster.ready()
 
