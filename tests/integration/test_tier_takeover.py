@@ -117,6 +117,34 @@ async def test_adopted_records_replace_those_written_since_the_restore(new_clust
     assert await numbers_in(cluster) == list(range(50))
 
 
+async def test_a_restored_cluster_keeps_its_local_records_if_the_original_has_deleted_the_topic(new_cluster, tmp_path):
+    cluster = new_cluster(1, with_store(store := tmp_path / "store"))
+    cluster.start()
+    await cluster.ready()
+    async with Admin(cluster.bootstrap) as admin:
+        await admin.create_topic("t", configs=TIERED | {"local.retention.ms": "-1"})
+    await write(cluster, range(20))
+
+    async def is_uploaded():
+        async with Admin(cluster.bootstrap) as admin:
+            return objects_in(store, "*.manifest") and await offset_of(admin, T0, LATEST_TIERED) >= 13
+
+    async def is_swept():
+        return not objects_in(store)
+
+    await eventually(is_uploaded, "the closed segments are uploaded")
+    await cluster.stop()
+    shutil.copytree(cluster.place(1).directory, cluster.directory / "other-1")
+    await restart(cluster)
+    async with Admin(cluster.bootstrap) as admin:
+        await admin.delete_topics(["t"])
+    await eventually(is_swept, "the topic's objects are deleted")
+    await restart(cluster, swaps_disks=True)
+    await restart(cluster, takeover=f"adopt:{await token_of_owner(cluster)}")
+    await eventually(is_uploaded, "the restored segments are uploaded again")
+    assert await numbers_in(cluster) == list(range(20))
+
+
 async def test_an_original_takes_its_objects_back_from_a_copy(new_cluster, tmp_path):
     patient = {**with_store(tmp_path / "store"), "object.store.delete.delay.ms": "3600000"}
     cluster = await started(new_cluster, 1, patient)

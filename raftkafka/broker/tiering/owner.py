@@ -23,7 +23,7 @@ from raftkafka.ports.object_store import ObjectStore, StoreError
 from raftkafka.storage.tier import names
 
 UNCONFIRMED: Final = "the controller has not confirmed yet that this cluster owns its objects"
-NO_TOKEN: Final = "none"
+NO_TOKEN: Final = "none"  # noqa: S105 - not a secret
 CHECK_S: Final = 30.0
 """A node that uploads looks at `owner` this often, and after a failure once a second."""
 

@@ -16,6 +16,7 @@ from raftkafka.metadata.commands import AdoptHead, SkipProducerIds
 from raftkafka.metadata.image import Image
 from raftkafka.model.ids import ProducerId, TimestampMs, TopicIdPartition
 from raftkafka.model.tiers import Claim, Head
+from raftkafka.ports.object_store import StoreError
 from raftkafka.storage.tier import formats, names
 
 SKIPPED_IDS: Final = 1 << 32
@@ -29,6 +30,9 @@ async def take_over(objects: Objects, owner: Owner, image: Image, order: str) ->
     if (token or NO_TOKEN) != wanted:
         return
     if how == "adopt":
+        directory = f"{image.claim.prefix}/{names.TOPICS}"
+        if not token and not await anext(aiter(objects.store.list(directory)), None):
+            raise StoreError(f"{objects.store.describe(directory)} has nothing to adopt; check object.store.url")
         await owner.commit(SkipProducerIds(below=ProducerId(image.next_producer_id + SKIPPED_IDS)))
     for topic in image.topics.values() if how == "adopt" else ():
         for state in topic.partitions if is_tiered(topic.configs) else ():
@@ -52,7 +56,8 @@ async def _newest_head(objects: Objects, key: TopicIdPartition, known: Head) -> 
     generation = max(newest, known.generation + 1)
     name = max(manifests, key=lambda each: manifests[each].entries[-1].end, default="")
     if not name or manifests[name].entries[-1].end < max(known.end, known.start + 1):
-        return Head(generation=generation, start=known.end, end=known.end)  # all that it knew of was deleted
+        # The objects are gone. What the restored disks still have is uploaded again.
+        return Head(generation=generation, start=known.start, end=known.start)
     entries, epochs = manifests[name]
     start, whole = max(known.start, epochs.entries()[0].start_offset), formats.summary(name, entries)
     return Head(
