@@ -19,7 +19,8 @@ from benchmarks.load.control import TIMEOUT_S
 
 PARTITION_BYTES: Final = 1 << 20
 RESPONSE_BYTES: Final = 50 << 20
-_KAFKA_STORAGE_ERROR: Final = 56
+_STORE_FAILS: Final = 6
+"""Fetch before version 6 gets NOT_LEADER_OR_FOLLOWER in place of KAFKA_STORAGE_ERROR."""
 _ROW: Final = Struct(">ih16xii")
 _BATCH: Final = Struct(">qi11xi")
 
@@ -47,7 +48,7 @@ class Reader:
         at, before = 18 + len(self.topic), self.size_bytes
         for _ in range(unpack_from(">i", response, at - 4)[0]):
             index, error, _, size = _ROW.unpack_from(response, at)
-            if error not in (0, _KAFKA_STORAGE_ERROR):
+            if error not in (0, _STORE_FAILS):
                 raise RuntimeError(f"{self.topic}-{index}: error code {error}")
             self.errors += bool(error)
             at += _ROW.size

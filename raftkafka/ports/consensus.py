@@ -169,6 +169,10 @@ class Consensus(Protocol):
         """
         ...
 
+    def request_snapshot(self) -> None:
+        """Take a snapshot soon, so that a start need not apply the entries before it."""
+        ...
+
     async def confirm_leadership(self, witness: NodeId, *, timeout_s: float) -> None:
         """Leader only: confirm that no later leader had been elected when `witness` sent the request that is being
         handled. `witness` counts towards the majority, because a node sends requests only to the leader of its term.

@@ -10,7 +10,7 @@ from raftkafka.testing import Cluster
 from tests.clusters import eventually
 from tests.tiers import TIERED, objects_in, offset_of, until_remote, with_store
 
-pytestmark = [pytest.mark.integration, pytest.mark.core]
+pytestmark = pytest.mark.integration
 
 T0 = TopicPartition("t", 0)
 
@@ -25,6 +25,7 @@ async def numbers_in(cluster):
     return [int(each.value) for each in await cluster.records("t")]
 
 
+@pytest.mark.core
 async def test_history_leaves_the_disks_and_stays_readable(tmp_path):
     async with Cluster(nodes=3, properties=with_store(tmp_path)) as cluster, Admin(cluster.bootstrap) as admin:
         await cluster.create_topic("t", configs=TIERED)
@@ -56,3 +57,17 @@ async def test_history_leaves_the_disks_and_stays_readable(tmp_path):
             return not objects_in(tmp_path)
 
         await eventually(is_swept, "the objects are deleted")
+
+
+@pytest.mark.long
+async def test_uploads_do_not_pile_up_in_the_raft_journal(tmp_path, monkeypatch):
+    monkeypatch.setattr("raftkafka.broker.tiering.tiering.ENTRIES_MIN", 5)
+    directory = tmp_path / "cluster"
+    async with Cluster(directory=directory, properties=with_store(tmp_path)) as cluster:
+        await cluster.create_topic("t", configs=TIERED)
+
+        async def has_snapshot():
+            await write(cluster, range(1))
+            return any(directory.glob("**/__cluster_metadata/snapshot"))
+
+        await eventually(has_snapshot, "a snapshot replaces the entries")

@@ -291,6 +291,10 @@ class RaftConsensus:
         if self._following_moves is not None:
             self._following_moves.cancel()
 
+    def request_snapshot(self) -> None:
+        if self._running and self._parts is not None:
+            self._parts.core.request_snapshot()
+
     async def check_disk(self) -> None:
         """Stop if the Raft directory has disappeared: after a restart, the node could vote twice in one term.
 

@@ -218,7 +218,7 @@ class Answers:
         if offset > partition.head.start:
             producers = None if partition.remote is None else partition.remote.producers_after(partition, offset)
             if producers is None:
-                self._followed.back_off(partition, ErrorCode.NOT_LEADER_OR_FOLLOWER)  # asks again soon
+                self._followed.back_off(partition, ErrorCode.OFFSET_MOVED_TO_TIERED_STORAGE)
                 return
             offset = Offset(producers.end)
         partition.log.truncation.truncate_fully_and_start_at(offset, producers)

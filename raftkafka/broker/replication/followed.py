@@ -208,4 +208,7 @@ class Followed:
             # off: frequent retries slow down a leader that is opening many logs.
             pause_s = max(pause_s, len(self.refusals) / RETRIES_PER_S)
             pause_s = min(pause_s, NEW_LEADER_PAUSE_S * 2 ** min(refusals - 1, 10))
+        elif code is ErrorCode.OFFSET_MOVED_TO_TIERED_STORAGE:
+            # Up to three downloads follow each other, and each begins with a retry.
+            pause_s = min(max(pause_s, len(self.refusals) / RETRIES_PER_S), NEW_LEADER_PAUSE_S * (1 + refusals // 16))
         self.pausing.begin(key, until=asyncio.get_running_loop().time() + pause_s)

@@ -38,6 +38,8 @@ from raftkafka.ports.object_store import ObjectStore, StoreError
 
 RETRY_S: Final = 2.0
 SWEEP_PAUSE_MAX_S: Final = 600.0
+ENTRIES_MIN: Final = 100
+ROWS_PER_ENTRY: Final = 4
 
 
 class Tiering:
@@ -69,6 +71,7 @@ class Tiering:
         self._tasks = background.Tasks()
         self._relieving = background.Single(TaskKind.TIER_PRESSURE, self.pressure.run)
         self._is_needed = False
+        self._consensus, self._entries = services.consensus, 0
         self._claim_is_due = asyncio.Event()
         services.controller.why_not_owner = owner.why_not
         metadata.subscribe(self._on_change)
@@ -115,6 +118,16 @@ class Tiering:
                 self._claim_is_due.set()
         elif changes.controller:
             self._claim_is_due.set()
+        if self._is_needed:
+            self._shorten_journal(image)
+
+    def _shorten_journal(self, image: Image) -> None:
+        """Every upload adds an entry to Raft's journal, which a start applies again. A larger image waits for more of them."""
+        rows = image.topic_index().partition_count + len(image.acls) + len(image.znodes.nodes)
+        self._entries += 1
+        if self._entries >= ENTRIES_MIN + rows // ROWS_PER_ENTRY:
+            self._entries = 0
+            self._consensus.request_snapshot()
 
     async def _attempt(self, work: Work, attempt: Callable[[], Awaitable[None]]) -> bool:
         try:
