@@ -5,7 +5,9 @@ from __future__ import annotations
 import asyncio
 import shutil
 import time
+from collections import defaultdict
 from collections.abc import Iterator, Sequence
+from contextlib import ExitStack
 from statistics import median
 from typing import Final
 
@@ -31,36 +33,41 @@ CHUNKS: Final = 30
 
 def rows(plan: Plan) -> Iterator[Row]:
     size = PARTITIONS * SEGMENT_BYTES * plan.times(CHUNKS, least=2)
-    found = []
-    for times in (1, 10):
-        with store_in(plan.directory) as store, nodes_with(3, plan, store.settings()) as nodes:
+    readings: list[dict[str, list[float]]] = [defaultdict(list), defaultdict(list)]
+    with ExitStack() as stack:
+        clusters = []
+        for times, own in zip((1, 10), readings, strict=True):
+            store = stack.enter_context(store_in(plan.directory))
+            clusters.append(nodes := stack.enter_context(nodes_with(3, plan, store.settings())))
             Topic([node.port for node in nodes], "history", PARTITIONS, SEGMENT_BYTES).fill(times * size)
-            found.append({"chunks": len(store.parts()), **_measure(nodes, plan.turns + 2)})
+            own["chunks"].append(len(store.parts()))
+            own["memory after the writes, MB"].append(max(node.resident_mb() for node in nodes))
+        # The clusters take turns, because the speed of a shared machine drifts by more than the target.
+        for measure in (_restart, _replace):
+            for _ in range(plan.turns + 2):
+                for nodes, own in zip(clusters, readings, strict=True):
+                    for name, value in measure(nodes[-1], nodes).items():
+                        own[name].append(value)
+    found = [{name: median(values) for name, values in own.items()} for own in readings]
     for name, before in found[0].items():
         after = found[1][name]
         cells = (name, f"{round(before, 2):,}", f"{round(after, 2):,}", f"{after / before:.2f}")
         yield Row(cells, None if name == "chunks" else after <= RATIO_MAX * before)
 
 
-def _measure(nodes: Sequence[NodeProcess], turns: int) -> dict[str, float]:
-    running_mb = max(node.resident_mb() for node in nodes)
-    node, starts_s, started_mb, replacements_s = nodes[-1], [], [], []
-    for _ in range(turns):
-        node.stop()
-        image_bytes = _image_bytes(node)
-        starts_s.append(_until_in_sync(node, nodes))
-        started_mb.append(node.resident_mb())
-    for _ in range(turns):
-        node.stop()
-        shutil.rmtree(node.properties.with_name("logs"))
-        replacements_s.append(_until_in_sync(node, nodes))
+def _restart(node: NodeProcess, nodes: Sequence[NodeProcess]) -> dict[str, float]:
+    node.stop()
     return {
-        "image, bytes": image_bytes,
-        "memory after the writes, MB": running_mb,
-        "memory after a start, MB": median(started_mb),
-        "start until in sync, s": median(starts_s),
-        "empty disk until in sync, s": median(replacements_s),
+        "image, bytes": _image_bytes(node),
+        "start until in sync, s": _until_in_sync(node, nodes),
+        "memory after a start, MB": node.resident_mb(),
     }
+
+
+def _replace(node: NodeProcess, nodes: Sequence[NodeProcess]) -> dict[str, float]:
+    node.stop()
+    shutil.rmtree(node.properties.with_name("logs"))
+    return {"empty disk until in sync, s": _until_in_sync(node, nodes)}
 
 
 def _image_bytes(node: NodeProcess) -> int:

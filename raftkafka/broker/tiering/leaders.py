@@ -29,7 +29,7 @@ from raftkafka.storage.log import LogChangedError
 
 WORKERS: Final = 4
 PUTS: Final = 8
-"""Each put and each worker holds at most one part, of 8 MiB."""
+"""Each put and each worker holds at most one part, of 8 MB."""
 SEGMENTS_AT_ONCE: Final = 32
 BYTES_AT_ONCE: Final = 128 << 20
 """One commit ends with the segment that reaches one of these limits."""
