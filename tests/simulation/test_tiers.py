@@ -42,6 +42,12 @@ def test_a_seed_breaks_nothing() -> None:
 
 
 @pytest.mark.long
+@pytest.mark.parametrize("seed", [20_071, 20_237], ids=["a repeated truncation", "retention above the watermark"])
+def test_a_log_start_stays_in_order(seed: int) -> None:
+    assert "heads committed" in actions_of(seed)
+
+
+@pytest.mark.long
 def test_the_seeds_reach_the_rarer_paths() -> None:
     """Histories change with each commit, so seeds are run until each path was taken."""
     lacking = set(PATHS)

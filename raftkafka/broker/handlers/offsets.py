@@ -180,7 +180,7 @@ class OffsetsHandler:
             return OffsetForLeaderEpochResponse(partitions=tuple(rows))
 
         async def answer_later() -> OffsetForLeaderEpochResponse:
-            await asyncio.sleep(DOWNLOAD_S)
+            await sleep(DOWNLOAD_S)
             return await in_slices(answer)
 
         response = answer()

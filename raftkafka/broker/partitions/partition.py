@@ -543,9 +543,13 @@ class Partition:
     # Deleting records
 
     def raise_log_start(self, offset: Offset) -> bool:
-        """Raise the leader's log start to `offset`, which is at most the high watermark. True if it has moved."""
+        """Raise the leader's log start to `offset`, below which all is committed. True if it has moved."""
         if not self.log.cleanup.advance_log_start(offset):
             return False
+        if self.high_watermark < self.log.log_start_offset:
+            # A new leader may delete uploaded records before it has learned that they are committed.
+            self.appender.high_watermark = self.log.log_start_offset
+            self.watermark_moved()
         # Followers need the new start now, and a consumer's fetch offset may be out of range.
         self.waiting_fetches.log_end_moved()
         self.waiting_fetches.watermark_moved()

@@ -156,7 +156,8 @@ class Answers:
             self._start_again(partition, response)
         elif response.error_code is not ErrorCode.NONE:
             self._followed.back_off(partition, response.error_code)
-        elif response.diverging_epoch is not None:
+        elif response.diverging_epoch is not None and len(partition.log.epochs):
+            # A log without epochs has been truncated since the request, and has nothing left to compare.
             self._truncate(partition, response.diverging_epoch)
 
     def _truncate(self, partition: Partition, diverging: EpochEndOffset) -> None:
