@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import asyncio
+from collections import Counter
+from collections.abc import Iterable
 from functools import partial
 from random import Random
 
@@ -15,6 +17,7 @@ from raftkafka.model.settings.values import (
     TransactionSettings,
 )
 from tests.simulation import health
+from tests.simulation.history import Seen
 from tests.simulation.links.faults import DESTROY_DATA
 from tests.simulation.links.feature import OF_A_CLUSTER
 from tests.simulation.moves import Moves, Reassignments
@@ -77,7 +80,18 @@ class LoneArchive(Archive):
     def violations(self) -> list[str]:
         if self._is_unclean:
             self.run.history.members.clear()
+            self.run.history.seen[:] = _by_leadership(self.run.history.seen)
         return super().violations()
+
+
+def _by_leadership(seen: Iterable[Seen]) -> list[Seen]:
+    """After an unclean election, a follower may diverge below its log start. It then starts again there, with a new log."""
+    follows: Counter[object] = Counter()
+    events = []
+    for each in seen:
+        follows[each.node, each.partition] += not each.is_leader
+        events.append(each._replace(opening=each.opening + follows[each.node, each.partition]))
+    return events
 
 
 class TierStorm(Storm):
