@@ -81,7 +81,8 @@ KNOWN: Final = (
     Known(
         "tiered storage: cleanup policy",
         "With an empty `cleanup.policy`, retention deletes nothing. Kafka applies it to the remote records. A tiered topic "
-        "is never compacted, also if the broker's default policy becomes `compact`.",
+        "is never compacted, also if the broker's default policy becomes `compact`. Its retention then stops until it gets "
+        "its own `cleanup.policy=delete`.",
         "An empty policy means that records stay. Uploaded records cannot be compacted.",
     ),
     Known(

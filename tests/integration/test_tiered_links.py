@@ -70,6 +70,8 @@ async def start(tmp_path):
             if directory is not None:
                 directory.mkdir()
                 properties = with_store(directory) | properties
+            else:
+                properties["remote.log.storage.system.enable"] = "false"
             cluster = await stack.enter_async_context(Cluster(nodes=nodes, properties=properties))
             return Side(cluster, await stack.enter_async_context(Admin(cluster.bootstrap)), directory)
 

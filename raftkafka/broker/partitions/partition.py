@@ -115,7 +115,7 @@ class Partition:
         """A log start that survives a crash. `replication.log_starts` raises it while this replica follows."""
         self.follower_starts = FollowerStarts()
         self.head: Head = NO_HEAD
-        self.remote: RemoteTier | None = None
+        self.remote: RemoteTier[Partition] | None = None
         """Set once the topic is tiered, if the node has an object store."""
 
     def __str__(self) -> str:
@@ -156,7 +156,7 @@ class Partition:
         state = self.appender
         return state.tier_start <= offset < state.log_start_offset <= state.tier_end
 
-    def remote_tier(self) -> RemoteTier:
+    def remote_tier(self) -> RemoteTier[Partition]:
         """Raises ApiError (KAFKA_STORAGE_ERROR) on a node without an object store."""
         if self.remote is None:
             raise ApiError(ErrorCode.KAFKA_STORAGE_ERROR, f"{self} is tiered, but this node has no object.store.url")

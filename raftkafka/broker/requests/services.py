@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import Awaitable, Callable, Iterable, Mapping
 from dataclasses import field
 from random import Random
-from typing import TYPE_CHECKING, Any
+from typing import Any, Protocol
 
 from raftkafka.broker.controller.controller import Controller
 from raftkafka.broker.fetch.memory import FetchMemory
@@ -23,6 +23,7 @@ from raftkafka.broker.transactions.producer_ids import ProducerIds
 from raftkafka.broker.transactions.verifying import Verifier
 from raftkafka.model.api import Request, Response
 from raftkafka.model.api.registry import AskRegistry, AskRegistryResponse
+from raftkafka.model.api.tiers import DescribeTiersResponse
 from raftkafka.model.context import RequestContext
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import BrokerEpoch
@@ -30,16 +31,21 @@ from raftkafka.model.settings.values import Settings
 from raftkafka.ports.clock import Clock
 from raftkafka.ports.consensus import Consensus
 from raftkafka.ports.peer import Peers
-from raftkafka.ports.probe import Probe
+from raftkafka.ports.probe import Probe, TierStatistics
 from raftkafka.ports.tls import Tls
-
-if TYPE_CHECKING:
-    from raftkafka.broker.tiering.report import Report
 
 Routes = Mapping[type[Request], Callable[[RequestContext, Any], Outcome | Awaitable[Response]]]
 """Handlers by the class of their request. The routing table turns a coroutine or a future into a `Pending` response."""
 
 __all__ = ["Outcome", "Routes", "Services"]
+
+
+class TierReport(Protocol):
+    """Implemented by `tiering.report.Report`."""
+
+    def describe(self, topics: Iterable[str] | None) -> DescribeTiersResponse: ...
+
+    def statistics(self) -> TierStatistics: ...
 
 
 @frozen
@@ -73,7 +79,7 @@ class Services:
     """By the names of the listeners that encrypt."""
     ask_registry: Callable[[RequestContext, AskRegistry], Awaitable[AskRegistryResponse]] | None = None
     """None on a node that neither runs a schema registry nor knows another one."""
-    tiers: Report | None = None
+    tiers: TierReport | None = None
 
     @property
     def timeout_s(self) -> float:
