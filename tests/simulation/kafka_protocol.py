@@ -26,7 +26,7 @@ from raftkafka.model.api.offsets import ListOffsets, ListOffsetsPartitionRespons
 from raftkafka.model.api.produce import Produce, ProducePartitionResponse, ProduceResponse
 from raftkafka.model.api.share_fetch import ShareAcknowledge, ShareFetch
 from raftkafka.model.api.share_groups import DeleteShareGroupOffsets, ShareGroupDescribe, ShareGroupHeartbeat
-from raftkafka.model.errors import ProtocolError, RaftKafkaError
+from raftkafka.model.errors import ApiError, ErrorCode, ProtocolError, RaftKafkaError
 from raftkafka.model.ids import NO_EPOCH, NO_NODE, NO_TOPIC_ID, TopicId
 from raftkafka.model.kafka_types import FlexibleReader, FlexibleWriter
 from raftkafka.model.shape import decode_error
@@ -117,6 +117,8 @@ class _Session:
         self, correlation_id: int, client_id: str, request: Request, *, expect_answer: bool = True
     ) -> list[bytes]:
         key = request.api_key
+        if key not in APIS:
+            raise ApiError(ErrorCode.UNSUPPORTED_VERSION, "Kafka's protocol lacks this API")
         version = self._version(key)
         out = FlexibleWriter()
         out.tagged({})  # the header's tagged fields
