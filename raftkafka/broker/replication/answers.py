@@ -91,6 +91,11 @@ class Answers:
         if partition.head.manifest and not may_follow(log, partition.head, response.log_start_offset):
             self._start_in_tier(partition, log.appender.log_end_offset)
             return 0
+        is_unverified = log.appender.log_end_offset == response.log_start_offset > log.appender.high_watermark
+        if is_unverified and log.config.is_tiered and not (partition.head.manifest or followed.is_in_sync(partition)):
+            # The leader has deleted all that could vouch for this tail. It may have a transaction that never ends.
+            log.truncation.truncate_fully_and_start_at(response.log_start_offset)
+            partition.truncated()
         if size:
             for piece in (records,) if size <= self._whole_bytes else _pieces(records):
                 if appended and not self._is_same_after_pause(partition):

@@ -95,6 +95,9 @@ class Followed:
         is_listed = self.partitions.get(partition.topic_partition) is partition
         return is_listed and partition.appender.leader is None and partition.appender.offline is None
 
+    def is_in_sync(self, partition: Partition) -> bool:
+        return partition.state is not None and self._node_id in partition.state.isr
+
     def is_moving_in(self, partition: Partition) -> bool:
         """Whether a reassignment adds this replica, and no write waits for it yet."""
         state = partition.state
