@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import gc
 from collections.abc import Callable
+from dataclasses import replace
 from itertools import pairwise
 
 import pytest
@@ -257,6 +258,18 @@ async def test_an_empty_log_begins_with_the_batch_that_has_the_leaders_log_start
     await world.until(lambda: orders.log.log_end_offset == 102)
     assert orders.log.log_start_offset == 100
     await world.until(lambda: orders.high_watermark == 102)
+
+
+@pytest.mark.parametrize(("isr", "is_kept"), [((2, 1), True), ((2,), False)])
+async def test_a_tiered_log_drops_a_tail_that_its_leader_cannot_vouch_for(world, leader, orders, isr, is_kept):
+    leader.append(orders, epoch=0)
+    await world.until(lambda: orders.log.log_end_offset == 1)
+    orders.log.reconfigure(replace(orders.log.config, is_tiered=True))
+    orders.state = replace(orders.state, isr=isr)
+    epochs = orders.log.epochs
+    leader.rows[orders.topic_partition.topic_id] = lambda _: {"log_start_offset": 1, "high_watermark": 1}
+    await world.until(lambda: orders.log.log_start_offset == 1)
+    assert bool(len(epochs)) is is_kept
 
 
 async def test_an_answer_to_an_older_epoch_is_thrown_away(world, leader, orders):
