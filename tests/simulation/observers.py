@@ -16,7 +16,7 @@ from raftkafka.broker.membership.metadata_store import MetadataStore
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.metadata.command_codec import decode
 from raftkafka.metadata.commands import FenceBroker
-from raftkafka.model.errors import CorruptionError
+from raftkafka.model.errors import ApiError, CorruptionError
 from raftkafka.model.ids import NodeId, TopicIdPartition
 from raftkafka.record.header import crc_ok, iter_headers
 from raftkafka.record.iterate import decode_records
@@ -263,7 +263,12 @@ async def _read(node: SimNode, partition: Partition) -> Replica:
     while offset < log.log_end_offset:
         result = log.reads.read(offset, max_bytes=1 << 20, end=log.log_end_offset)
         if result is None:
-            result = await log.reads.read_cold(offset, max_bytes=1 << 20, end=log.log_end_offset)
+            try:
+                result = await log.reads.read_cold(offset, max_bytes=1 << 20, end=log.log_end_offset)
+            except ApiError:
+                if offset >= log.log_start_offset:
+                    raise
+                return await _read(node, partition)  # retention has removed the segment meanwhile
         for position, header in iter_headers(result.records):
             records += [
                 Record(record.offset, header.partition_leader_epoch, record.value or b"", record.key)

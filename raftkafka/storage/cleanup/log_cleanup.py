@@ -12,6 +12,7 @@ from typing import Final
 
 from raftkafka.model.errors import ApiError, DiskFullError
 from raftkafka.model.ids import Offset, TimestampMs
+from raftkafka.replica.producers import ProducerTable
 from raftkafka.storage.append.appender import Appender
 from raftkafka.storage.cleanup import retention, tiered
 from raftkafka.storage.cleanup.cleanable import Cleanable
@@ -156,25 +157,32 @@ class LogCleanup:
             assert following is not None
             if retention.is_expired(oldest, config, now_ms) and not lookup.newest_is_true(oldest):
                 return removed
-            if config.is_tiered:
-                self._keep_producers(oldest)
+            unsaved = self._keep_producers(oldest) if config.is_tiered else None
             self._reads.forget()
             self.advance_log_start(Offset(following.base_offset))
             segments.remove_first()
             self._producers.drop_below(segments.first.base_offset)
             self._producers.aborted.drop_below(segments.first.base_offset)
+            if unsaved is not None:
+                with suppress(DiskFullError):  # retention must work on a full disk
+                    self._producers.save(unsaved)
         return count
 
     # A tiered log
 
-    def _keep_producers(self, leaving: Segment) -> None:
-        """Its records stay in the store, so a retry of them must still be recognized after a crash."""
+    def _keep_producers(self, leaving: Segment) -> ProducerTable | None:
+        """Its records stay in the store, so a retry of them must still be recognized after a crash. Returns the table if
+        the disk has no space for it before the segment has left.
+        """
         if leaving is not self._segments.active and not self._producers.has_snapshot(leaving.next_offset, synced=True):
             table = self._producers.newest_table(leaving.next_offset)
             replay.replay(self._segments, table, leaving.next_offset)
             table.end = leaving.next_offset
-            with suppress(DiskFullError):  # retention must work on a full disk
+            try:
                 self._producers.save(table)
+            except DiskFullError:
+                return table
+        return None
 
     @property
     def lacks_producers(self) -> bool:
