@@ -117,7 +117,7 @@ class _Session:
         self, correlation_id: int, client_id: str, request: Request, *, expect_answer: bool = True
     ) -> list[bytes]:
         key = request.api_key
-        if key not in APIS:
+        if key not in APIS and key not in VERSIONS:
             raise ApiError(ErrorCode.UNSUPPORTED_VERSION, "Kafka's protocol lacks this API")
         version = self._version(key)
         out = FlexibleWriter()

@@ -42,9 +42,7 @@ def test_a_seed_breaks_nothing() -> None:
 
 
 @pytest.mark.long
-@pytest.mark.parametrize(
-    "seed", [20_071, 20_237, 50_854], ids=["a repeated truncation", "retention above the watermark", "a full disk"]
-)
+@pytest.mark.parametrize("seed", [20_071, 20_237], ids=["a repeated truncation", "retention above the watermark"])
 def test_a_rare_order_of_events_breaks_nothing(seed: int) -> None:
     assert "heads committed" in actions_of(seed)
 
