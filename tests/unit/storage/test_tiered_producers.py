@@ -3,9 +3,10 @@
 import pytest
 
 from raftkafka.broker.partitions.head_rules import may_follow
-from raftkafka.model.errors import StorageError
+from raftkafka.model.errors import DiskFullError, StorageError
 from raftkafka.model.tiers import Head
 from raftkafka.replica.producers import ProducerTable
+from raftkafka.storage.producers.state import ProducerState
 from raftkafka.storage.segment.segments import Segments
 from tests.unit.storage.test_producer_state import append
 
@@ -36,6 +37,19 @@ def knows_the_first_batch(log):
 async def test_a_retry_is_recognized_after_two_crashes_with_retention_between(logs, disk):
     await filled(logs, disk)
     leave_the_disk(await logs.open(disk, **TIERED), 6)
+    assert knows_the_first_batch(await logs.open(disk, **TIERED))
+
+
+async def test_a_full_disk_gets_the_producers_once_the_segment_has_left(logs, disk, monkeypatch):
+    def save_if_there_is_space(state, table, save=ProducerState.save):
+        if log.log_start_offset < table.end:
+            raise DiskFullError("the segment takes the space")
+        save(state, table)
+
+    await filled(logs, disk)
+    log = await logs.open(disk, **TIERED)
+    monkeypatch.setattr(ProducerState, "save", save_if_there_is_space)
+    leave_the_disk(log, 6)
     assert knows_the_first_batch(await logs.open(disk, **TIERED))
 
 
