@@ -129,7 +129,7 @@ def ignore_another_owner() -> Bug:
 
     def make(original: Any) -> Any:
         async def settle(self: Owner, claim: Any, epoch: int) -> object:
-            token, _ = await self._read(claim)
+            token, _ = await self.read(claim)
             return await original(self, replace(claim, previous=token), epoch)
 
         return settle
