@@ -141,6 +141,10 @@ ALLOWED: dict[str, dict[str, Any]] = {
     "a deleted record is finished": then(FINISHED) | {"deletions": [Deletion(6.0, 0, 3)]},
     "an acknowledgement without a response counts": then(FINISHED) | also(said(BOB, 6.0, {2: A.ACCEPT}, None)),
     "latest starts late": LATE_START | {"rules": Rules(reset_policy="latest")},
+    "a closed session adds no back-off": {
+        "rules": RULES._replace(backoff_s=1.9),
+        "delivered": [*DELIVERED[:3], got(replace(BOB, alive_at=4.0), 4.0, 2, 2), got(ANN, 4.5, 2, 3)],
+    },
     "a lock ends": also(got(ANN, 7.0, 2, 3)),
     "a new leader repeats a delivery": then(NEW_LEADER) | also(got(replace(ANN, host="node2"), 6.0, 2, 2)),
     "an acknowledgement below the start offset": also(said(BOB, 6.0, {0: A.ACCEPT})),

@@ -177,8 +177,14 @@ def bounded(of: Evidence) -> Iterator[str]:
         if last < len(of.log) and sum(each < of.log[last].base_offset for each in state.unfinished) >= rules.locks_max:
             yield f"{len(state.unfinished)} records of {of.partition} are unfinished at {time_of(state.at)}"
     for ack, offset in of.confirmed(A.RELEASE) if rules.backoff_s else ():
-        for each in of.deliveries.get(offset, ()):
-            backoff_s = min(rules.backoff_s * 2 ** (each.number - 2), rules.backoff_max_s)
+        deliveries = of.deliveries.get(offset, ())
+        # The released delivery decides the back-off. A later one may end with its session, which adds none.
+        held = [
+            each for each in deliveries if each.call.session is ack.call.session and each.call.at <= ack.call.sent_at
+        ]
+        number = max(held, key=lambda each: each.call.at).number if held else 1
+        backoff_s = min(rules.backoff_s * 2 ** (number - 1), rules.backoff_max_s)
+        for each in deliveries:
             is_early = ack.call.at <= each.call.sent_at and each.call.at < ack.call.sent_at + backoff_s
             if is_early and _is_one_claim(of, ack.call, each.call):
                 yield f"{_delivery(of, each)} falls into the back-off after {_ack(of, ack, offset)}"
