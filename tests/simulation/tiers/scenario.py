@@ -89,8 +89,10 @@ def _by_leadership(seen: Iterable[Seen]) -> list[Seen]:
     follows: Counter[object] = Counter()
     events = []
     for each in seen:
+        # That may happen before a follower's sample, and after its last one.
         follows[each.node, each.partition] += not each.is_leader
         events.append(each._replace(opening=each.opening + follows[each.node, each.partition]))
+        follows[each.node, each.partition] += not each.is_leader
     return events
 
 
