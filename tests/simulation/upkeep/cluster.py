@@ -68,6 +68,8 @@ class Cluster(World):
         """The nodes whose removal the controller has finished."""
         self.wishes: set[tuple[ClientPartition, tuple[int, ...] | None]] = set()
         """The reassignments that the operator has asked for; None cancels one."""
+        self.makeshift: dict[ClientPartition, tuple[frozenset[int], frozenset[int]]] = {}
+        """The first replicas of each partition, and the brokers that were not running when it got them."""
         self.overruled_at = 0.0
         """When the operator last placed replicas by hand or stopped a balance, which may leave the shares uneven."""
         self.joined_at: dict[int, float] = {}

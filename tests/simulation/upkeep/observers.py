@@ -162,6 +162,9 @@ class Observer:
         asked = [each for each in decode(entry) if isinstance(each, ReassignPartition)]
         for topic_id, topic in after.topics.items():
             known = before.topics[topic_id].partitions if topic_id in before.topics else ()
+            for new in topic.partitions[len(known) :]:
+                idle = frozenset(after.brokers.keys() - (before.active() & after.active()))
+                self.cluster.makeshift[topic.name, int(new.index)] = frozenset(new.replicas), idle
             for old, new in zip((*known, *topic.partitions[len(known) :]), topic.partitions, strict=True):
                 partition = topic.name, int(new.index)
                 for node_id in set(new.replicas) - after.brokers.keys():

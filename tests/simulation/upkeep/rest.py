@@ -93,9 +93,12 @@ def _votes_missing(cluster: Cluster) -> Iterator[str]:
 def _machines_shared(cluster: Cluster) -> Iterator[str]:
     # A cancelled balance does not start again, so the machine of a node that it was meant for stays unused.
     passed_over = {each for each in cluster.newcomers if cluster.overruled_at > cluster.joined_at.get(each, inf)}
-    available = _count(cluster.machine_of, takers(cluster) - passed_over)
     by_hand = {(partition, frozenset(replicas or ())) for partition, replicas in cluster.wishes}
     for partition, state in cluster.partitions().items():
+        # A new partition gets running brokers first, and only a later balance moves it.
+        first, idle = cluster.makeshift.get(partition, (None, frozenset()))
+        unused = idle if first == frozenset(state.replicas) else frozenset()
+        available = _count(cluster.machine_of, takers(cluster) - passed_over - unused)
         shared = _count(cluster.machine_of, state.replicas) < min(available, len(state.replicas))
         if shared and (partition, frozenset(state.replicas)) not in by_hand:
             yield f"{partition} is on {[cluster.machine_of(each) for each in state.replicas]} of {available} machines"
