@@ -13,7 +13,7 @@ from types import MappingProxyType
 from typing import Any, Final
 
 from raftkafka.metadata import election, ip_rates, quotas, rights
-from raftkafka.metadata.applying import assignments, configs, departures, mirroring, tiers
+from raftkafka.metadata.applying import assignments, backups, configs, departures, mirroring, tiers
 from raftkafka.metadata.applying.assignments import put
 from raftkafka.metadata.applying.draft import Draft
 from raftkafka.metadata.changes import Changes
@@ -44,6 +44,7 @@ from raftkafka.metadata.commands import (
     NameMachine,
     NoteCopiedRights,
     NoteOrigin,
+    NoteSaved,
     NoteTime,
     ReassignPartition,
     RecoverReplica,
@@ -56,6 +57,7 @@ from raftkafka.metadata.commands import (
     SetIpRate,
     SetLink,
     SetMirror,
+    SetRestore,
     SetScramCredential,
     SetUpkeep,
     SkipProducerIds,
@@ -483,6 +485,8 @@ _APPLIERS: Final[Mapping[type[Command], Callable[[Draft, RaftIndex, Any], ErrorC
     ChangeHead: tiers.change_head,
     AdoptHead: assignments.adopt_head,
     SetClaim: tiers.set_claim,
+    NoteSaved: backups.note_saved,
+    SetRestore: backups.set_restore,
     TakeOffice: kafka_znodes.take_office,
     LeaveOffice: kafka_znodes.leave_office,
     ChangeKafkaNodes: _change_kafka_nodes,

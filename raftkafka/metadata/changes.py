@@ -46,6 +46,7 @@ class Changes:
     upkeep: bool = False
     links: bool = False
     claim: bool = False
+    backup: bool = False
     producer_ids: bool = False
     cluster: bool = False
     controller: bool = False
@@ -90,6 +91,7 @@ class Changes:
             links=(old.links, old.copied_rights, old.inherited_rights, old.origins)
             != (new.links, new.copied_rights, new.inherited_rights, new.origins),
             claim=old.claim != new.claim,
+            backup=old.backup != new.backup,
             producer_ids=old.next_producer_id != new.next_producer_id,
             cluster=(old.cluster_id, old.feature_level, old.defaults, old.configured_defaults)
             != (new.cluster_id, new.feature_level, new.defaults, new.configured_defaults),

@@ -22,6 +22,7 @@ from raftkafka.metadata.znodes.commands import (
 )
 from raftkafka.model.api.broker_lifecycle import HeldLogs, IsrMember, ListenerEndpoint
 from raftkafka.model.api.quotas import QuotaSubject
+from raftkafka.model.backup import Restore, Saved
 from raftkafka.model.features import SUPPORTED, FeatureRange
 from raftkafka.model.fields import LAST_UNLESS_DEFAULT, Size
 from raftkafka.model.ids import (
@@ -389,6 +390,20 @@ class SetClaim:
     replaces: str
 
 
+@command_type(61, since_level=13)
+class NoteSaved:
+    """Commits a point of the backup, unless a later one is committed."""
+
+    saved: Saved
+
+
+@command_type(62, since_level=13)
+class SetRestore:
+    """Begins a restore, or ends the running one."""
+
+    restore: Restore
+
+
 @command_type(21)
 class SetFeatureLevel:
     """Raises the feature level. Refused unless `replaces` is the current level and all brokers support the new one."""
@@ -484,6 +499,8 @@ Command = (
     | ChangeHead
     | AdoptHead
     | SetClaim
+    | NoteSaved
+    | SetRestore
     | TakeOffice
     | LeaveOffice
     | ChangeKafkaNodes

@@ -25,6 +25,7 @@ from raftkafka.metadata.upkeep import NO_UPKEEP, Upkeep
 from raftkafka.metadata.znodes.tree import INITIAL, Znodes
 from raftkafka.model.acl_table import AclTable
 from raftkafka.model.api.broker_lifecycle import CONTROLLER_ONLY, ListenerEndpoint
+from raftkafka.model.backup import NO_BACKUP, Backup
 from raftkafka.model.features import SUPPORTED, FeatureRange
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import (
@@ -281,6 +282,7 @@ class Image(_Derived):
     origins: Mapping[Right, str] = field(default_factory=lambda: _NO_ORIGINS)
     """Where a right was copied from (`links.origin_of`). The entry goes when the right is changed or removed."""
     claim: Claim = NO_CLAIM
+    backup: Backup = NO_BACKUP
 
     @staticmethod
     def empty() -> Image:

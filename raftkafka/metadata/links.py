@@ -9,6 +9,7 @@ from typing import Annotated, Final
 
 from raftkafka.model.api.links import LinkSettings, LinkState, MirrorState
 from raftkafka.model.api.quotas import CLIENT_ID, IP, USER, QuotaEntityPart, QuotaSubject
+from raftkafka.model.backup import RESTORE_MARK
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.fields import INT64_MAX, LAST_UNLESS_DEFAULT
 from raftkafka.model.frozen import frozen
@@ -84,6 +85,11 @@ class Mirror:
     def is_promoted(self) -> bool:
         return self.state is MirrorState.PROMOTED
 
+    @property
+    def is_restoring(self) -> bool:
+        """Whether a restore fills the topic. It is then closed to consumers too."""
+        return self.link == RESTORE_MARK
+
 
 def origin_of(cluster_id: str, founded_ms: int) -> str:
     """Names one life of a cluster, because a site may be rebuilt with its old id. `founded_ms` is 0 if it is unknown."""
@@ -107,6 +113,8 @@ def address_subject(address: str) -> QuotaSubject:
 
 def read_only(topic: str, mirror: Mirror) -> ApiError:
     """The refusal of a client's change to a mirrored topic."""
+    if mirror.is_restoring:
+        return ApiError(ErrorCode.POLICY_VIOLATION, f"Topic '{topic}' is being restored; see rk backup status.")
     text = f"Topic '{topic}' is read-only, because link '{mirror.link}' mirrors it. Change it at the source, or promote it."
     return ApiError(ErrorCode.POLICY_VIOLATION, text)
 

@@ -3,7 +3,7 @@
 Layer 1, pure. The round trip is exact. `[version, cluster id, feature level, defaults, configured defaults, broker
 configs, client quotas, time, [broker...], next producer id, controller epoch, znodes, [topic...]]` in CBOR; a version
 that is not known stops the node, as an unknown command does. `[[acl...], [credential...]]`, the upkeep, the group
-configs, the links, the origins of rights and the claim follow, up to the last of them that is not empty. A broker ends
+configs, the links, the origins of rights, the claim and the backup follow, up to the last of them that is not empty. A broker ends
 with its machine if it has named one, a topic with its mirror, and a partition with its head. The feature levels that
 allow these keep older nodes out.
 
@@ -29,6 +29,7 @@ from raftkafka.model import cbor
 from raftkafka.model.acl_table import AclTable
 from raftkafka.model.api.broker_lifecycle import ListenerEndpoint
 from raftkafka.model.api.quotas import QuotaSubject
+from raftkafka.model.backup import NO_BACKUP, Backup
 from raftkafka.model.cbor_stream import Stream, array_head
 from raftkafka.model.errors import CorruptionError, ProtocolError
 from raftkafka.model.features import FeatureRange
@@ -40,12 +41,13 @@ from raftkafka.model.tiers import NO_CLAIM, NO_HEAD, Claim, Head
 VERSION: Final = 1
 SNAPSHOT_BYTES_MAX: Final = 256 << 20
 _FIELDS: Final = 13
-"""Without the rights, the upkeep, the group configs, the links, the origins and the claim."""
+"""Without the rights, the upkeep, the group configs, the links, the origins, the claim and the backup."""
 _UPKEEP: Final = Shape(Upkeep, any_number=True)
 _LINK: Final = Shape(Link, any_number=True)
 _MIRROR: Final = Shape(Mirror, any_number=True)
 _HEAD: Final = Shape(Head)
 _CLAIM: Final = Shape(Claim)
+_BACKUP: Final = Shape(Backup)
 _SUBJECT: Final = field_of(QuotaSubject)
 _ACL_FIELDS: Final = (
     "resource_type",
@@ -68,13 +70,14 @@ def encode(image: Image) -> bytes:
 
 def pieces(image: Image) -> Iterator[bytes]:
     """The bytes of `encode` in pieces, so that the caller can yield to the event loop in between."""
-    with_claim = image.claim != NO_CLAIM
+    with_backup = image.backup != NO_BACKUP
+    with_claim = with_backup or image.claim != NO_CLAIM
     with_origins = with_claim or bool(image.inherited_rights or image.origins)
     with_links = with_origins or bool(image.links)
     with_groups = with_links or bool(image.group_configs)
     with_upkeep = with_groups or image.upkeep != NO_UPKEEP
     with_rights = with_upkeep or bool(image.acls or image.credentials or image.ip_rates)
-    further = with_rights + with_upkeep + with_groups + with_links + with_origins + with_claim
+    further = with_rights + with_upkeep + with_groups + with_links + with_origins + with_claim + with_backup
     yield _array_header(_FIELDS + further) + b"".join(
         map(
             cbor.encode,
@@ -134,6 +137,8 @@ def pieces(image: Image) -> Iterator[bytes]:
         yield from _rows(len(image.origins), (_packed_origin(*each) for each in image.origins.items()))
     if with_claim:
         yield cbor.encode(_CLAIM.encode(image.claim))
+    if with_backup:
+        yield cbor.encode(_BACKUP.encode(image.backup))
 
 
 def _copied_pieces(owner: object, copied: CopiedRights) -> Iterator[bytes]:
@@ -189,7 +194,7 @@ def decode(data: bytes | memoryview) -> Image:
         fields = stream.length()
         if fields and (version := stream.item()) != VERSION:
             raise UnknownCommandError(f"metadata snapshot version {version} is unknown here: upgrade this node")
-        if fields > _FIELDS + 6:
+        if fields > _FIELDS + 7:
             raise UnknownCommandError("the metadata snapshot has parts of a later feature level: upgrade this node")
         if fields < _FIELDS:
             raise ValueError(f"it has {fields} fields")
@@ -207,6 +212,8 @@ def decode(data: bytes | memoryview) -> Image:
             image = _with_origins(image, stream)
         if fields > _FIELDS + 5:
             image = replace(image, claim=_CLAIM.decode(stream.item()))
+        if fields > _FIELDS + 6:
+            image = replace(image, backup=_BACKUP.decode(stream.item()))
         image.topic_index()
     except (ProtocolError, ValueError, TypeError, LookupError, AttributeError) as error:
         raise CorruptionError(f"a metadata snapshot of {len(data)} bytes is malformed: {error}") from error

@@ -29,7 +29,7 @@ class FeatureRange:
         return f"{self.lowest} to {self.highest}"
 
 
-SUPPORTED: Final = FeatureRange(lowest=1, highest=12)
+SUPPORTED: Final = FeatureRange(lowest=1, highest=13)
 """The levels of this version. A new command raises `highest` and names the level in `since_level`."""
 
 TRANSACTION_VERSION: Final = "transaction.version"
@@ -70,6 +70,9 @@ the doubts about missed tombstones. An older node could not read them.
 
 TIERING: Final = 12
 """The first level with tiered storage. An older node would take the local start of a log for its earliest offset."""
+
+BACKUP: Final = 13
+"""The first level with backups and restores. An older leader would serve a topic that is half restored."""
 
 
 class KafkaFeature(NamedTuple):

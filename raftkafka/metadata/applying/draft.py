@@ -51,6 +51,7 @@ class Draft:
         self.inherited_rights = base.inherited_rights
         self.origins = base.origins
         self.claim = base.claim
+        self.backup = base.backup
         self.time_ms = base.time_ms
         self.controller_epoch = base.controller_epoch
         self.command: Command | None = None
@@ -256,6 +257,7 @@ class Draft:
             or self.inherited_rights is not self._base.inherited_rights
             or self.origins is not self._base.origins,
             claim=self.claim != self._base.claim,
+            backup=self.backup != self._base.backup,
             producer_ids=self.next_producer_id != self._base.next_producer_id,
             controller=self.controller_epoch != self._base.controller_epoch,
             cluster=(self.cluster_id, self.feature_level, self.defaults, self.configured_defaults)
@@ -305,6 +307,7 @@ class Draft:
             inherited_rights=self.inherited_rights,
             origins=self.origins,
             claim=self.claim,
+            backup=self.backup,
         )
 
     def _count_children(self) -> None:

@@ -79,7 +79,9 @@ def set_mirror(draft: Draft, _: RaftIndex, command: SetMirror) -> ErrorCode:
         return ErrorCode.UNKNOWN_TOPIC_ID
     if command.mirror.epoch != (0 if topic.mirror is None else topic.mirror.epoch + 1):
         return ErrorCode.INVALID_UPDATE_VERSION
-    if not has_link(draft, command.mirror):
+    # A restored topic opens with a mark that names no link.
+    was = topic.mirror if topic.mirror is not None and topic.mirror.is_restoring else command.mirror
+    if not has_link(draft, was):
         return ErrorCode.RESOURCE_NOT_FOUND
     epochs = command.leader_epochs
     if epochs and epochs != tuple([each.leader_epoch for each in draft.partitions(command.topic_id)]):
@@ -90,6 +92,8 @@ def set_mirror(draft: Draft, _: RaftIndex, command: SetMirror) -> ErrorCode:
 
 
 def has_link(draft: Draft, mirror: Mirror) -> bool:
+    if mirror.is_restoring:
+        return draft.backup.running is not None
     link = draft.links.get(mirror.link)
     return link is not None and link.state is not LinkState.PROMOTED
 

@@ -325,7 +325,7 @@ class TracingSettings:
 
 @frozen
 class ObjectStoreSettings:
-    """The object store, and how tiered storage uses it."""
+    """The object store, and how tiered storage and the backup use it."""
 
     url: str = ""  # object.store.url (ours); empty: none
     endpoint: str = ""  # object.store.endpoint (ours); empty: the vendor's
@@ -338,6 +338,9 @@ class ObjectStoreSettings:
     system_enable: bool | None = None  # remote.log.storage.system.enable; None: whether there is a URL
     cache_bytes: int = 256 << 20  # object.store.cache.bytes (ours)
     delete_delay_ms: int = 86_400_000  # object.store.delete.delay.ms (ours)
+    backup_enable: bool = False  # backup.enable (ours)
+    backup_interval_ms: int = 10_000  # backup.interval.ms (ours)
+    backup_retention_ms: int = 7 * 86_400_000  # backup.retention.ms (ours)
     takeover: str = ""  # object.store.takeover (ours)
     task_interval_ms: int = 30_000  # remote.log.manager.task.interval.ms
     fetch_max_wait_ms: int = 500  # remote.fetch.max.wait.ms

@@ -1,4 +1,4 @@
-"""The keys for the object store and tiered storage. Layer 0. A message never quotes a URL, which may hold a secret."""
+"""The keys for the object store, tiered storage and the backup. Layer 0. A message never quotes a URL, which may hold a secret."""
 
 from __future__ import annotations
 
@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 from typing import Final
 
+from raftkafka.model.errors import ConfigurationError
 from raftkafka.model.settings.keys.key import MS, Key, row
 from raftkafka.model.settings.parsers import INT64_MAX, Parser, boolean, integer, path, word
 from raftkafka.model.settings.values import ObjectStoreSettings
@@ -47,7 +48,7 @@ def _kafkas(name: str, target: str, parse: Parser, meaning: str) -> Key:
 
 
 KEYS: Final = (
-    _ours("url", _URL, "where tiered topics keep their history: s3://, gs://, az:// or file://"),
+    _ours("url", _URL, "the place for tiered topics and the backup: s3://, gs://, az:// or file://"),
     _ours("endpoint", _ENDPOINT, "the URL of the service, if it is not Amazon's, Google's or Azure's own"),
     _ours("region", _NAME, "the region of an S3 bucket"),
     _ours("account", _NAME, "the storage account of an Azure container"),
@@ -58,6 +59,14 @@ KEYS: Final = (
     _ours("cache.bytes", integer(1 << 20, INT64_MAX), "memory for the records that consumers read from the store"),
     _ours("delete.delay.ms", integer(100, INT64_MAX), "how long an object stays after nothing refers to it any more"),
     _ours("takeover", _TAKEOVER, "`adopt:TOKEN` takes over with that cluster's history, `keep:TOKEN` with this one's"),
+    *(
+        row(f"backup.{name}", f"object_store.backup_{name.replace('.', '_')}", parse, meaning, ours=True)
+        for name, parse, meaning in (
+            ("enable", boolean, "saves the cluster to the object store continuously"),
+            ("interval.ms", integer(100, 3_600_000), "time between two points of the backup"),
+            ("retention.ms", integer(1_000, INT64_MAX), "how long points are kept; the newest one always stays"),
+        )
+    ),
     _kafkas(ENABLE, "system_enable", boolean, "false turns the store off"),
     _kafkas("remote.log.manager.task.interval.ms", "task_interval_ms", MS, "interval of uploads and remote retention"),
     _kafkas("remote.fetch.max.wait.ms", "fetch_max_wait_ms", MS, "how long a fetch waits for the store"),
@@ -77,9 +86,27 @@ KEYS: Final = (
 )
 
 
+def check(store: ObjectStoreSettings) -> None:
+    """Raises ConfigurationError for a store that a request has named."""
+    for key, parse, text in (
+        ("the URL", _URL, store.url),
+        ("object.store.endpoint", _ENDPOINT, store.endpoint),
+        ("object.store.region", _NAME, store.region),
+        ("object.store.account", _NAME, store.account),
+    ):
+        try:
+            parse(text)
+        except ValueError as error:
+            raise ConfigurationError(f"{key} {error}") from None
+    for _, text in faults(store):
+        raise ConfigurationError(text)
+
+
 def faults(store: ObjectStoreSettings) -> Iterator[tuple[str, str]]:
     """(key, message) pairs. With half of a key, the platform's credentials would apply unnoticed."""
     key, secret = "object.store.access.key", "object.store.secret.key"
+    if store.backup_enable and not store.is_enabled:
+        yield "backup.enable", f"backup.enable: a backup needs {URL}, and {ENABLE} must not be false"
     if store.secret_key and store.secret_key_file:
         yield secret, f"{secret}: {secret}.file sets it too; remove one of them"
     if store.url.startswith("s3:") and bool(store.access_key) != bool(store.secret_key or store.secret_key_file):

@@ -1,0 +1,111 @@
+"""Decisions of a restore. Layer 1, pure; the functions have marks, and raise ApiError.
+
+Invariant: a restore overwrites nothing. It creates topics, and adds the rights and configs that the cluster lacks.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
+from typing import Any
+
+from raftkafka.metadata import commands
+from raftkafka.metadata.commands import Command
+from raftkafka.metadata.decide.links import topics_of
+from raftkafka.metadata.decide.tiered_configs import why_not_tiered
+from raftkafka.metadata.image import ALL_BROKERS, Image, Topic
+from raftkafka.metadata.links import follows, range_above
+from raftkafka.metadata.topic_configs import TOPIC_CONFIGS
+from raftkafka.model.api.backup_steps import FilledLog
+from raftkafka.model.api.links import MirrorState
+from raftkafka.model.backup import RESTORE_MARK, Restore, RestoreState
+from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.features import TIERING
+from raftkafka.model.ids import TopicIdPartition
+from raftkafka.model.settings.values import Settings
+from raftkafka.model.slices import sliced
+from raftkafka.model.topics import INTERNAL_TOPICS
+
+
+def restorable(saved: Image, name: str = "") -> list[Topic]:
+    """The topics of a point's image, or only the one of this name."""
+    return [
+        each
+        for each in sliced(saved.topics.values())
+        if name in ("", each.name)
+        and each.name not in INTERNAL_TOPICS
+        and not (each.mirror and each.mirror.is_restoring)
+    ]
+
+
+def check_target(image: Image, restore: Restore) -> None:
+    if (running := image.backup.running) is not None:
+        text = f"a restore of {running.topic or 'the cluster'} is running; see rk backup status"
+        raise ApiError(ErrorCode.POLICY_VIOLATION, text)
+    if restore.new_name in image.topic_ids:
+        text = f"topic {restore.new_name!r} exists; delete it first, or restore it under another name with --as"
+        raise ApiError(ErrorCode.TOPIC_ALREADY_EXISTS, text)
+    if not restore.topic and (found := restorable(image)):
+        text = f"this cluster has topics, such as {found[0].name!r}; restore into an empty cluster, or one topic with --topic"
+        raise ApiError(ErrorCode.TOPIC_ALREADY_EXISTS, text)
+
+
+def configs_for(image: Image, settings: Settings, name: str, saved: Topic) -> dict[str, str]:
+    """The topic's configs, without those of tiering if it cannot be tiered here."""
+    configs = {key: value for key, value in saved.configs.items() if follows(key)}
+    if why_not_tiered(image, settings, name, configs) is None:
+        return configs
+    return {
+        key: it for key, it in configs.items() if key not in TOPIC_CONFIGS or TOPIC_CONFIGS[key].since_level != TIERING
+    }
+
+
+def lacking(image: Image, saved: Image) -> Iterator[Command]:
+    """The users, ACLs, quotas and configs that only `saved` has."""
+
+    def new(theirs: Mapping[Any, Any], ours: Mapping[Any, Any]) -> dict[Any, Any]:
+        return {key: value for key, value in sliced(theirs.items()) if key not in ours}
+
+    for (user, mechanism), credential in new(saved.credentials, image.credentials).items():
+        yield commands.SetScramCredential(user=user, mechanism=mechanism, credential=credential)
+    yield from (commands.AddAcl(acl=each) for each in new(saved.acls, image.acls))
+    for address, rate in new(saved.ip_rates, image.ip_rates).items():
+        yield commands.SetIpRate(address=address, rate=rate)
+    for entity, own in sliced(saved.client_quotas.items()):
+        if quotas := new(own, image.client_quotas.get(entity, {})):
+            yield commands.AlterClientQuotas(user=entity.user, client_id=entity.client_id, quotas=quotas)
+    for group_id, configs in sliced(saved.group_configs.items()):
+        if added := new(configs, image.group_configs.get(group_id, {})):
+            yield commands.AlterGroupConfigs(group_id=group_id, configs=added)
+    if added := new(saved.broker_configs.get(ALL_BROKERS, {}), image.broker_configs.get(ALL_BROKERS, {})):
+        yield commands.AlterBrokerConfigs(node_id=ALL_BROKERS, configs=added)
+
+
+def opened(image: Image, saved: Image, filled: Mapping[TopicIdPartition, FilledLog]) -> Sequence[Command]:
+    """Open all marked topics, or none if a leader has changed since it has reported. New producers get unused ids."""
+    below, found = range_above(max(saved.next_producer_id, image.next_producer_id) - 1), list[Command]()
+    for topic in topics_of(image, RESTORE_MARK):
+        logs = [filled.get(TopicIdPartition(topic.topic_id, each.index)) for each in topic.partitions]
+        epochs = tuple([each.leader_epoch for each in topic.partitions])
+        if topic.mirror is None or tuple([each and each.leader_epoch for each in logs]) != epochs:
+            return ()
+        mirror = replace(
+            topic.mirror,
+            link="",
+            state=MirrorState.PROMOTED,
+            epoch=topic.mirror.epoch + 1,
+            end_offsets=tuple([each.end for each in logs if each is not None]),
+            foreign_ids_below=below,
+        )
+        found.append(commands.SetMirror(topic_id=topic.topic_id, mirror=mirror, leader_epochs=epochs))
+    return [commands.SkipProducerIds(below=below), *found]
+
+
+def cancelled(image: Image, restore_id: str) -> list[Command]:
+    """Nothing if this restore is cancelled already."""
+    restore = image.backup.restore
+    if restore is None or restore.restore_id != restore_id or restore.state is RestoreState.DONE:
+        raise ApiError(ErrorCode.RESOURCE_NOT_FOUND, "no such restore is running")
+    deletions = [commands.DeleteTopic(topic_id=each.topic_id) for each in topics_of(image, RESTORE_MARK)]
+    ended = replace(restore, state=RestoreState.CANCELLED, sealed_source=b"")
+    return [*deletions, commands.SetRestore(restore=ended)] if image.backup.running else []

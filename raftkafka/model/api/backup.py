@@ -1,0 +1,199 @@
+"""Requests for a cluster's backup and for restores. Any node forwards them to the controller."""
+
+from __future__ import annotations
+
+from dataclasses import field
+from typing import ClassVar
+
+from raftkafka.model.api import Request, Response
+from raftkafka.model.backup import RestoreReport, RestoreState
+from raftkafka.model.errors import ErrorCode
+from raftkafka.model.fields import Size
+from raftkafka.model.frozen import frozen
+
+
+@frozen
+class StoreAccess:
+    """The `object.store.*` settings of a source. `authorities` is the text of its `ca.file`."""
+
+    endpoint: str = ""
+    region: str = ""
+    account: str = ""
+    access_key: str = field(default="", repr=False)
+    secret_key: str = field(default="", repr=False)
+    authorities: str = ""
+
+
+@frozen
+class BackupSource:
+    """Where a backup is. The nodes' own settings apply unless there is a `url` or an `access`. `cluster` is a cluster's id
+    or prefix, and chooses among several backups at one URL.
+    """
+
+    url: str = ""
+    cluster: str = ""
+    access: StoreAccess | None = None
+
+
+@frozen
+class DescribeBackup(Request):
+    """Asks how the backup of this cluster and its last restore stand."""
+
+    api_key: ClassVar[int] = 10_025
+
+
+@frozen
+class DescribedRestore:
+    """`is_stuck` means that an object is missing or damaged, so the restore will not end by itself."""
+
+    restore_id: str
+    state: RestoreState
+    topic: str
+    new_name: str
+    report: RestoreReport
+    copied_bytes: Size = 0
+    finished_partitions: int = 0
+    problem: str | None = None
+    is_stuck: bool = False
+
+
+@frozen
+class DescribeBackupResponse(Response):
+    """The ages are those of the newest point and the newest complete one, or -1. `problem` says why there is no newer one."""
+
+    error_code: ErrorCode = ErrorCode.NONE
+    error_message: str | None = None
+    is_enabled: bool = False
+    url: str = ""
+    interval_ms: Size = 0
+    retention_ms: Size = 0
+    age_ms: Size = -1
+    complete_age_ms: Size = -1
+    problem: str | None = None
+    restore: DescribedRestore | None = None
+
+
+@frozen
+class ListBackups(Request):
+    """Lists the points of each cluster that has a backup at the source."""
+
+    api_key: ClassVar[int] = 10_026
+
+    source: BackupSource = BackupSource()
+
+
+@frozen
+class ListedPoint:
+    """A point that is not complete lacks the newest records of some partitions, and may have parts of transactions."""
+
+    time_ms: Size
+    is_complete: bool
+
+
+@frozen
+class ListedBackup:
+    """`points` are oldest first. The other fields describe the newest one."""
+
+    prefix: str
+    cluster_id: str
+    topics: int
+    size_bytes: Size
+    points: tuple[ListedPoint, ...]
+
+
+@frozen
+class ListBackupsResponse(Response):
+    """KAFKA_STORAGE_ERROR: the store cannot be read. RESOURCE_NOT_FOUND: it has no backup."""
+
+    error_code: ErrorCode = ErrorCode.NONE
+    error_message: str | None = None
+    backups: tuple[ListedBackup, ...] = ()
+
+
+@frozen
+class VerifyBackup(Request):
+    """Begins to read all that the points need, or only the newest point up to `at_ms`. A repeated request tells the progress.
+
+    A new controller begins again. The cluster's own backup uploads again what its next point would lack.
+    """
+
+    api_key: ClassVar[int] = 10_027
+
+    verify_id: str
+    source: BackupSource = BackupSource()
+    at_ms: Size = -1
+
+
+@frozen
+class DamagedObject:
+    """`points` need the object. `spared_ms` is the time of the newest complete point that does not, or -1."""
+
+    problem: str
+    points: int
+    spared_ms: Size
+
+
+@frozen
+class VerifyBackupResponse(Response):
+    """`sound_ms` is the time of the newest complete point without any damage, or -1. At most 100 objects are listed."""
+
+    error_code: ErrorCode = ErrorCode.NONE
+    error_message: str | None = None
+    is_done: bool = False
+    points: int = 0
+    checked_points: int = 0
+    checked_bytes: Size = 0
+    sound_ms: Size = -1
+    damaged_objects: int = 0
+    damaged: tuple[DamagedObject, ...] = ()
+
+
+@frozen
+class RestoreBackup(Request):
+    """Begins to restore the newest point up to `at_ms`: everything into an empty cluster, or else `topic`, as `new_name` if
+    that is set. The client chooses `restore_id`, so the request may be repeated. With `is_plan`, nothing changes.
+    """
+
+    api_key: ClassVar[int] = 10_028
+
+    restore_id: str
+    source: BackupSource = BackupSource()
+    at_ms: Size = -1
+    topic: str = ""
+    new_name: str = ""
+    allows_partial: bool = False
+    is_plan: bool = False
+
+
+@frozen
+class RestoreBackupResponse(Response):
+    """`prefix` and the plan's time select the same point again.
+
+    TOPIC_ALREADY_EXISTS: the restore would overwrite something. RESOURCE_NOT_FOUND: there is no such point or topic.
+    KAFKA_STORAGE_ERROR: the store cannot be read. POLICY_VIOLATION: another restore is running.
+    """
+
+    error_code: ErrorCode = ErrorCode.NONE
+    error_message: str | None = None
+    prefix: str = ""
+    plan: RestoreReport = RestoreReport()
+
+
+@frozen
+class CancelRestore(Request):
+    """Ends this restore, and deletes the topics that it has not opened."""
+
+    api_key: ClassVar[int] = 10_029
+
+    restore_id: str
+
+
+@frozen
+class CancelRestoreResponse(Response):
+    """RESOURCE_NOT_FOUND: it is not running."""
+
+    error_code: ErrorCode = ErrorCode.NONE
+    error_message: str | None = None
+
+
+BackupRequest = DescribeBackup | ListBackups | VerifyBackup | RestoreBackup | CancelRestore

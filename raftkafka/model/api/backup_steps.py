@@ -1,0 +1,196 @@
+"""What the controller asks of the nodes for a backup or a restore. Only nodes may send these requests."""
+
+from __future__ import annotations
+
+from enum import IntEnum
+from typing import ClassVar
+
+from raftkafka.model.api import Request, Response
+from raftkafka.model.errors import ErrorCode
+from raftkafka.model.fields import BrokerId, Int64, Size
+from raftkafka.model.frozen import frozen
+from raftkafka.model.ids import GroupId, LeaderEpoch, Offset, PartitionIndex, ProducerId, TopicId
+
+
+class CutStep(IntEnum):
+    READY = 0
+    HOLD = 1
+    OFFSETS = 2
+    LOGS = 3
+    RELEASE = 4
+
+
+@frozen
+class CutLogs(Request):
+    """One step of the cut `cut_id`. All nodes finish a step before the next one begins. A hold ends after `hold_ms`."""
+
+    api_key: ClassVar[int] = 10_030
+
+    broker_id: BrokerId
+    cut_id: Int64
+    step: CutStep
+    hold_ms: int
+
+
+@frozen
+class CutLog:
+    """A partition had the records from `start` to `end`, the last of them from `last_epoch`. Compaction may have changed
+    those below `reach`. For `__transaction_state`, the row only says that the commits were held.
+    """
+
+    topic_id: TopicId
+    partition: PartitionIndex
+    leader_epoch: LeaderEpoch
+    start: Offset
+    end: Offset
+    last_epoch: LeaderEpoch
+    reach: Offset
+    size_bytes: Size
+
+
+@frozen
+class CutLogsResponse(Response):
+    """Only the last step has rows. The transactions of the `committing` producers are committed, but may lack markers."""
+
+    logs: tuple[CutLog, ...] = ()
+    committing: tuple[ProducerId, ...] = ()
+
+
+@frozen
+class SaveJob:
+    """The batches from `offset` to `end`. They follow one from `epoch` that was saved `age_ms` ago, unless `is_first`."""
+
+    topic_id: TopicId
+    partition: PartitionIndex
+    offset: Offset
+    end: Offset
+    epoch: LeaderEpoch
+    last_epoch: LeaderEpoch
+    age_ms: Size
+    is_first: bool
+
+
+@frozen
+class SaveLogs(Request):
+    """A leader uploads batches for some seconds, in objects of this `generation`."""
+
+    api_key: ClassVar[int] = 10_031
+
+    broker_id: BrokerId
+    generation: Size
+    jobs: tuple[SaveJob, ...]
+
+
+@frozen
+class SavedLog:
+    """`extents` has rows of `storage.backup.trail`. If `valid_until` is not -1, the log continues nothing later."""
+
+    extents: bytes = b""
+    reach: Offset = Offset(0)
+    valid_until: Offset = Offset(-1)
+    problem: str | None = None
+
+
+@frozen
+class SaveLogsResponse(Response):
+    """One row for each of the first jobs, or none and the `problem` of the store."""
+
+    logs: tuple[SavedLog, ...] = ()
+    problem: str | None = None
+
+
+@frozen
+class Piece:
+    """Whole batches in an object, with the offsets from `start` to `end`."""
+
+    name: str
+    position: int
+    size: int
+    crc: Size
+    start: Offset
+    end: Offset
+
+
+@frozen
+class FillJob:
+    """The log is to have the offsets from `start` to `end`. `pieces` continue it if it has those below `offset`.
+
+    The open transactions at its end are aborted, except for the request's `committing` producers if it `is_whole`.
+    """
+
+    topic_id: TopicId
+    partition: PartitionIndex
+    start: Offset
+    end: Offset
+    is_whole: bool
+    offset: Offset
+    pieces: tuple[Piece, ...]
+    is_last: bool
+
+
+@frozen
+class FillLogs(Request):
+    """A leader downloads and appends batches for some seconds."""
+
+    api_key: ClassVar[int] = 10_032
+
+    broker_id: BrokerId
+    restore_id: str
+    jobs: tuple[FillJob, ...]
+    committing: tuple[ProducerId, ...]
+
+
+@frozen
+class FilledLog:
+    """`end` is -1 unless the node leads. A log `is_done` once every replica that could be elected has all of it."""
+
+    end: Offset = Offset(-1)
+    leader_epoch: LeaderEpoch = LeaderEpoch(-1)
+    is_done: bool = False
+    problem: str | None = None
+    is_damaged: bool = False
+
+
+@frozen
+class FillLogsResponse(Response):
+    """One row for each job."""
+
+    logs: tuple[FilledLog, ...] = ()
+
+
+@frozen
+class Position:
+    """A group's committed offset in a partition, or a share group's `snapshot` of it."""
+
+    topic_id: TopicId
+    partition: PartitionIndex
+    offset: Offset = Offset(-1)
+    metadata: str = ""
+    snapshot: bytes = b""
+
+
+@frozen
+class GroupPositions:
+    group_id: GroupId
+    is_share_group: bool
+    positions: tuple[Position, ...]
+
+
+@frozen
+class RestoreGroups(Request):
+    """Gives a coordinator the positions of groups in topics that are still being restored."""
+
+    api_key: ClassVar[int] = 10_033
+
+    broker_id: BrokerId
+    groups: tuple[GroupPositions, ...]
+
+
+@frozen
+class RestoreGroupsResponse(Response):
+    """One code for each group. GROUP_ID_NOT_FOUND: a group of another kind has its name."""
+
+    error_codes: tuple[ErrorCode, ...] = ()
+
+
+BackupStep = CutLogs | SaveLogs | FillLogs | RestoreGroups
