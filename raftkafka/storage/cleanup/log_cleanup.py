@@ -5,7 +5,7 @@ Layer 2. Invariant: the log start never goes back (I13).
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import suppress
 from itertools import islice
 from typing import Final
@@ -50,6 +50,14 @@ class LogCleanup:
         self._compactor = compactor
         self.is_retention_put_off = False
         """A retention check has met a running compaction."""
+        self.brake: Callable[[], int] | None = None
+        """Tells an offset that compaction must not pass, because a backup has yet to read the records there."""
+        self._reach = segments.active.base_offset
+
+    @property
+    def reach(self) -> Offset:
+        """Compaction has neither changed a batch from this offset on, nor removed a record because of one."""
+        return Offset(min(self._reach, self._segments.active.base_offset) if self._state.config.compacts else 0)
 
     def cleanable(self, *, high_watermark: Offset, now_ms: TimestampMs) -> Cleanable | None:
         """The range to compact, or None if nothing is dirty or the log must not be changed."""
@@ -67,13 +75,14 @@ class LogCleanup:
         """
         if self._state.failure or self._state.corruption or self._reads.is_closed:
             return None
-        return await self._compactor.clean(
-            limit=self._clean_limit(high_watermark), now_ms=now_ms, workers=workers, key_map_bytes=key_map_bytes
-        )
+        limit = self._clean_limit(high_watermark)
+        self._reach = max(self._reach, min(limit, self._segments.active.base_offset))
+        return await self._compactor.clean(limit=limit, now_ms=now_ms, workers=workers, key_map_bytes=key_map_bytes)
 
     def _clean_limit(self, high_watermark: Offset) -> Offset:
         """A record may supersede an older one only if it is durable and not in an open transaction."""
-        return Offset(min(self._state.producers.stable_below(high_watermark), self._state.flushed_offset))
+        limit = min(self._state.producers.stable_below(high_watermark), self._state.flushed_offset)
+        return Offset(limit if self.brake is None else min(limit, self.brake()))
 
     def discard_oldest(self, *, now_ms: TimestampMs, most: int) -> int:
         """Remove `most` segments from the start of a longer log, whatever its retention. Return the number removed.

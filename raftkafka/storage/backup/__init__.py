@@ -1,0 +1,1 @@
+"""The objects of a continuous backup. Layer 2, pure."""
