@@ -10,6 +10,7 @@ from raftkafka.broker.coordinators.log import CoordinatorLog
 from raftkafka.broker.coordinators.shards import Shards
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.task_kinds import TaskKind
+from raftkafka.broker.transactions.hold import CommitHold
 from raftkafka.broker.transactions.marking import MarkerSender, MarkerWriter
 from raftkafka.broker.transactions.shard import TransactionShard
 from raftkafka.broker.turns import in_slices
@@ -32,6 +33,7 @@ class TransactionCoordinator(Shards[TransactionShard]):
         take_id: Callable[[], Awaitable[ProducerId]],
     ) -> None:
         super().__init__(topic, spans_epochs=False)  # markers carry the epoch, so each new one reloads the log
+        self.hold = CommitHold()
         self.writer = writer
         self.settings = settings
         self._clock = clock
@@ -48,7 +50,12 @@ class TransactionCoordinator(Shards[TransactionShard]):
             encode=encode_checked,
         )
         return TransactionShard(
-            log=log, settings=self.settings, clock=self._clock, sender=self._sender, take_id=self._take_id
+            log=log,
+            settings=self.settings,
+            clock=self._clock,
+            sender=self._sender,
+            take_id=self._take_id,
+            hold=self.hold,
         )
 
     async def sweep(self) -> None:

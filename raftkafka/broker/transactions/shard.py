@@ -19,6 +19,7 @@ from raftkafka.broker import background
 from raftkafka.broker.coordinators.log import CoordinatorLog
 from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.broker.transactions.deadlines import Deadlines
+from raftkafka.broker.transactions.hold import CommitHold
 from raftkafka.broker.transactions.marking import MarkerSender
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.api.transactions import AddPartitionsToTxn, EndTxn
@@ -32,7 +33,7 @@ from raftkafka.transaction import decide
 from raftkafka.transaction.decide import Decision
 from raftkafka.transaction.loading import LoadedTransactions
 from raftkafka.transaction.records import TransactionRecord
-from raftkafka.transaction.transaction import Place, Transaction
+from raftkafka.transaction.transaction import Place, Transaction, TransactionState
 
 _log = logging.getLogger("raftkafka.transactions")
 _NONE: Final = ErrorCode.NONE
@@ -55,7 +56,11 @@ class TransactionShard:
         clock: Clock,
         sender: MarkerSender,
         take_id: Callable[[], Awaitable[ProducerId]],
+        hold: CommitHold,
     ) -> None:
+        self.committing: dict[str, ProducerId] = {}
+        """The transactions whose commit markers are being written."""
+        self._hold = hold
         self.log = log
         self.is_loaded = False
         self._settings = settings
@@ -246,8 +251,11 @@ class TransactionShard:
         stored: asyncio.Future[ErrorCode] = asyncio.get_running_loop().create_future()
 
         def settle(code: ErrorCode) -> None:
+            if code is _NONE and self._hold.defers(transaction, partial(self.log.outcomes.add, settle, code)):
+                return
             self._underway.discard(name)
             if code is _NONE and not self._closed:
+                self.committing.pop(name, None)
                 self._transactions[name] = transaction
                 self._deadlines.note(transaction, self._clock.now_ms())
                 if transaction.state.is_decided:
@@ -268,6 +276,8 @@ class TransactionShard:
         return stored
 
     def _begin_finishing(self, transaction: Transaction, *, is_recovered: bool = False) -> None:
+        if transaction.state is TransactionState.PREPARE_COMMIT:
+            self.committing[transaction.transactional_id] = transaction.producer_id
         self._decisions += 1
         finish = partial(self._finish, transaction, self._decisions, is_recovered=is_recovered)
         self._tasks.start(TaskKind.TRANSACTION_END, finish, of=transaction.transactional_id)
