@@ -130,6 +130,10 @@ class TaskKind(StrEnum):
     TIER_PRESSURE = "relief of full disks", Unit.TASK, _RESTARTS
     TIER_CLAIM = "claim on the object store", Unit.TASK, _RESTARTS
     TIER_SWEEP = "sweep of the object store", Unit.TASK, _RESTARTS
+    BACKUP_ROUNDS = "rounds of the backup", Unit.TASK, _RESTARTS
+    BACKUP_MERGES = "merges in the backup"
+    BACKUP_VERIFICATION = "verification of a backup", Unit.REQUEST
+    RESTORE = "restore", Unit.TASK, _RESTARTS
 
     # The schema registry
     SCHEMA_FOLLOWER = "follower of the schemas", Unit.TASK, _RESTARTS

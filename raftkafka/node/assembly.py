@@ -44,6 +44,7 @@ from raftkafka.model.ids import BrokerEpoch
 from raftkafka.model.settings.validate import validate
 from raftkafka.model.settings.values import Settings, TracesExporter
 from raftkafka.node.loop_delay import LoopDelayMeter
+from raftkafka.node.parts.backup import BackupPart
 from raftkafka.node.parts.broker import Broker, build_broker
 from raftkafka.node.parts.given import Given
 from raftkafka.node.parts.housekeeping import build_housekeeping
@@ -89,6 +90,7 @@ class Parts:
     shares: Shares
     copiers: Copiers
     tiering: Tiering | None
+    backup: BackupPart
     transactions: TransactionCoordinator
     servers: tuple[BrokerServer, ...]
     http: HttpServer | None
@@ -222,6 +224,7 @@ def _expose(
         shares=services.shares,
         copiers=services.copiers,
         tiering=broker.tiering,
+        backup=broker.backup,
         transactions=services.transactions,
         servers=servers,
         http=http_port(

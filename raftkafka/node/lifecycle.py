@@ -246,6 +246,7 @@ class Node:
         parts.fetchers.stop()
         await parts.isr.stop()
         await parts.reconciler.stop()
+        await parts.backup.stop()
         if parts.tiering is not None:
             await parts.tiering.stop()
         await parts.controller.stop()

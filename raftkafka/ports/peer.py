@@ -16,9 +16,13 @@ PLANS: Final = "plans"
 MIRRORS: Final = "mirrors"
 LINK_STATES: Final = "link states"
 LINK_CHANGES: Final = "link changes"
+CUTS: Final = "cuts"
+SAVES: Final = "saves"
+MERGES: Final = "merges"
+FILLS: Final = "fills"
 FETCH: Final = "fetch"
 """The purposes of replication begin with this word."""
-LISTS_PARTITIONS: Final = frozenset({SIZES, PLANS, MIRRORS, LINK_STATES, LINK_CHANGES})
+LISTS_PARTITIONS: Final = frozenset({SIZES, PLANS, MIRRORS, LINK_STATES, LINK_CHANGES, CUTS, SAVES, MERGES, FILLS})
 """The purposes whose responses may list every partition. They are decoded in slices (ADR 37)."""
 
 

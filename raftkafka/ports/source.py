@@ -179,6 +179,12 @@ class Sources(Protocol):
         """Encrypt it. Equal values give equal bytes."""
         ...
 
+    def encrypt(self, plain: bytes) -> bytes: ...
+
+    def decrypt(self, sealed: bytes) -> bytes | None:
+        """None if another cluster secret has encrypted it."""
+        ...
+
     async def open(self, bootstrap_servers: str, sealed_access: bytes) -> Source:
         """It connects on first use.
 

@@ -71,6 +71,7 @@ class LeaderState:
         "_state",
         "elr",
         "epoch_start_offset",
+        "is_hidden",
         "isr",
         "leader_epoch",
         "node_id",
@@ -94,6 +95,8 @@ class LeaderState:
         lag_time_max_s: float,
         elr: tuple[NodeId, ...] = (),
     ) -> None:
+        self.is_hidden = False
+        """The partition sets this while it is being restored."""
         self.node_id = node_id
         self.leader_epoch = leader_epoch
         self.partition_epoch = partition_epoch
@@ -141,7 +144,7 @@ class LeaderState:
 
         Before that it may be lower than the one that the previous leader reported (KIP-207, I7).
         """
-        return self._state.high_watermark >= self.epoch_start_offset
+        return self._state.high_watermark >= self.epoch_start_offset and not self.is_hidden
 
     def follower(self, node_id: NodeId) -> Follower | None:
         """The state of a replica other than the leader."""

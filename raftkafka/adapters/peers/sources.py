@@ -9,6 +9,7 @@ from __future__ import annotations
 import asyncio
 import hmac
 import ssl
+from contextlib import suppress
 from functools import cache
 from typing import TYPE_CHECKING, Final
 
@@ -41,9 +42,12 @@ class KafkaSources:
         self._secrets = tuple(dict.fromkeys([cluster_secret, b""]))
 
     def seal(self, access: SourceAccess) -> bytes:
+        return self.encrypt(cbor.encode(_shape().encode(access)))
+
+    def encrypt(self, plain: bytes) -> bytes:
         from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 
-        plain, secret = cbor.encode(_shape().encode(access)), self._secrets[0]
+        secret = self._secrets[0]
         if len(plain) > ACCESS_BYTES_MAX:
             raise ApiError(ErrorCode.INVALID_REQUEST, f"the certificates exceed {ACCESS_BYTES_MAX >> 10} KiB")
         # The nonce derives from the content, so it repeats only with that.
@@ -71,15 +75,17 @@ class KafkaSources:
         except ConfigurationError as error:
             raise ApiError(ErrorCode.INVALID_REQUEST, str(error)) from error
 
-    def _unsealed(self, sealed: bytes) -> SourceAccess:
+    def decrypt(self, sealed: bytes) -> bytes | None:
         from cryptography.exceptions import InvalidTag
         from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 
         for secret in self._secrets if len(sealed) > _NONCE_BYTES else ():
-            try:
-                plain = AESGCM(_key(secret, b"cipher")).decrypt(sealed[:_NONCE_BYTES], sealed[_NONCE_BYTES:], None)
-            except InvalidTag:
-                continue
+            with suppress(InvalidTag):
+                return AESGCM(_key(secret, b"cipher")).decrypt(sealed[:_NONCE_BYTES], sealed[_NONCE_BYTES:], None)
+        return None
+
+    def _unsealed(self, sealed: bytes) -> SourceAccess:
+        if (plain := self.decrypt(sealed)) is not None:
             return _shape().decode(cbor.decode(plain, size_max=ACCESS_BYTES_MAX))
         raise ConfigurationError(
             "the link's credentials were stored with another cluster secret; give them again with rk link alter"

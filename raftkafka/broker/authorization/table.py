@@ -33,6 +33,15 @@ from raftkafka.broker.requests.partial_refusals import Proceed
 from raftkafka.broker.requests.pending import Outcome
 from raftkafka.model.api import Request
 from raftkafka.model.api.acls import CreateAcls, DeleteAcls, DescribeAcls
+from raftkafka.model.api.backup import (
+    BackupRequest,
+    CancelRestore,
+    DescribeBackup,
+    ListBackups,
+    RestoreBackup,
+    VerifyBackup,
+)
+from raftkafka.model.api.backup_steps import BackupStep
 from raftkafka.model.api.broker_lifecycle import AlterPartition, BrokerHeartbeat, BrokerRegistration
 from raftkafka.model.api.cluster import ApiVersions, DescribeCluster, DescribeQuorum, Metadata
 from raftkafka.model.api.committed_offsets import OffsetCommit, OffsetDelete, OffsetFetch
@@ -225,7 +234,7 @@ RULES: Final[Mapping[type[Request], Rule]] = {
     UnregisterBroker: at_controller,
     AlterUpkeep: at_controller,
     DescribeUpkeep: at_controller,
-    **dict.fromkeys(get_args(LinkRequest), at_controller),
+    **dict.fromkeys(get_args(LinkRequest | BackupRequest), at_controller),
     DescribeAcls: on_cluster(_O.DESCRIBE),
     CreateAcls: at_controller,
     DeleteAcls: at_controller,
@@ -247,6 +256,7 @@ RULES: Final[Mapping[type[Request], Rule]] = {
     DescribeMirrors: unrestricted,
     CopyOffsets: unrestricted,
     AlterTiers: unrestricted,
+    **dict.fromkeys(get_args(BackupStep), unrestricted),
     SetMachine: unrestricted,
     AlterZkSession: unrestricted,
     ChangeZnodes: unrestricted,
@@ -271,6 +281,9 @@ CONTROLLER_RULES: Final[Mapping[type[Request], Rule]] = {
     # A link can bring ACLs, and a check makes the nodes connect to a server of the caller's choice.
     **dict.fromkeys((CheckLink, CreateLink, AlterLink, DeleteLink, PromoteLink), on_cluster(_O.ALTER)),
     DescribeLinks: on_cluster(_O.DESCRIBE),
+    # A restore brings users and ACLs, and all of these make the nodes read a store of the caller's choice.
+    **dict.fromkeys((ListBackups, VerifyBackup, RestoreBackup, CancelRestore), on_cluster(_O.ALTER)),
+    DescribeBackup: on_cluster(_O.DESCRIBE),
     CreateAcls: on_cluster(_O.ALTER),
     DeleteAcls: on_cluster(_O.ALTER),
     AlterUserScramCredentials: on_cluster(_O.ALTER),

@@ -13,7 +13,7 @@ import asyncio
 import logging
 from asyncio.tasks import sleep
 from collections import Counter
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from functools import partial
 from random import Random
 from typing import Any, Final, Protocol
@@ -57,6 +57,7 @@ from raftkafka.metadata.image import Broker, Defaults, Image
 from raftkafka.metadata.znodes.kafka_znodes import CONTROLLER
 from raftkafka.model.api import Request, Response
 from raftkafka.model.api.acls import CreateAcls, DeleteAcls
+from raftkafka.model.api.backup import BackupRequest
 from raftkafka.model.api.broker_lifecycle import (
     AlterPartition,
     BrokerHeartbeat,
@@ -117,6 +118,16 @@ class Guard(Protocol):
         """
 
 
+class Backups(Protocol):
+    """Works while this node is the controller. Implemented by `node.parts.backup.BackupPart`."""
+
+    def begin(self) -> None: ...
+
+    def end(self) -> None: ...
+
+    async def handle(self, request: BackupRequest, *, submit: Callable[[Decide], Awaitable[Response]]) -> Response: ...
+
+
 class Controller:
     """Active only on the node that leads Raft. `guard` is None if the node has no authorizer."""
 
@@ -140,6 +151,7 @@ class Controller:
     ) -> None:
         self.guard = guard
         self.links = links
+        self.backups: Backups | None = None
         self.submit = queue.submit
         self.why_not_owner: Callable[[], str | None] = lambda: "the controller has no object.store.url"
         """Replaced on a node with an object store."""
@@ -213,6 +225,10 @@ class Controller:
                 serve = partial(self.links.handle, submit=partial(self._submit_for, caller, request))
                 served: Response = await self.check_here(caller, request, serve)
                 return served
+            case _ if isinstance(request, BackupRequest) and self.backups is not None:
+                back_up = partial(self.backups.handle, submit=partial(self._submit_for, caller, request))
+                described: Response = await self.check_here(caller, request, back_up)
+                return described
             case CreateTopics():
                 default = self._settings.default_replication_factor
                 factors = [
@@ -359,6 +375,8 @@ class Controller:
         self._returning.begin()
         if self.links is not None:
             self.links.begin()
+        if self.backups is not None:
+            self.backups.begin()
         # A broker that died earlier is already disconnected and will cause no further event.
         for broker in image.brokers.values():
             if not broker.fenced and broker.node_id != self._consensus.node_id and not self._linked(broker.node_id):
@@ -387,6 +405,8 @@ class Controller:
         self._returning.end()
         if self.links is not None:
             self.links.end()
+        if self.backups is not None:
+            self.backups.end()
         self._zookeeper.end()
         if self._timer is not None:
             self._timer.cancel()

@@ -119,7 +119,7 @@ class CoordinatorLog(Generic[R]):
             read = log.reads.read(offset, max_bytes=LOAD_CHUNK_BYTES, end=end)
             if read is None:
                 read = await log.reads.read_cold(offset, max_bytes=LOAD_CHUNK_BYTES, end=end)
-            await in_slices(_feed, bytes(read.records), into)
+            await in_slices(feed_batches, bytes(read.records), into)
             if read.next_offset <= offset:
                 return  # nothing but a gap that compaction left
             offset = read.next_offset
@@ -208,7 +208,8 @@ class CoordinatorLog(Generic[R]):
         return rows
 
 
-def _feed(records: bytes, into: Loaded) -> None:
+def feed_batches(records: bytes, into: Loaded) -> None:
+    """Has marks. The caller has verified the batches."""
     for position, header in sliced(iter_headers(records)):
         try:
             if header.is_control:

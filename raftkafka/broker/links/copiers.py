@@ -161,7 +161,7 @@ class Copiers:
             return
         with suppress(ApiError):  # the report shows what is still open, and the controller asks again
             for producer_id in sliced(partition.log.producers.open_producers()):
-                self._aborted[partition.topic_partition] += partition.abort_copied(producer_id, self._clock.now_ms())
+                self._aborted[partition.topic_partition] += partition.end_copied(producer_id, self._clock.now_ms())
 
     def _final_rows(self, lasts: dict[Partition, LogEnd]) -> list[LedMirror]:
         rows = []

@@ -231,7 +231,7 @@ class Copy:
 
     def _abort(self, producer_id: int, least_epoch: int) -> None:
         self._before_append()
-        self.partition.abort_copied(producer_id, self._now_ms(), least_epoch=least_epoch)
+        self.partition.end_copied(producer_id, self._now_ms(), least_epoch=least_epoch)
 
     def _append(self, records: memoryview | bytes) -> None:
         self._before_append()

@@ -11,7 +11,7 @@ from raftkafka.storage.log import Log
 
 
 def write_refusal(topic: str, mirror: Mirror | None, has_registry: bool = False) -> ApiError | None:
-    """The error for a client's write, if any. During a promotion, it is one that clients retry."""
+    """The error for a client's write, if any. During a promotion or a restore, it is one that clients retry."""
     if mirror is None:
         if has_registry and topic == SCHEMAS_TOPIC:
             return kept_for_schemas("clients cannot write or delete its records")
@@ -19,6 +19,8 @@ def write_refusal(topic: str, mirror: Mirror | None, has_registry: bool = False)
             return None
         # Only the coordinator may write here, because its state must match the log.
         return ApiError(ErrorCode.INVALID_TOPIC_EXCEPTION, f"Cannot append to internal topic {topic}")
+    if mirror.is_restoring:
+        return ApiError(ErrorCode.NOT_ENOUGH_REPLICAS, read_only(topic, mirror).message)
     if mirror.state in (MirrorState.PROMOTING, MirrorState.FORCING):
         return ApiError(ErrorCode.NOT_ENOUGH_REPLICAS, f"Topic '{topic}' is being promoted.")
     return read_only(topic, mirror)

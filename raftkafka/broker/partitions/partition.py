@@ -229,6 +229,7 @@ class Partition:
             now=self._now(),
             lag_time_max_s=self._lag_time_max_s,
         )
+        self._hide()
         self.waiting_fetches.role_changed()
         if self.appender.counts_flushed and self.appender.flushed_offset < self.appender.log_end_offset:
             self._flusher.request(self)
@@ -257,6 +258,11 @@ class Partition:
         if self.leader is not None and was_mirrored != (self.mirror is not None):
             self._reset_backlog(len(self.leader.replicas) > 1)
             forget_foreign_producers(self.log, self._promoted)
+        self._hide()
+
+    def _hide(self) -> None:
+        if self.leader is not None:
+            self.leader.is_hidden = self.mirror is not None and self.mirror.is_restoring
 
     def follow(self, state: PartitionState) -> None:
         """Follow the leader that the image names, if any."""
@@ -439,13 +445,13 @@ class Partition:
         self._check_append(NO_EPOCH, needs_isr=True, mirror=mirror)
         return self._append(lambda: self.log.append_as_follower(records, now_ms=now_ms))
 
-    def abort_copied(self, producer_id: int, now_ms: TimestampMs, *, least_epoch: int = 0) -> bool:
-        """Abort the open transaction of one of the source's producers. False if it has none. Raises as `append`."""
+    def end_copied(self, producer_id: int, now_ms: TimestampMs, *, least_epoch: int = 0, commits: bool = False) -> bool:
+        """End the open transaction of one of the source's producers. False if it has none. Raises as `append`."""
         entry = self.log.producers.entries.get(producer_id)
         if self.mirror is None or entry is None or entry.open_from < 0:
             return False
         self._check_append(NO_EPOCH, needs_isr=True, mirror=self.mirror)
-        marker = Marker(False, max(entry.coordinator_epoch, 0))
+        marker = Marker(commits, max(entry.coordinator_epoch, 0))
         self._append(
             lambda: self.appender.append_marker(
                 marker,

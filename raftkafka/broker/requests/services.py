@@ -22,6 +22,7 @@ from raftkafka.broker.transactions.coordinator import TransactionCoordinator
 from raftkafka.broker.transactions.producer_ids import ProducerIds
 from raftkafka.broker.transactions.verifying import Verifier
 from raftkafka.model.api import Request, Response
+from raftkafka.model.api.backup_steps import BackupStep
 from raftkafka.model.api.registry import AskRegistry, AskRegistryResponse
 from raftkafka.model.api.tiers import DescribeTiersResponse
 from raftkafka.model.context import RequestContext
@@ -80,6 +81,7 @@ class Services:
     ask_registry: Callable[[RequestContext, AskRegistry], Awaitable[AskRegistryResponse]] | None = None
     """None on a node that neither runs a schema registry nor knows another one."""
     tiers: TierReport | None = None
+    back_up: Callable[[BackupStep], Awaitable[Response]] | None = None
 
     @property
     def timeout_s(self) -> float:

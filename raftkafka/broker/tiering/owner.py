@@ -72,6 +72,11 @@ class Owner:
                 await self._settle(claim, epoch)
             self._verdict = epoch, None
 
+    async def confirm(self) -> None:
+        """Renew the claim unless this controller has done so. Raises as `renew`."""
+        if self.why_not() is not None:
+            await self.renew()
+
     def new_token(self) -> str:
         return f"{self._random.getrandbits(128):032x}"
 

@@ -24,6 +24,7 @@ class Work(StrEnum):
     RETENTION = "retention"
     READ = "read"
     SWEEP = "sweep"
+    BACKUP = "backup"
 
 
 class Problem(NamedTuple):
@@ -61,7 +62,7 @@ class Problems:
             self.current.pop((work, partition), None)
 
     def tidy(self) -> None:
-        """A read that nobody repeats is no problem."""
+        """Forget the failed reads that no client has repeated."""
         before = self._now() - QUIET_S
         for key in [key for key, each in self.current.items() if key[0] is Work.READ and each.seen_at < before]:
             del self.current[key]

@@ -7,9 +7,9 @@ out once it is older than the grace period. Invariants: an object is deleted onl
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from random import Random
-from typing import Final
+from typing import Final, Protocol
 
 from raftkafka.broker.membership.metadata_store import MetadataStore
 from raftkafka.broker.tiering.objects import Objects
@@ -30,8 +30,22 @@ LISTS_KEPT: Final = 20
 """The names of so many lists are remembered, and are not listed again while they wait."""
 
 
+class Kept(Protocol):
+    """What a backup needs. Implemented by `backup.keeping.Keeping`."""
+
+    directories: list[str]
+
+    def garbage(self, candidates: Sequence[str]) -> list[str]:
+        """Those of the backup's own objects that no point needs. Has marks."""
+        ...
+
+    def heads(self, key: TopicIdPartition) -> list[Head]:
+        """The oldest head of this partition that a point may have, if any."""
+        ...
+
+
 class Sweep:
-    """`deleted` counts objects since the start."""
+    """`deleted` counts objects since the start. `ask_backup` raises while the backup's needs are unknown."""
 
     def __init__(
         self, *, objects: Objects, owner: Owner, store: MetadataStore, clock: Clock, random: Random, grace_ms: int
@@ -44,7 +58,9 @@ class Sweep:
         self._grace_ms = grace_ms
         self._swept_ms: int | None = None
         self._listed: list[tuple[int, set[str]]] = []
-        self._reached: tuple[TopicIdPartition, Head, set[str] | None] | None = None
+        self._reached: dict[tuple[TopicIdPartition, Head], set[str] | None] = {}
+        self.ask_backup: Callable[[], Awaitable[Kept]] | None = None
+        self._kept: Kept | None = None
         self._unreadable: BadObjectError | None = None
         self.deleted = 0
 
@@ -61,20 +77,22 @@ class Sweep:
                 await self._sweep(prefix, is_active)
                 self._swept_ms = now_ms
         finally:
-            self._reached = None
+            self._reached, self._kept = {}, None
         if self._unreadable is not None:
             raise self._unreadable
 
     async def _sweep(self, prefix: str, is_active: Callable[[], bool]) -> None:
         garbage, now_ms = list[str](), self._clock.now_ms()
         self._listed = [each for each in self._listed if 0 <= now_ms - each[0] < self._grace_ms * 3 // 2]
-        async for page in self._objects.store.list(f"{prefix}/{names.TOPICS}"):
-            if not is_active():
-                return
-            garbage += await self._garbage([name for name in page if all(name not in its for _, its in self._listed)])
-            if len(garbage) >= NAMES_MAX:
-                await self._store_list(prefix, garbage)
-                garbage = []
+        kept = await self._backup()
+        for directory in [f"{prefix}/{names.TOPICS}", *(kept.directories if kept else ())]:
+            async for page in self._objects.store.list(directory):
+                if not is_active():
+                    return
+                garbage += await self._garbage([it for it in page if all(it not in its for _, its in self._listed)])
+                if len(garbage) >= NAMES_MAX:
+                    await self._store_list(prefix, garbage)
+                    garbage = []
         if garbage:
             await self._store_list(prefix, garbage)
 
@@ -100,21 +118,28 @@ class Sweep:
         self.deleted += len(garbage)
 
     async def _garbage(self, candidates: Sequence[str]) -> list[str]:
-        garbage = []
+        kept = await self._backup()
+        garbage = await in_slices(kept.garbage, candidates) if kept else []
         for key, rows in (await in_slices(_by_partition, candidates)).items():
-            state = self._store.image.partition(key)
-            if state is None:
-                garbage += [name for name, _ in rows if key.topic_id not in self._store.image.topics]
-            elif (reached := await self._stems(key, head := state.head)) is not None:
+            state, left = self._store.image.partition(key), rows
+            if state is None and key.topic_id in self._store.image.topics:
+                continue
+            for head in (kept.heads(key) if kept else []) + ([] if state is None else [state.head]):
+                reached = await self._stems(key, head)
                 # An object of a later generation may be on its way into a head.
-                garbage += [
-                    name for name, each in rows if each.generation <= head.generation and each.stem not in reached
-                ]
+                older = [] if reached is None else [row for row in left if row[1].generation <= head.generation]
+                left = [row for row in older if row[1].stem not in (reached or ())]
+            garbage += [name for name, _ in left]
         return garbage
 
+    async def _backup(self) -> Kept | None:
+        if self._kept is None and self.ask_backup is not None:
+            self._kept = await self.ask_backup()
+        return self._kept
+
     async def _stems(self, key: TopicIdPartition, head: Head) -> set[str] | None:
-        """What the head reaches; None if that is unknown. The last result is kept, because a partition spans many pages."""
-        if self._reached is None or self._reached[:2] != (key, head):
+        """What the head reaches; None if that is unknown. The last two are kept, because a partition spans many pages."""
+        if (key, head) not in self._reached:
             stems: set[str] | None = set()
             if head.manifest:
                 entries = self._objects.walk(self._objects.directory(key), head.manifest, head.start)
@@ -122,8 +147,8 @@ class Sweep:
                     stems = {names.stem_of(each.name) async for each in entries} | {names.stem_of(head.manifest)}
                 except BadObjectError as error:
                     stems, self._unreadable = None, error
-            self._reached = key, head, stems
-        return self._reached[2]
+            self._reached = dict([*self._reached.items()][-1:]) | {(key, head): stems}
+        return self._reached[key, head]
 
 
 def _by_partition(candidates: Sequence[str]) -> dict[TopicIdPartition, list[tuple[str, names.Parsed]]]:

@@ -70,7 +70,7 @@ class Tiering:
         )
         self._tasks = background.Tasks()
         self._relieving = background.Single(TaskKind.TIER_PRESSURE, self.pressure.run)
-        self._is_needed = False
+        self._is_needed = settings.backup_enable
         self._consensus, self._entries = services.consensus, 0
         self._claim_is_due = asyncio.Event()
         services.controller.why_not_owner = owner.why_not
@@ -110,7 +110,7 @@ class Tiering:
         self.leaders.forget(partition)
 
     def _on_change(self, image: Image, changes: Changes) -> None:
-        """A cluster writes nothing to the store before its first tiered topic."""
+        """A cluster writes nothing to the store before its first tiered topic, unless it has a backup."""
         if not self._is_needed:
             topics = (image.topics.get(each) for each in (*changes.topics_created, *changes.configs))
             self._is_needed = bool(image.claim.prefix) or any(each and is_tiered(each.configs) for each in topics)

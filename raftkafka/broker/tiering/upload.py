@@ -15,6 +15,7 @@ from typing import Final
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.tiering.cache import loaded
 from raftkafka.broker.tiering.objects import Objects
+from raftkafka.broker.tiering.puts import Puts
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.ids import Offset, TimestampMs
 from raftkafka.model.tiers import Head
@@ -36,11 +37,10 @@ class Upload:
         self.epoch = partition.leader_epoch
         self._partition = partition
         self._objects = objects
-        self._places = places
+        self._puts = Puts(objects, places)
         self._basis = partition.head
         self._directory = objects.directory(partition.topic_partition)
         self._new_stem = partial(names.new_stem, self._basis.generation + 1, random.getrandbits)
-        self._puts: list[asyncio.Future[None]] = []
 
     async def run(self, segments: Sequence[Closed]) -> Head | None:
         """Add `segments`, and leave out the chunks that are deleted. None if the head would have no records.
@@ -54,15 +54,10 @@ class Upload:
         if basis.manifest:
             old = await loaded(partial(self._objects.manifest, self._directory, basis.manifest))
             entries, epochs = list(formats.after(old.entries, basis.start)), old.epochs.copy()
-        try:
+        async with self._puts:
             for segment in segments:
                 chunk = await self._chunk(entries[-1].end if entries else basis.end, segment, epochs)
                 entries += [chunk] if chunk is not None else []
-            await asyncio.gather(*self._puts)
-        finally:
-            for each in self._puts:
-                each.cancel()
-            await asyncio.gather(*self._puts, return_exceptions=True)
         if not entries:
             return None
         epochs.truncate_from_start(basis.start)
@@ -113,13 +108,7 @@ class Upload:
         return Entry(name, start, offset, sum([each.size for each in found]), largest, newest_ms)
 
     async def _put(self, name: str, content: Content) -> None:
-        """Return once the request has begun. Raises the failure of an earlier one."""
-        for done in [each for each in self._puts if each.done()]:
-            self._puts.remove(done)
-            done.result()
-        await self._places.acquire()
-        self._puts.append(put := asyncio.ensure_future(self._objects.put(f"{self._directory}/{name}", content)))
-        put.add_done_callback(lambda _: self._places.release())
+        await self._puts.begin(f"{self._directory}/{name}", content)
 
     async def _paged(self, entries: list[Entry]) -> list[Entry]:
         first = sum([each.is_page for each in entries])

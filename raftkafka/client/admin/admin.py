@@ -15,6 +15,7 @@ from random import Random
 from types import TracebackType
 from typing import TYPE_CHECKING, Final, Self, TypeVar, Unpack, cast
 
+from raftkafka.client.admin.backup_admin import BackupAdministration
 from raftkafka.client.admin.group_admin import GroupAdministration
 from raftkafka.client.admin.link_admin import LinkAdministration
 from raftkafka.client.admin.refusals import check
@@ -82,6 +83,7 @@ _RETRY_S: Final = 0.05
 
 
 class Admin(
+    BackupAdministration,
     GroupAdministration,
     LinkAdministration,
     RegistryAdministration,

@@ -17,6 +17,7 @@ from raftkafka.broker.transactions.producer_ids import ProducerIds
 from raftkafka.broker.transactions.statistics import TransactionStatisticsReader
 from raftkafka.broker.transactions.verifying import Verifier
 from raftkafka.model.frozen import frozen
+from raftkafka.node.parts.backup import BackupPart
 from raftkafka.node.parts.given import Given
 from raftkafka.node.parts.groups import build_groups
 from raftkafka.node.parts.member import Member
@@ -36,6 +37,7 @@ class Broker:
     readiness: Readiness
     transaction_statistics: TransactionStatisticsReader
     tiering: Tiering | None
+    backup: BackupPart
 
 
 def build_broker(given: Given, member: Member, security: Security) -> Broker:
@@ -126,8 +128,10 @@ def build_broker(given: Given, member: Member, security: Security) -> Broker:
 
         tiering = build_tiering(given, services, member.live)
         services = replace(services, tiers=Report(tiering, node_id=settings.node_id, clock=given.clock))
+    backup = raft.controller.backups = BackupPart(services, raft.site, tiering)
     return Broker(
-        services=services,
+        services=replace(services, back_up=backup.step),
+        backup=backup,
         replication=replication,
         readiness=readiness,
         transaction_statistics=transaction_statistics,

@@ -34,6 +34,7 @@ class Raft:
     controller: Controller
     channel: ControllerChannel
     links: Links
+    site: Site
 
 
 def voters_left(given: Given, raft: Raft) -> int:
@@ -92,19 +93,18 @@ def build_raft(
     )
     queue, random = _controller_queue(given, consensus, tracing), given.new_random()
     disks = DiskWatch(store=store, peers=peers)
-    links = Links(
-        Site(
-            store=store,
-            live=live,
-            peers=peers,
-            sources=sources,
-            submit=queue.submit,
-            create_offsets_topic=create_offsets_topic,
-            new_topic_id=lambda: TopicId(given.new_id()),
-            random=random,
-            disks=disks,
-        )
+    site = Site(
+        store=store,
+        live=live,
+        peers=peers,
+        sources=sources,
+        submit=queue.submit,
+        create_offsets_topic=create_offsets_topic,
+        new_topic_id=lambda: TopicId(given.new_id()),
+        random=random,
+        disks=disks,
     )
+    links = Links(site)
     controller = Controller(
         settings=settings,
         consensus=consensus,
@@ -122,7 +122,7 @@ def build_raft(
         disks=disks,
     )
     channel = ControllerChannel(consensus=consensus, controller=controller, peers=peers, envelopes=envelope)
-    return Raft(consensus=consensus, peers=peers, controller=controller, channel=channel, links=links)
+    return Raft(consensus=consensus, peers=peers, controller=controller, channel=channel, links=links, site=site)
 
 
 def _guard(given: Given, security: Security) -> Guard | None:

@@ -14,14 +14,16 @@ from raftkafka.node.parts.given import Given
 from raftkafka.ports.object_store import ObjectStore
 
 
-def open_store(settings: ObjectStoreSettings) -> ObjectStore:
+def open_store(settings: ObjectStoreSettings, authorities: str = "") -> ObjectStore:
     """Raises ConfigurationError."""
     if settings.url.startswith("file:"):
         return DirectoryStore(Path(settings.url.removeprefix("file://")))
     from raftkafka.adapters.stores.bucket import BucketStore
 
     secret = settings.secret_key or _text("object.store.secret.key.file", settings.secret_key_file)
-    return BucketStore(settings, secret=secret, authorities=_text("object.store.ca.file", settings.ca_file))
+    return BucketStore(
+        settings, secret=secret, authorities=authorities or _text("object.store.ca.file", settings.ca_file)
+    )
 
 
 def _text(key: str, path: Path | None) -> str:

@@ -1,0 +1,166 @@
+"""Finds the backup and the point that a request means, and says what a restore of it would do.
+
+Layer 3. The functions raise StoreError, or ApiError with one line for the operator.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from datetime import UTC, datetime
+from typing import Final
+
+from raftkafka.broker.backup.reader import Catalog, Reader
+from raftkafka.broker.links.site import Site
+from raftkafka.broker.turns import in_slices
+from raftkafka.metadata.applying.tiers import is_tiered
+from raftkafka.metadata.decide import mirror_replicas, restores
+from raftkafka.metadata.image import Image, Topic
+from raftkafka.model.api.backup import ListBackupsResponse, ListedBackup, ListedPoint, RestoreBackup
+from raftkafka.model.backup import RestoreReport
+from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.ids import TopicIdPartition
+from raftkafka.model.slices import sliced
+from raftkafka.ports.object_store import BadObjectError
+from raftkafka.storage.backup.names import PointId
+from raftkafka.storage.backup.points import Point
+
+NAMES_MAX: Final = 5
+
+
+def time_of(point_id: PointId) -> str:
+    return (
+        datetime.fromtimestamp(point_id.time_ms / 1000, UTC).isoformat(timespec="milliseconds").replace("+00:00", "Z")
+    )
+
+
+def some(names: Sequence[str]) -> str:
+    return ", ".join(names[:NAMES_MAX]) + (f" and {len(names) - NAMES_MAX} more" if len(names) > NAMES_MAX else "")
+
+
+def _missing(text: str) -> ApiError:
+    return ApiError(ErrorCode.RESOURCE_NOT_FOUND, text)
+
+
+async def catalogs(reader: Reader, cluster: str) -> list[Catalog]:
+    """The backups of this cluster, or of all. There is at least one."""
+    listed = await reader.listed()
+    found = [await reader.catalog(*each) for each in listed.items() if cluster not in listed or each[0] == cluster]
+    if chosen := [each for each in found if cluster in ("", each.prefix, each.newest.image.cluster_id)]:
+        return chosen
+    raise _missing(f"there is no backup {f'of cluster {cluster} ' if found else ''}at {reader.store.describe('')}")
+
+
+async def listed(reader: Reader, cluster: str) -> ListBackupsResponse:
+    backups = []
+    for prefix, ids, newest in await catalogs(reader, cluster):
+        topics, size = await in_slices(restores.restorable, newest.image), -1
+        with suppress(BadObjectError):
+            size = await in_slices(size_of, await reader.point(prefix, newest.id), topics)
+        points = tuple([ListedPoint(time_ms=each.time_ms, is_complete=each.is_complete) for each in ids])
+        cluster_id = newest.image.cluster_id
+        backups.append(
+            ListedBackup(prefix=prefix, cluster_id=cluster_id, topics=len(topics), size_bytes=size, points=points)
+        )
+    return ListBackupsResponse(backups=tuple(backups))
+
+
+def choose_backup(found: Sequence[Catalog], image: Image, topic: str | None) -> Catalog:
+    """`topic` is empty for a whole restore, and None for a verification. An empty cluster's backup is rarely meant."""
+
+    def has_topic(point: Point) -> bool:
+        is_gone = any(topic in (None, "", each.name) for each in sliced(point.departed.values()))
+        return is_gone or bool(restores.restorable(point.image, topic or ""))
+
+    found = [each for each in found if has_topic(each.newest)] or found
+    own = [each for each in found if each.prefix == image.claim.prefix]
+    found = own or found
+    if len(found) > 1:
+        known = some([f"{each.prefix} (until {time_of(each.ids[-1])})" for each in found])
+        raise ApiError(
+            ErrorCode.INVALID_REQUEST, f"several clusters have a backup there; choose with --cluster: {known}"
+        )
+    return found[0]
+
+
+def choose_point(ids: Sequence[PointId], at_ms: int, *, allows_partial: bool = False) -> PointId:
+    usable = [each for each in ids if each.is_complete or allows_partial]
+    if not usable:
+        raise _missing("the backup has no complete point; --partial accepts another one")
+    if not (early := [each for each in usable if at_ms < 0 or each.time_ms <= at_ms]):
+        raise _missing(f"the backup has no point that early; its first one is at {time_of(usable[0])}")
+    return early[-1]
+
+
+async def plan(site: Site, reader: Reader, request: RestoreBackup) -> tuple[str, Point, RestoreReport]:
+    """The prefix, the point and the plan. A topic that was deleted before that time comes from its last point."""
+    catalog = await in_slices(
+        choose_backup, await catalogs(reader, request.source.cluster), site.store.image, request.topic
+    )
+    chosen = choose_point(catalog.ids, request.at_ms, allows_partial=request.allows_partial)
+    point = await reader.point(catalog.prefix, chosen)
+    gone = [each.number for each in point.departed.values() if each.name == request.topic]
+    earlier = [
+        it for it in catalog.ids if it.number <= max(gone, default=0) and (it.is_complete or request.allows_partial)
+    ]
+    notes = []
+    if request.topic and not await in_slices(restores.restorable, point.image, request.topic):
+        point = await reader.point(catalog.prefix, earlier[-1]) if earlier else point
+        if not await in_slices(restores.restorable, point.image, request.topic):
+            raise _missing(f"the backup has no topic {request.topic!r} at {time_of(chosen)}")
+        notes.append("the topic was deleted, and this is the last point that has it")
+    elif earlier:
+        notes.append(f"an earlier topic of this name was deleted after {time_of(earlier[-1])}; --at selects it")
+    elif (newest := choose_point(catalog.ids, request.at_ms, allows_partial=True)) != chosen:
+        notes.append(f"a partial point from {time_of(newest)} is newer; --partial accepts it")
+    return catalog.prefix, point, await in_slices(_report, site, point, request, notes)
+
+
+def size_of(point: Point, topics: Sequence[Topic]) -> int:
+    """Has marks."""
+    keys = (TopicIdPartition(topic.topic_id, each.index) for topic in topics for each in topic.partitions)
+    return sum([point.trails[key].size_from(0) for key in sliced(keys)])
+
+
+def _report(site: Site, point: Point, request: RestoreBackup, notes: Sequence[str]) -> RestoreReport:
+    topics, saved = restores.restorable(point.image, request.topic), point.image
+    return RestoreReport(
+        cluster_id=saved.cluster_id,
+        time_ms=point.id.time_ms,
+        is_complete=point.id.is_complete,
+        topics=len(topics),
+        partitions=sum([len(each.partitions) for each in topics]),
+        size_bytes=size_of(point, topics),
+        users=0 if request.topic else len({each.user for each in sliced(saved.credentials)}),
+        acls=0 if request.topic else len(saved.acls),
+        notes=(*notes, *_differences(site, point, topics, is_all=not request.topic)),
+    )
+
+
+def _differences(site: Site, point: Point, topics: Sequence[Topic], *, is_all: bool) -> Iterator[str]:
+    image, saved, brokers = site.store.image, point.image, mirror_replicas.broker_count(site.store.image)
+    behind = {key.topic_id for key, trail in sliced(point.trails.items()) if not trail.is_whole}
+
+    def loses_tier(topic: Topic) -> bool:
+        return is_tiered(topic.configs) and not is_tiered(
+            restores.configs_for(image, site.live.file, topic.name, topic)
+        )
+
+    if not point.id.is_complete:
+        yield "the point is partial: transactions may be torn, and groups may be ahead of their output"
+    for text, names in {
+        "topics that lack their newest records": [it.name for it in topics if it.topic_id in behind],
+        f"topics that get only {brokers} of their replicas": [
+            it.name for it in sliced(topics) if mirror_replicas.fewest_replicas(it) > brokers
+        ],
+        "topics that cannot be tiered here, and need room on the disks": [
+            it.name for it in sliced(topics) if loses_tier(it)
+        ],
+        "mirrors that become ordinary topics": [it.name for it in topics if it.is_mirrored],
+        "links that are not restored": list(saved.links) * is_all,
+        "users who exist here, and keep their passwords": sorted(
+            {it.user for it in sliced(image.credentials) if is_all and it in saved.credentials}
+        ),
+    }.items():
+        if names:
+            yield f"{text}: {some(names)}"

@@ -1,0 +1,151 @@
+"""Carries out the running restore: creates its topics closed, has them filled, and opens them together.
+
+Layer 3, on the controller. Each step may be repeated, so a new controller begins at the first one. Invariant: no client reads
+or writes a topic before its records, its groups' positions and the ACLs are in place.
+"""
+
+from __future__ import annotations
+
+import logging
+from asyncio.tasks import sleep
+from collections.abc import Callable, Iterator
+from dataclasses import replace
+from typing import Final
+
+from raftkafka.broker.backup.asking import text_of
+from raftkafka.broker.backup.choosing import some
+from raftkafka.broker.backup.fills import Fills
+from raftkafka.broker.backup.positions import read_positions, send_positions
+from raftkafka.broker.backup.reader import Reader
+from raftkafka.broker.links.site import Plan, Site
+from raftkafka.broker.turns import in_slices
+from raftkafka.metadata.commands import Command, SetRestore
+from raftkafka.metadata.decide import mirror_replicas, restores
+from raftkafka.metadata.decide.links import create_mirror, is_of, topics_of
+from raftkafka.metadata.image import Image
+from raftkafka.model.api.backup import DescribedRestore
+from raftkafka.model.backup import RESTORE_MARK, Restore, RestoreState
+from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.ids import TopicId, TopicIdPartition
+from raftkafka.model.slices import sliced
+from raftkafka.ports.object_store import BadObjectError, StoreError
+from raftkafka.storage.backup import names
+from raftkafka.storage.backup.points import Point
+
+_log = logging.getLogger("raftkafka.backup")
+
+RETRY_MIN_S, RETRY_MAX_S = 0.1, 2.0
+TOPICS_AT_ONCE: Final = 200
+
+
+def created(site: Site, image: Image, saved: Image, restore: Restore) -> Iterator[Command]:
+    """The first of the restore's topics that the cluster lacks. Has marks, and raises ApiError."""
+    count, settings = 0, site.live.file
+    for topic in sliced(restores.restorable(saved, restore.topic)):
+        name = restore.new_name or topic.name
+        if (own := image.topic_by_name(name)) is not None and not is_of(own, topic.topic_id):
+            raise ApiError(ErrorCode.TOPIC_ALREADY_EXISTS, f"a client has created topic {name!r} meanwhile; delete it")
+        if own is None and (count := count + 1) <= TOPICS_AT_ONCE:
+            yield create_mirror(
+                image,
+                RESTORE_MARK,
+                name,
+                source_topic_id=topic.topic_id,
+                partitions=len(topic.partitions),
+                replication_factors=(mirror_replicas.fewest_replicas(topic), settings.default_replication_factor),
+                configs=restores.configs_for(image, settings, name, topic),
+                new_topic_id=site.new_topic_id,
+                random=site.random,
+                shares=site.disks.shares(),
+            )
+
+
+class Restorer:
+    def __init__(self, site: Site, restore: Restore) -> None:
+        self._site, self.restore = site, restore
+        self._fills: Fills | None = None
+        self._failure: Exception | None = None
+        self._logged: str | None = None
+
+    def described(self) -> DescribedRestore:
+        """Has marks."""
+        found = describe(self.restore)
+        if (fills := self._fills) is not None:
+            (problem, is_stuck), done = fills.problem(), sum([each.is_done for each in fills.logs.values()])
+            found = replace(found, finished_partitions=done, problem=problem, is_stuck=is_stuck)
+            found = replace(found, copied_bytes=fills.copied_bytes())
+        if (failure := self._failure) is not None:
+            return replace(found, problem=text_of(failure), is_stuck=isinstance(failure, BadObjectError))
+        return found
+
+    async def run(self, open_reader: Callable[[Restore], Reader]) -> None:
+        pause_s = RETRY_MIN_S
+        while self._site.store.image.backup.running == self.restore:
+            try:
+                await self._attempt(open_reader(self.restore))
+            except (ApiError, StoreError) as error:
+                self._failure = error
+                self._say(text_of(error))
+                await sleep(pause_s := min(2 * pause_s, RETRY_MAX_S))
+
+    def _say(self, problem: str | None) -> None:
+        if problem not in (None, self._logged):
+            _log.warning("the restore waits: %s", problem)
+        self._logged = problem
+
+    async def _commit(self, plan: Plan) -> None:
+        await self._site.commit(lambda image: plan(image) if image.backup.running == self.restore else ())
+
+    async def _attempt(self, reader: Reader) -> None:
+        site, restore = self._site, self.restore
+        parsed = names.parse_point(restore.point)
+        assert parsed is not None
+        prefix, point = parsed[0], await reader.point(*parsed)
+        while await in_slices(lambda: any(created(site, site.store.image, point.image, restore))):
+            await self._commit(lambda image: created(site, image, point.image, restore))
+            await sleep(RETRY_MIN_S)
+        new_ids, sources = await in_slices(self._marked)
+        groups = await read_positions(reader, prefix, point, new_ids)
+        # A consumer that is still running takes its position as soon as it sees the topic, and may commit its old one.
+        await send_positions(site, groups)
+        self._failure, self._fills = None, (fills := Fills(site, reader, prefix, point, sources))
+        while not await fills.step(restore.restore_id):
+            self._say(fills.problem()[0])
+            if not site.store.image.topics.keys() >= set(new_ids.values()):
+                raise ApiError(ErrorCode.UNKNOWN_TOPIC_ID, "a topic was deleted meanwhile, and is created again")
+        refused = await send_positions(site, groups)
+        await self._finish(point, fills, len({each.group_id for each in groups} - refused), sorted(refused))
+
+    def _marked(self) -> tuple[dict[TopicId, TopicId], dict[TopicIdPartition, TopicIdPartition]]:
+        """The topics here by their ids in the point, and the partitions in the point by those here."""
+        topics = topics_of(self._site.store.image, RESTORE_MARK)
+        new_ids = {each.mirror.source_topic_id: each.topic_id for each in topics if each.mirror is not None}
+        return new_ids, {
+            TopicIdPartition(topic.topic_id, each.index): TopicIdPartition(source_id, each.index)
+            for source_id, topic in sliced(zip(new_ids, topics, strict=True))
+            for each in topic.partitions
+        }
+
+    async def _finish(self, point: Point, fills: Fills, groups: int, refused: list[str]) -> None:
+        restore, text = self.restore, "groups that are not restored, because of their kind here or their size"
+        notes = (*restore.report.notes, *[f"{text}: {some(refused)}"] * bool(refused))
+        report = replace(restore.report, groups=groups, notes=notes)
+        ended = SetRestore(restore=replace(restore, state=RestoreState.DONE, sealed_source=b"", report=report))
+        if not restore.topic:
+            await self._commit(lambda image: restores.lacking(image, point.image))
+        await self._commit(lambda image: [*restores.opened(image, point.image, fills.logs), ended])
+        if self._site.store.image.backup.restore == ended.restore:
+            _log.info("the restore is done: %d topics, %d bytes", report.topics, report.size_bytes)
+
+
+def describe(restore: Restore) -> DescribedRestore:
+    report, is_done = restore.report, restore.state is RestoreState.DONE
+    return DescribedRestore(
+        restore_id=restore.restore_id,
+        state=restore.state,
+        topic=restore.topic,
+        new_name=restore.new_name,
+        report=report,
+        copied_bytes=report.size_bytes * is_done,
+        finished_partitions=report.partitions * is_done,
+    )

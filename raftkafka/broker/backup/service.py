@@ -1,0 +1,234 @@
+"""Joins the parts of backups and restores in one node: the controller's work, and the steps that it asks for. Layer 3."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable, Callable
+from dataclasses import replace
+from functools import partial
+from typing import Any, Final
+
+from raftkafka.broker import background
+from raftkafka.broker.backup import choosing
+from raftkafka.broker.backup.cutting import Cutter
+from raftkafka.broker.backup.filling import fill
+from raftkafka.broker.backup.positions import store_positions
+from raftkafka.broker.backup.restoring import Restorer, created, describe
+from raftkafka.broker.backup.rounds import Rounds
+from raftkafka.broker.backup.saving import Saver
+from raftkafka.broker.backup.sources import OpenStore, Sources
+from raftkafka.broker.backup.verifying import Verification
+from raftkafka.broker.controller.queue import Decide
+from raftkafka.broker.links.site import Site
+from raftkafka.broker.requests.services import Services
+from raftkafka.broker.task_kinds import TaskKind
+from raftkafka.broker.tiering.tiering import Tiering
+from raftkafka.broker.turns import in_slices
+from raftkafka.metadata.changes import Changes
+from raftkafka.metadata.commands import Command, SetRestore
+from raftkafka.metadata.decide import restores
+from raftkafka.metadata.image import Image
+from raftkafka.model.api import Response, response_of
+from raftkafka.model.api import backup as api
+from raftkafka.model.api.backup_steps import BackupStep, CutLogs, FillLogs, RestoreGroups
+from raftkafka.model.backup import Restore
+from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.features import BACKUP
+from raftkafka.model.kafka_types import fitted
+from raftkafka.ports.object_store import StoreError
+
+VERIFICATIONS_MAX: Final = 4
+"""A further one ends the oldest."""
+VERIFY_WAIT_S: Final = 1.0
+ID_CHARS_MAX: Final = 64
+
+
+class Backups:
+    def __init__(self, services: Services, site: Site, tiering: Tiering | None, open_store: OpenStore) -> None:
+        self._services, self._site, self._tiering = services, site, tiering
+        self._sources = Sources(site, None if tiering is None else tiering.objects.store, open_store)
+        self._cutter = Cutter(services)
+        self._saver = None if tiering is None else Saver(services, tiering, self._cutter)
+        self._tasks = background.Tasks()
+        self._is_active = False
+        self._rounds: Rounds | None = None
+        self._restorer: Restorer | None = None
+        self._restoring = background.Tasks()
+        self._verifications: dict[str, _Verifying] = {}
+        site.store.subscribe(self._on_change)
+
+    def begin(self) -> None:
+        """This node is the controller."""
+        if not self._is_active:
+            self._is_active = True
+            if self._tiering is not None:
+                self._rounds = Rounds(
+                    self._site, self._services, self._tiering, self._sources.reader(api.BackupSource())
+                )
+                self._tiering.sweep.ask_backup = self._rounds.kept
+                self._tasks.start(TaskKind.BACKUP_ROUNDS, self._rounds.run)
+            self._follow(self._site.store.image)
+
+    def end(self) -> None:
+        self._is_active, self._rounds, self._restorer = False, None, None
+        self._tasks.cancel()
+        self._restoring.cancel()
+        while self._verifications:
+            self._verifications.popitem()[1].task.cancel()
+
+    async def stop(self) -> None:
+        running = [each.task for each in self._verifications.values()]
+        self.end()
+        await asyncio.gather(self._tasks.stop(), self._restoring.stop(), *running, return_exceptions=True)
+        await self._sources.close()
+
+    def _on_change(self, image: Image, changes: Changes) -> None:
+        if changes.backup:
+            self._follow(image)
+
+    def _follow(self, image: Image) -> None:
+        running = image.backup.running if self._is_active else None
+        if running != (self._restorer and self._restorer.restore):
+            self._restoring.cancel()
+            self._restorer = None if running is None else Restorer(self._site, running)
+            if self._restorer is not None:
+                self._restoring.start(TaskKind.RESTORE, partial(self._restorer.run, self._sources.of_restore))
+        if image.backup.running is None:
+            self._sources.forget_restore()
+
+    async def step(self, request: BackupStep) -> Response:
+        """Raises ApiError."""
+        match request:
+            case CutLogs():
+                return await self._cutter.step(request)
+            case RestoreGroups():
+                return await store_positions(self._services, request)
+            case FillLogs():
+                running = self._site.store.image.backup.running
+                if running is None or running.restore_id != request.restore_id:
+                    raise ApiError(ErrorCode.NOT_LEADER_OR_FOLLOWER, "it does not know this restore yet")
+                return await fill(self._services, self._sources.of_restore(running), request)
+        if self._saver is None:
+            raise ApiError(ErrorCode.KAFKA_STORAGE_ERROR, "it has no object.store.url")
+        return await self._saver.save(request)
+
+    async def handle(self, request: api.BackupRequest, *, submit: Callable[[Decide], Awaitable[Response]]) -> Response:
+        """`submit` checks the caller's rights when a change is decided. Raises ApiError (NOT_CONTROLLER)."""
+        try:
+            return await self._serve(replace(self._site, submit=submit), request)
+        except (ApiError, StoreError) as error:
+            if not self._is_active:
+                raise ApiError(ErrorCode.NOT_CONTROLLER, "this node is no longer the controller") from error
+            refusal = error if isinstance(error, ApiError) else ApiError(ErrorCode.KAFKA_STORAGE_ERROR, str(error))
+            kind: Any = response_of(type(request))
+            response: Response = kind(error_code=refusal.code, error_message=fitted(refusal.message))
+            return response
+
+    async def _serve(self, site: Site, request: api.BackupRequest) -> Response:
+        match request:
+            case api.DescribeBackup():
+                return await in_slices(self._describe)
+            case api.ListBackups():
+                async with self._sources.opened(request.source) as reader:
+                    return await choosing.listed(reader, request.source.cluster)
+            case api.VerifyBackup():
+                return await self._verify(request)
+            case api.CancelRestore():
+                await site.commit(lambda image: restores.cancelled(image, request.restore_id))
+                return api.CancelRestoreResponse()
+        return await self._restore(site, request)
+
+    def _describe(self) -> api.DescribeBackupResponse:
+        backup, settings = self._site.store.image.backup, self._site.live.file.object_store
+        saved, now_ms = backup.saved, self._services.clock.now_ms()
+        last = None if backup.restore is None else describe(backup.restore)
+        return api.DescribeBackupResponse(
+            is_enabled=settings.backup_enable,
+            url=settings.url if settings.is_enabled else "",
+            interval_ms=settings.backup_interval_ms,
+            retention_ms=settings.backup_retention_ms,
+            age_ms=max(0, now_ms - saved.time_ms) if saved.point else -1,
+            complete_age_ms=max(0, now_ms - saved.complete_ms) if saved.complete_ms else -1,
+            problem=None if self._rounds is None else self._rounds.problem,
+            restore=last if self._restorer is None else self._restorer.described(),
+        )
+
+    async def _restore(self, site: Site, request: api.RestoreBackup) -> api.RestoreBackupResponse:
+        if (level := site.store.image.feature_level) < BACKUP:
+            text = f"a restore needs feature level {BACKUP}, and the cluster has {level}; run rk cluster upgrade"
+            raise ApiError(ErrorCode.UNSUPPORTED_VERSION, text)
+        if not 0 < len(request.restore_id) <= ID_CHARS_MAX or (request.new_name and not request.topic):
+            raise ApiError(ErrorCode.INVALID_REQUEST, "a restore needs a short id, and a new name needs a topic")
+
+        def is_begun(image: Image) -> bool:
+            return image.backup.restore is not None and image.backup.restore.restore_id == request.restore_id
+
+        if not is_begun(site.store.image):
+            name = request.new_name or request.topic
+            async with self._sources.opened(request.source) as reader:
+                prefix, point, plan = await choosing.plan(site, reader, request)
+            restore = Restore(
+                restore_id=request.restore_id,
+                point=point.id.name(prefix),
+                sealed_source=self._sources.sealed(request.source),
+                topic=request.topic,
+                new_name=name,
+                report=plan,
+            )
+
+            def begin(image: Image) -> list[Command]:
+                if is_begun(image):
+                    return []
+                restores.check_target(image, restore)
+                return [SetRestore(restore=restore), *created(site, image, point.image, restore)]
+
+            if request.is_plan:
+                await in_slices(begin, site.store.image)
+                return api.RestoreBackupResponse(prefix=prefix, plan=plan)
+            await site.commit(begin)
+        if (begun := site.store.image.backup.restore) is None or not is_begun(site.store.image):
+            raise ApiError(ErrorCode.REQUEST_TIMED_OUT, "the metadata has changed meanwhile; try again")
+        return api.RestoreBackupResponse(prefix=begun.point.split("/")[1], plan=begun.report)
+
+    async def _verify(self, request: api.VerifyBackup) -> api.VerifyBackupResponse:
+        if (known := self._verifications.get(request.verify_id)) is None:
+            if len(self._verifications) >= VERIFICATIONS_MAX:
+                self._verifications.pop(next(iter(self._verifications))).task.cancel()
+            known = self._verifications[request.verify_id] = _Verifying(
+                self._site, self._sources, self._rounds, request
+            )
+        await asyncio.wait([known.task], timeout=VERIFY_WAIT_S)
+        if known.task.cancelled():
+            raise ApiError(ErrorCode.REQUEST_TIMED_OUT, "the verification was interrupted")
+        if known.task.done():
+            self._verifications.pop(request.verify_id, None)
+        return await in_slices(known.response)
+
+
+class _Verifying:
+    def __init__(self, site: Site, sources: Sources, rounds: Rounds | None, request: api.VerifyBackup) -> None:
+        self._verification: Verification | None = None
+        self._failure: Exception | None = None
+
+        async def run() -> None:
+            try:
+                async with sources.opened(request.source) as reader:
+                    found = await choosing.catalogs(reader, request.source.cluster)
+                    prefix, ids, _ = await in_slices(choosing.choose_backup, found, site.store.image, None)
+                    ids = ids if request.at_ms < 0 else [choosing.choose_point(ids, request.at_ms)]
+                    self._verification = Verification(reader, prefix, ids)
+                    await self._verification.run()
+                    if rounds is not None and prefix == site.store.image.claim.prefix and reader.is_own:
+                        rounds.forget(self._verification.damaged)
+            except (ApiError, StoreError) as error:
+                self._failure = error
+
+        def failed(text: str) -> None:
+            self._failure = ApiError(ErrorCode.UNKNOWN_SERVER_ERROR, text)
+
+        self.task = background.start(TaskKind.BACKUP_VERIFICATION, run, on_failure=failed)
+
+    def response(self) -> api.VerifyBackupResponse:
+        if self._failure is not None:
+            raise self._failure
+        return api.VerifyBackupResponse() if self._verification is None else self._verification.response()

@@ -1,0 +1,97 @@
+"""Opens the stores that requests name.
+
+Layer 3. Invariant: the node's credentials, and the platform's, go only to the service of the node's own settings. A request
+that names another endpoint must bring its key.
+"""
+
+from __future__ import annotations
+
+from collections.abc import AsyncIterator, Callable
+from contextlib import asynccontextmanager
+from dataclasses import replace
+from typing import Final
+
+from raftkafka.broker import background
+from raftkafka.broker.backup.reader import Reader
+from raftkafka.broker.links.site import Site
+from raftkafka.broker.task_kinds import TaskKind
+from raftkafka.model import cbor
+from raftkafka.model.api.backup import BackupSource
+from raftkafka.model.backup import Restore
+from raftkafka.model.errors import ApiError, ConfigurationError, ErrorCode
+from raftkafka.model.settings.keys import tiering as keys
+from raftkafka.model.settings.values import ObjectStoreSettings
+from raftkafka.model.shape import Shape
+from raftkafka.ports.object_store import ObjectStore
+
+OpenStore = Callable[[ObjectStoreSettings, str], ObjectStore]
+"""Takes further authorities as text. Raises ConfigurationError."""
+
+_SOURCE: Final = Shape(BackupSource)
+
+
+class Sources:
+    """The methods raise ApiError."""
+
+    def __init__(self, site: Site, own_store: ObjectStore | None, open_store: OpenStore) -> None:
+        self._site, self._own_store, self._open_store = site, own_store, open_store
+        self._of_restore: tuple[str, Reader] | None = None
+        self._closing = background.Tasks()
+
+    def reader(self, source: BackupSource) -> Reader:
+        """The caller closes it."""
+        own, access = self._site.live.file.object_store, source.access
+        url = (source.url or own.url).rstrip("/")
+        if self._own_store is not None and access is None and url == own.url.rstrip("/"):
+            return Reader(self._own_store, lambda: self._site.live.log, is_own=True)
+        settings = replace(own, url=url)
+        if access is not None:
+            fields = {
+                each: getattr(access, each) for each in ("endpoint", "region", "account", "access_key", "secret_key")
+            }
+            settings = ObjectStoreSettings(url=url, **fields)
+        has_key = bool(settings.secret_key or settings.secret_key_file)
+        try:
+            if not url:
+                raise ConfigurationError("this cluster has no object.store.url; name a backup with --from")
+            keys.check(settings)
+            if not (has_key or url.startswith("file:") or (access is None and url[:3] == own.url[:3])):
+                raise ConfigurationError(
+                    f"the nodes have no key for {url}; give object.store.secret.key with --from-config"
+                )
+            store = self._open_store(settings, "" if access is None else access.authorities)
+        except ConfigurationError as error:
+            raise ApiError(ErrorCode.INVALID_REQUEST, str(error)) from None
+        return Reader(store, lambda: self._site.live.log, is_own=False)
+
+    @asynccontextmanager
+    async def opened(self, source: BackupSource) -> AsyncIterator[Reader]:
+        reader = self.reader(source)
+        try:
+            yield reader
+        finally:
+            await reader.close()
+
+    def sealed(self, source: BackupSource) -> bytes:
+        return self._site.sources.encrypt(cbor.encode(_SOURCE.encode(source)))
+
+    def of_restore(self, restore: Restore) -> Reader:
+        """It stays open until the restore ends."""
+        if self._of_restore is None or self._of_restore[0] != restore.restore_id:
+            self.forget_restore()
+            if (plain := self._site.sources.decrypt(restore.sealed_source)) is None:
+                raise ApiError(
+                    ErrorCode.INVALID_REQUEST, "the cluster secret has changed; cancel the restore and repeat it"
+                )
+            self._of_restore = restore.restore_id, self.reader(_SOURCE.decode(cbor.decode(plain, size_max=len(plain))))
+        return self._of_restore[1]
+
+    def forget_restore(self) -> None:
+        if self._of_restore is not None:
+            self._closing.start(TaskKind.RESTORE, self._of_restore[1].close)
+            self._of_restore = None
+
+    async def close(self) -> None:
+        if self._of_restore is not None:
+            await self._of_restore[1].close()
+        await self._closing.stop()

@@ -1,0 +1,100 @@
+"""Backups and restores, for administrators. Layer 3. The nodes read the store, so the client needs no access to it."""
+
+from __future__ import annotations
+
+from asyncio.tasks import sleep
+from collections.abc import Callable
+from dataclasses import replace
+from secrets import token_hex
+from typing import Final
+
+from raftkafka.client.admin.controller_calls import ControllerCalls
+from raftkafka.model.api import backup as api
+from raftkafka.model.backup import RestoreReport, RestoreState
+from raftkafka.model.errors import ApiError, ErrorCode
+
+_ABILITY: Final = "back up or restore"
+_STORE_S: Final = 30.0
+"""The time that the controller may spend on the store for one request."""
+_POLL_S: Final = 0.1
+_OWN: Final = api.BackupSource()
+
+
+class BackupAdministration(ControllerCalls):
+    """The `Admin` methods for backups. `describe_backup` and `wait_for_restore` need Describe on the cluster, and the others
+    Alter. `model.api.backup` describes the arguments and the errors.
+    """
+
+    async def describe_backup(self) -> api.DescribeBackupResponse:
+        """The age of the newest point, and the state of the last restore."""
+        request, kind = api.DescribeBackup(), api.DescribeBackupResponse
+        return await self._ask_controller(request, kind, ability=_ABILITY, right="Describe")
+
+    async def list_backups(self, source: api.BackupSource = _OWN) -> tuple[api.ListedBackup, ...]:
+        request, kind = api.ListBackups(source=source), api.ListBackupsResponse
+        return (await self._ask_controller(request, kind, ability=_ABILITY, right="Alter", work_s=_STORE_S)).backups
+
+    async def verify_backup(
+        self,
+        source: api.BackupSource = _OWN,
+        *,
+        at_ms: int = -1,
+        on_progress: Callable[[api.VerifyBackupResponse], object] = lambda _: None,
+    ) -> api.VerifyBackupResponse:
+        """Have the controller read all that the points need, and wait for the result."""
+        request, kind = api.VerifyBackup(verify_id=token_hex(16), source=source, at_ms=at_ms), api.VerifyBackupResponse
+        while not (
+            found := await self._ask_controller(request, kind, ability=_ABILITY, right="Alter", work_s=2)
+        ).is_done:
+            on_progress(found)
+        return found
+
+    async def restore_backup(
+        self,
+        source: api.BackupSource = _OWN,
+        *,
+        at_ms: int = -1,
+        topic: str = "",
+        new_name: str = "",
+        allows_partial: bool = False,
+        on_plan: Callable[[RestoreReport], bool] = lambda _: True,
+    ) -> str | None:
+        """Begin a restore and return its id, unless `on_plan` returns False. The cluster carries it out by itself."""
+        names, kind = {"topic": topic, "new_name": new_name}, api.RestoreBackupResponse
+        request = api.RestoreBackup(
+            restore_id=token_hex(16), source=source, at_ms=at_ms, allows_partial=allows_partial, is_plan=True, **names
+        )
+        planned = await self._ask_controller(request, kind, ability=_ABILITY, right="Alter", work_s=_STORE_S)
+        if not on_plan(planned.plan):
+            return None
+        request = replace(
+            request, source=replace(source, cluster=planned.prefix), at_ms=planned.plan.time_ms, is_plan=False
+        )
+        await self._ask_controller(request, kind, ability=_ABILITY, right="Alter", work_s=_STORE_S)
+        return request.restore_id
+
+    async def wait_for_restore(
+        self, restore_id: str, on_progress: Callable[[api.DescribedRestore], object] = lambda _: None
+    ) -> RestoreReport:
+        """Wait until the restore is done, also through failovers.
+
+        Raises:
+            ApiError: KAFKA_STORAGE_ERROR if it needs a damaged object, RESOURCE_NOT_FOUND if it was cancelled.
+        """
+        while True:
+            found = (await self.describe_backup()).restore
+            if found is None or found.restore_id != restore_id or found.state is RestoreState.CANCELLED:
+                raise ApiError(
+                    ErrorCode.RESOURCE_NOT_FOUND, "The restore was cancelled, or another one has followed it."
+                )
+            if found.state is RestoreState.DONE:
+                return found.report
+            if found.is_stuck:
+                raise ApiError(ErrorCode.KAFKA_STORAGE_ERROR, found.problem or "")
+            on_progress(found)
+            await sleep(_POLL_S)
+
+    async def cancel_restore(self, restore_id: str) -> None:
+        """End the restore, and delete the topics that it has not opened."""
+        request, kind = api.CancelRestore(restore_id=restore_id), api.CancelRestoreResponse
+        await self._ask_controller(request, kind, ability=_ABILITY, right="Alter")
