@@ -36,6 +36,9 @@ CLAIMS: Final = {
     "schema registry": ["unit/registry/test_api.py"],
     "decode Avro, Protobuf and JSON Schema": ["unit/registry/test_decoder.py"],
     "tiered storage": ["integration/test_tiering.py"],
+    "One command restores a lost cluster": [
+        "integration/test_backup.py::test_a_lost_cluster_comes_back_on_another_number_of_nodes"
+    ],
     "compaction": ["unit/broker/logs/test_cleaner.py", "unit/storage/test_compaction.py"],
     "transactions": ["integration/test_transactions.py::test_committed_records_are_seen_and_aborted_ones_are_not"],
     "TLS": ["integration/test_security.py::test_the_owner_of_a_certificate_is_its_subject"],

@@ -106,7 +106,7 @@ async def test_a_backup_made_under_writes_brings_back_what_was_acknowledged_befo
             for place in cluster.places:
                 shutil.rmtree(place.directory)
 
-        await run(cluster, tmp_path, "backup-and-restore", steps={"lose-everything": lose_everything})
+        await run(cluster, tmp_path, "restore-from-copies", steps={"lose-everything": lose_everything})
     after = await cluster.read_all("orders", PARTITIONS)
     for partition, acks in before.items():
         log = dict(after[partition])
