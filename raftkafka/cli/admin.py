@@ -2,15 +2,17 @@
 
 from __future__ import annotations
 
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, TypeVar
 
 from raftkafka.cli.conflicts import was_typed
 from raftkafka.cli.options import CONNECT_TIMEOUT_MS_MAX
 
 if TYPE_CHECKING:
     from raftkafka.client.admin.admin import Admin
+
+_Result = TypeVar("_Result")
 
 
 @asynccontextmanager
@@ -45,3 +47,18 @@ def client_of(bootstrap_server: str, timeout_ms: int, *, server_properties: str 
         connect_timeout_ms=min(timeout_ms, CONNECT_TIMEOUT_MS_MAX),
         **options,
     )
+
+
+def ask(bootstrap_server: str, timeout_ms: int, call: Callable[[Admin], Awaitable[_Result]]) -> _Result:
+    """Run a call that may take long, with a notice only if the cluster itself is slow to respond."""
+    from raftkafka.cli.session import run, told_when_slow
+
+    servers, client = client_of(bootstrap_server, timeout_ms)
+
+    async def asked() -> _Result:
+        async with client as admin:
+            with told_when_slow(servers, timeout_ms):
+                await admin.known_topics(())
+            return await call(admin)
+
+    return run(asked())

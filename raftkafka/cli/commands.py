@@ -29,6 +29,7 @@ COMMANDS: Final = (
     "reassign",
     "cluster",
     "link",
+    "backup",
     "restore",
     "pod",
     "capture",

@@ -4,10 +4,15 @@ from __future__ import annotations
 
 import shutil
 import sys
+import time
+from typing import Final
 
 from raftkafka.cli.output import say
 from raftkafka.cli.terminal import unguarded
 from raftkafka.model.escaping import printable
+
+LINE_EVERY_S: Final = 5.0
+"""How often progress is printed if stderr is not a terminal."""
 
 
 class LiveLine:
@@ -15,7 +20,16 @@ class LiveLine:
 
     def __init__(self) -> None:
         self.visible = sys.stderr.isatty()
-        self._shown = ""
+        self._shown = self._printed = ""
+        self._printed_s = time.monotonic()
+
+    def report(self, text: str, *, is_first_due: bool = False) -> None:
+        """Show progress. Without a terminal, print it from time to time, and with `is_first_due` the first line at once."""
+        self.show(text)
+        is_due = time.monotonic() - self._printed_s >= LINE_EVERY_S or (is_first_due and not self._printed)
+        if not self.visible and text != self._printed and is_due:
+            say(text)
+            self._printed, self._printed_s = text, time.monotonic()
 
     def show(self, text: str) -> None:
         if self.visible and text != self._shown:

@@ -11,7 +11,19 @@ from collections.abc import Iterable, Sequence
 from raftkafka.cli.terminal import unguarded
 from raftkafka.model.escaping import printable
 
-__all__ = ["as_json", "counted", "joined", "line", "no_partition", "one_line", "printable", "say", "sentence", "table"]
+__all__ = [
+    "as_json",
+    "counted",
+    "joined",
+    "line",
+    "no_partition",
+    "one_line",
+    "printable",
+    "say",
+    "sentence",
+    "show",
+    "table",
+]
 
 
 def line(text: str) -> None:
@@ -30,6 +42,16 @@ def as_json(value: object) -> None:
 
     is_unicode = sys.stdout.encoding.lower().startswith("utf")
     sys.stdout.write(json_text(value, ascii_only=not is_unicode) + "\n")
+
+
+def show(result: dict[str, object] | Iterable[str]) -> None:
+    """Print a JSON document, or lines of text."""
+    if isinstance(result, dict):
+        as_json(result)
+    else:
+        for each in result:
+            line(printable(each))
+    sys.stdout.flush()
 
 
 def table(head: Sequence[str], rows: Iterable[Sequence[object]]) -> None:

@@ -16,6 +16,7 @@ import click
 from raftkafka.cli.conflicts import Typed, check_options
 
 COMMANDS: Final[Mapping[str, Sequence[str]]] = {
+    "backups": ("backup",),
     "cat": ("consume",),
     "completions": ("completion",),
     "configs": ("config",),

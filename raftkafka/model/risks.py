@@ -212,6 +212,13 @@ class Assessment:
         return StopVerdict.LASTING if all(each.lasting for each in risks) else StopVerdict.WAIT
 
 
+def age_text(age_ms: int) -> str:
+    for unit, size_ms in (("days", 86_400_000), ("hours", 3_600_000), ("minutes", 60_000)):
+        if age_ms >= 2 * size_ms:
+            return f"{age_ms // size_ms} {unit}"
+    return f"{age_ms / 1000:.1f} s"
+
+
 def _counted(count: int, noun: str) -> str:
     return f"{count} {noun}{'' if count == 1 else 's'}"
 

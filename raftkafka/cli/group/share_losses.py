@@ -6,6 +6,7 @@ from typing import Final, Literal
 
 from raftkafka.client.admin.partition_history import at
 from raftkafka.client.admin.share_accounts import Accounts
+from raftkafka.model.risks import age_text
 
 Outcome = Literal["given_up", "expired"]
 
@@ -30,11 +31,4 @@ def lost(accounts: Accounts, outcome: Outcome) -> str | None:
 def oldest(accounts: Accounts) -> str | None:
     """None if no record waits."""
     age_ms, place = max([(each.waiting_ms or 0, place) for place, each in accounts.items()], default=(0, None))
-    return f"The oldest waiting record is in {place}, and is {_age(age_ms)} old." if age_ms else None
-
-
-def _age(age_ms: int) -> str:
-    for unit, size_ms in (("days", 86_400_000), ("hours", 3_600_000), ("minutes", 60_000)):
-        if age_ms >= 2 * size_ms:
-            return f"{age_ms // size_ms} {unit}"
-    return f"{age_ms / 1000:.1f} s"
+    return f"The oldest waiting record is in {place}, and is {age_text(age_ms)} old." if age_ms else None

@@ -5,25 +5,23 @@ Writers are stopped while `promote` runs, so this module imports only what every
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable, Iterable
-from typing import TYPE_CHECKING, Any, Final, TypeVar
+from typing import TYPE_CHECKING, Any, Final
 
 import click
 
-from raftkafka.cli.admin import client_of
+from raftkafka.cli.admin import ask
 from raftkafka.cli.ending import FAILED
 from raftkafka.cli.link import documents, promoting, report
 from raftkafka.cli.link.salvage import salvage
 from raftkafka.cli.link.source import Source, source_options, throttle_option
 from raftkafka.cli.options import cluster_options
-from raftkafka.cli.output import as_json, counted, line, printable, say
+from raftkafka.cli.output import as_json, counted, say, show
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.escaping import shell_command
 
 if TYPE_CHECKING:
     from raftkafka.client.admin.admin import Admin
 
-_Result = TypeVar("_Result")
 _MILLISECONDS: Final = click.IntRange(min=0, max=(1 << 31) - 1)
 
 
@@ -47,8 +45,8 @@ def check(name: str, bootstrap_server: str, timeout_ms: int, json: bool, **optio
     """
     source = Source(**options)
     settings, access = (None, None) if name and not source.is_given else source.of_new_link()
-    found = _ask(bootstrap_server, timeout_ms, lambda admin: admin.check_link(settings, access, name=name))
-    _print(documents.examined(found) if json else report.examined(found))
+    found = ask(bootstrap_server, timeout_ms, lambda admin: admin.check_link(settings, access, name=name))
+    show(documents.examined(found) if json else report.examined(found))
     errors = report.error_count(found)
     if errors:
         say(f"{counted(errors, 'finding')} must be resolved before these topics can move")
@@ -66,9 +64,9 @@ def create(name: str, bootstrap_server: str, timeout_ms: int, json: bool, **opti
     The copied topics can be read, and refuse writes until they are promoted. The link never writes to the source.
     """
     settings, access = Source(**options).of_new_link()
-    found = _ask(bootstrap_server, timeout_ms, lambda admin: admin.create_link(name, settings, access))
+    found = ask(bootstrap_server, timeout_ms, lambda admin: admin.create_link(name, settings, access))
     done = f"link {name} follows {settings.bootstrap_servers}; see `{shell_command('rk link status', name)}`"
-    _print({"link": name, **documents.examined(found)} if json else [*report.examined(found), done])
+    show({"link": name, **documents.examined(found)} if json else [*report.examined(found), done])
 
 
 @link.command()
@@ -77,7 +75,7 @@ def create(name: str, bootstrap_server: str, timeout_ms: int, json: bool, **opti
 @cluster_options
 def status(name: str | None, partitions: bool, bootstrap_server: str, timeout_ms: int, json: bool) -> None:
     """Show the state, lag and problems of all links, or of one link and its topics."""
-    links = _ask(bootstrap_server, timeout_ms, lambda admin: admin.describe_links(name, include_partitions=partitions))
+    links = ask(bootstrap_server, timeout_ms, lambda admin: admin.describe_links(name, include_partitions=partitions))
     if json:
         as_json({"links": [documents.described(each) for each in links]})
     else:
@@ -104,7 +102,7 @@ def alter(name: str, bootstrap_server: str, timeout_ms: int, json: bool, **optio
         settings = source.applied_to(before)
         await admin.alter_link(name, settings=None if settings == before.settings else settings, access=source.access)
 
-    _ask(bootstrap_server, timeout_ms, change)
+    ask(bootstrap_server, timeout_ms, change)
     _print_done(name, "altered", json)
 
 
@@ -113,7 +111,7 @@ def alter(name: str, bootstrap_server: str, timeout_ms: int, json: bool, **optio
 @cluster_options
 def pause(name: str, bootstrap_server: str, timeout_ms: int, json: bool) -> None:
     """Stop copying until the link is resumed."""
-    _ask(bootstrap_server, timeout_ms, lambda admin: admin.pause_link(name))
+    ask(bootstrap_server, timeout_ms, lambda admin: admin.pause_link(name))
     _print_done(name, "paused", json)
 
 
@@ -122,7 +120,7 @@ def pause(name: str, bootstrap_server: str, timeout_ms: int, json: bool) -> None
 @cluster_options
 def resume(name: str, bootstrap_server: str, timeout_ms: int, json: bool) -> None:
     """Continue to copy, and give stopped topics another try."""
-    _ask(bootstrap_server, timeout_ms, lambda admin: admin.resume_link(name))
+    ask(bootstrap_server, timeout_ms, lambda admin: admin.resume_link(name))
     _print_done(name, "resumed", json)
 
 
@@ -166,7 +164,7 @@ def promote(
     """
     promoting.promote(
         name,
-        lambda on_wait: _ask(
+        lambda on_wait: ask(
             bootstrap_server,
             timeout_ms,
             lambda admin: admin.promote_link(
@@ -193,7 +191,7 @@ def delete(name: str, delete_topics: bool, bootstrap_server: str, timeout_ms: in
     Promoted topics, group offsets, ACLs and quotas stay.
     """
     try:
-        _ask(bootstrap_server, timeout_ms, lambda admin: admin.delete_link(name, delete_topics=delete_topics))
+        ask(bootstrap_server, timeout_ms, lambda admin: admin.delete_link(name, delete_topics=delete_topics))
     except ApiError as error:
         if error.code is not ErrorCode.POLICY_VIOLATION or delete_topics:
             raise
@@ -201,29 +199,5 @@ def delete(name: str, delete_topics: bool, bootstrap_server: str, timeout_ms: in
     _print_done(name, "deleted", json)
 
 
-def _ask(bootstrap_server: str, timeout_ms: int, call: Callable[[Admin], Awaitable[_Result]]) -> _Result:
-    from raftkafka.cli.session import run, told_when_slow
-
-    servers, client = client_of(bootstrap_server, timeout_ms)
-
-    async def ask() -> _Result:
-        async with client as admin:
-            # The call itself may wait for the source, which is no reason to doubt this cluster.
-            with told_when_slow(servers, timeout_ms):
-                await admin.known_topics(())
-            return await call(admin)
-
-    return run(ask())
-
-
-def _print(result: dict[str, object] | Iterable[str]) -> None:
-    """Print a JSON document, or lines of text."""
-    if isinstance(result, dict):
-        as_json(result)
-    else:
-        for each in result:
-            line(printable(each))
-
-
 def _print_done(name: str, action: str, json: bool) -> None:
-    _print({"link": name, "action": action} if json else [f"link {name} is {action}"])
+    show({"link": name, "action": action} if json else [f"link {name} is {action}"])

@@ -19,16 +19,13 @@ if TYPE_CHECKING:
     from raftkafka.client.admin.admin import Admin
 
 POLL_S: Final = 0.5
-LINE_EVERY_S: Final = 5.0
-"""How often progress is printed if stderr is not a terminal."""
 
 _PASSING: Final = (ErrorCode.NOT_CONTROLLER, ErrorCode.REQUEST_TIMED_OUT, ErrorCode.BROKER_NOT_AVAILABLE)
 
 
 async def follow(admin: Admin, goal: Goal) -> State:
     """Return DONE or ABANDONED. Raises ApiError for an error that waiting does not mend, such as a withdrawn right."""
-    now, live = asyncio.get_running_loop().time, LiveLine()
-    obstacle, printed, printed_s = None, "", now()
+    live, obstacle = LiveLine(), None
     try:
         while True:
             try:
@@ -42,13 +39,8 @@ async def follow(admin: Admin, goal: Goal) -> State:
                 if state is not State.STARTED:
                     return state
                 found = upkeep.waiting_for and f"waiting for {printable(upkeep.waiting_for)}"
-                text = progress_text(upkeep)
-                live.show(text)
                 # The controller knows the sizes only once it has begun to move.
-                is_due = now() - printed_s >= LINE_EVERY_S or (upkeep.moving and not printed)
-                if not live.visible and text != printed and is_due:
-                    live.say(text)
-                    printed, printed_s = text, now()
+                live.report(progress_text(upkeep), is_first_due=bool(upkeep.moving))
             if found and found != obstacle:
                 live.say(found)
             obstacle = found

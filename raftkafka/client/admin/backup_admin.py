@@ -17,6 +17,12 @@ _ABILITY: Final = "back up or restore"
 _STORE_S: Final = 30.0
 """The time that the controller may spend on the store for one request."""
 _POLL_S: Final = 0.1
+_OUTAGES: Final = (
+    ErrorCode.NOT_CONTROLLER,
+    ErrorCode.REQUEST_TIMED_OUT,
+    ErrorCode.BROKER_NOT_AVAILABLE,
+    ErrorCode.NETWORK_EXCEPTION,
+)
 _OWN: Final = api.BackupSource()
 
 
@@ -74,15 +80,25 @@ class BackupAdministration(ControllerCalls):
         return request.restore_id
 
     async def wait_for_restore(
-        self, restore_id: str, on_progress: Callable[[api.DescribedRestore], object] = lambda _: None
+        self,
+        restore_id: str,
+        on_progress: Callable[[api.DescribedRestore], object] = lambda _: None,
+        on_outage: Callable[[ApiError], object] = lambda _: None,
     ) -> RestoreReport:
-        """Wait until the restore is done, also through failovers.
+        """Wait until the restore is done, also while no controller answers. `on_outage` may raise to end that wait.
 
         Raises:
             ApiError: KAFKA_STORAGE_ERROR if it needs a damaged object, RESOURCE_NOT_FOUND if it was cancelled.
         """
         while True:
-            found = (await self.describe_backup()).restore
+            await sleep(_POLL_S)
+            try:
+                found = (await self.describe_backup()).restore
+            except ApiError as error:
+                if error.code not in _OUTAGES:
+                    raise
+                on_outage(error)
+                continue
             if found is None or found.restore_id != restore_id or found.state is RestoreState.CANCELLED:
                 raise ApiError(
                     ErrorCode.RESOURCE_NOT_FOUND, "The restore was cancelled, or another one has followed it."
@@ -92,7 +108,6 @@ class BackupAdministration(ControllerCalls):
             if found.is_stuck:
                 raise ApiError(ErrorCode.KAFKA_STORAGE_ERROR, found.problem or "")
             on_progress(found)
-            await sleep(_POLL_S)
 
     async def cancel_restore(self, restore_id: str) -> None:
         """End the restore, and delete the topics that it has not opened."""
