@@ -32,6 +32,8 @@ QUICK = "node-down"
 """CI runs only this page. Breaking and repairing a cluster for each of the others takes minutes."""
 LINKS = "link-lagging"
 """This page needs a second cluster."""
+BACKUP = "backup-is-old"
+"""`test_backup_page.py` runs this page on a cluster that has a backup."""
 AT_RISK = "at-risk"
 """This page mends the topic with a single replica, which other pages need."""
 HEADINGS = ("## How to look", "## What to do", "## How to know it is over")
@@ -59,7 +61,7 @@ def test_every_alert_has_a_page_of_one_form(name: str) -> None:
     [
         pytest.param([QUICK], id=QUICK, marks=pytest.mark.long),
         pytest.param([AT_RISK], id=AT_RISK),
-        pytest.param([page for page in PAGES if page not in (QUICK, LINKS, AT_RISK)], id="others"),
+        pytest.param([page for page in PAGES if page not in (QUICK, LINKS, BACKUP, AT_RISK)], id="others"),
     ],
 )
 async def test_every_command_works(cluster: Cluster, tmp_path: Path, pages: list[str]) -> None:
