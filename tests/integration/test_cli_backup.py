@@ -1,0 +1,74 @@
+"""`rk backup` against running clusters."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import re
+import sys
+
+import pytest
+
+from raftkafka.client import Admin, Producer
+from raftkafka.testing import Cluster
+from tests.backups import until_saved, with_backup
+
+pytestmark = pytest.mark.integration
+
+
+async def rk(line, cluster, code=0, cwd=None):
+    """Return stdout and stderr."""
+    words = (sys.executable, "-m", "raftkafka.cli.main", *line.split(), "--bootstrap-server", cluster.bootstrap)
+    process = await asyncio.create_subprocess_exec(*words, cwd=cwd, stdout=-1, stderr=-1)
+    out, err = map(bytes.decode, await process.communicate())
+    print("$ rk", line, "\n" + out + err)
+    assert process.returncode == code
+    return out, err
+
+
+async def write(cluster, *values):
+    async with Producer(cluster.bootstrap) as producer:
+        for each in values:
+            await producer.send("t", each)
+
+
+async def values(cluster, topic):
+    return [each.value for each in await cluster.records(topic)]
+
+
+async def test_a_topic_and_a_cluster_are_restored_and_damage_is_named(tmp_path):
+    store = tmp_path / "store"
+    async with Cluster(nodes=1, properties=with_backup(store)) as lost, Admin(lost.bootstrap) as admin:
+        await lost.create_topic("t")
+        await write(lost, b"right")
+        await until_saved(admin)
+        newest = re.search(r"^(\S+) .* complete$", (await rk("backup list", lost))[0], re.MULTILINE)[1]
+        out, _ = await rk(f"backup restore --topic t --as old --at {newest}", lost)
+        assert f"restored topic t as old from the point {newest}" in out
+        assert await values(lost, "old") == [b"right"]
+        await write(lost, b"wrong")
+        await until_saved(admin)
+        status = json.loads((await rk("backup status --wait --json", lost))[0])
+        assert (status["is_enabled"], status["restore"]["state"]) == (True, "done")
+        assert (await rk("backup restore --topic t", lost, 1))[1].count("\n") == 1
+
+    async with Cluster(nodes=1) as new, Admin(new.bootstrap) as admin:
+        assert json.loads((await rk("backup restore --from store --dry-run --json", new, cwd=tmp_path))[0])["state"] == "planned"
+        assert await admin.list_topics() == []
+
+        (damaged,) = [each for each in store.rglob("*") if each.is_file() and b"wrong" in each.read_bytes()][:1]
+        sound = damaged.read_bytes()
+        damaged.write_bytes(sound.replace(b"wrong", b"wring"))
+        out, _ = await rk(f"backup verify --from {store}", new, 1)
+        assert damaged.name in out
+        assert "the newest point that does not need it is 20" in out
+        _, err = await rk(f"backup restore --from {store}", new, 1)
+        assert damaged.name in err
+        assert "rk backup cancel" in err
+        assert "the restore cannot go on" in (await rk("backup status", new))[0]
+        await rk("backup cancel", new)
+        assert await admin.list_topics() == []
+
+        damaged.write_bytes(sound)
+        assert "restored everything" in (await rk(f"backup restore --from {store}", new))[0]
+        assert await values(new, "t") == [b"right", b"wrong"]
