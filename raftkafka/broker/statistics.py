@@ -53,6 +53,7 @@ class StatisticsReader:
         zookeeper: Callable[[], ZooKeeperStatistics] | None = None,
         traces: Callable[[], TraceStatistics] | None = None,
         tiers: Callable[[], TierStatistics] | None = None,
+        backup_interval_ms: int | None = None,
         certificates: Callable[[], tuple[tuple[str, float], ...]] = lambda: (),
     ) -> None:
         self._consensus = consensus
@@ -69,13 +70,14 @@ class StatisticsReader:
         self._zookeeper = zookeeper
         self._traces = traces
         self._tiers = tiers
+        self._backup_interval_ms = backup_interval_ms
         self._certificates = certificates
         self._leader_changes = 0
         self._cluster: tuple[Image, ClusterStatistics] | None = None
         consensus.on_leader_change(self._leader_changed)
 
     def __call__(self) -> BrokerStatistics:
-        consensus = self._consensus
+        consensus, interval_ms = self._consensus, self._backup_interval_ms
         return BrokerStatistics(
             node_id=consensus.node_id,
             cluster_id=self._store.image.cluster_id,
@@ -92,6 +94,7 @@ class StatisticsReader:
             zookeeper=None if self._zookeeper is None else self._zookeeper(),
             traces=None if self._traces is None else self._traces(),
             tiers=None if self._tiers is None else self._tiers(),
+            backup_s=(self._store.image.backup.saved.complete_ms / 1000, interval_ms / 1000) if interval_ms else None,
             certificates=self._certificates(),
             waiting_requests=sum(len(each.waiting_commits) for each in sliced(self._replicas)),
         )

@@ -23,6 +23,7 @@ from raftkafka.model.frozen import frozen
 if TYPE_CHECKING:
     from raftkafka.client.admin.admin import Admin
     from raftkafka.client.types import TopicPartition
+    from raftkafka.model.api.backup import DescribeBackupResponse
     from raftkafka.model.api.cluster import DescribeClusterResponse, DescribeQuorumResponse, QuorumReplica
     from raftkafka.model.api.compiled_code import CompiledCode
     from raftkafka.model.api.elections import ElectedPartition
@@ -38,6 +39,7 @@ class _Status:
     cluster: DescribeClusterResponse
     quorum: DescribeQuorumResponse
     upkeep: DescribeUpkeepResponse | None
+    backup: DescribeBackupResponse | None
     assessment: Assessment
     compiled_code: Mapping[NodeId, CompiledCode | None]
     partitions: int
@@ -109,6 +111,7 @@ async def _ask(admin: Admin) -> _Status:
         cluster=survey.cluster,
         quorum=survey.quorum,
         upkeep=survey.upkeep,
+        backup=survey.backup if survey.backup and survey.backup.is_enabled else None,
         assessment=survey.assessment(),
         compiled_code={each: code.get(each) for each in sorted(nodes)},
         partitions=len(partitions),
@@ -119,6 +122,8 @@ async def _ask(admin: Admin) -> _Status:
 
 def _show(status: _Status, *, json: bool, again: bool) -> None:
     import sys
+
+    from raftkafka.model.risks import last_point_text
 
     described, quorum = status.cluster, status.quorum
     if json:
@@ -135,6 +140,8 @@ def _show(status: _Status, *, json: bool, again: bool) -> None:
         f"partitions {status.partitions}, without a leader {status.leaderless}, "
         f"under-replicated {status.under_replicated}"
     )
+    if status.backup:
+        line(f"backup: {last_point_text(status.backup)}")
     for each in goal_lines(status.upkeep) if status.upkeep else ():
         line(each)
     line("")
@@ -361,6 +368,7 @@ def _document(status: _Status) -> dict[str, object]:
             "under_replicated": status.under_replicated,
         },
         "upkeep": status.upkeep and upkeep_document(status.upkeep),
+        "backup": status.backup and {"complete_age_ms": None if (age := status.backup.complete_age_ms) < 0 else age},
         "healthy": status.assessment.healthy,
         "risks": [risk_document(each) for each in status.assessment.risks],
         "compiled_code": [compiled_code_document(*each) for each in status.compiled_code.items()],

@@ -1,6 +1,6 @@
 """`rk restore`: rebuild a cluster from backups of its directories, or recover a node without Raft files. Layer 5.
 
-The nodes must be stopped. See ops/runbooks/backup-and-restore.md for the procedure.
+The nodes must be stopped. See ops/runbooks/restore-from-copies.md for the procedure.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
 @click.group(no_args_is_help=True)
 def restore() -> None:
-    """Rebuild a cluster from backups of its nodes' directories."""
+    """Rebuild a cluster from copies of its nodes' directories. See also rk backup."""
 
 
 @restore.command()

@@ -9,6 +9,7 @@ from collections.abc import Mapping, Sequence
 from enum import StrEnum
 from typing import Final, Literal, NamedTuple
 
+from raftkafka.model.api.backup import DescribeBackupResponse
 from raftkafka.model.api.tiers import DescribeTiersResponse
 from raftkafka.model.frozen import frozen
 
@@ -39,6 +40,7 @@ class RiskKind(StrEnum):
     DISKS_UNCHECKED = "disks_unchecked"
     TOPICS_UNCHECKED = "topics_unchecked"
     STORE_FAILING = "store_failing"
+    BACKUP_OLD = "backup_old"
 
     @property
     def severity(self) -> Severity:
@@ -60,6 +62,7 @@ class Action(StrEnum):
     REPAIR_DISK = "repair_disk"
     GRANT = "grant"
     CHECK_STORE = "check_store"
+    CHECK_BACKUP = "check_backup"
 
 
 class StopVerdict(StrEnum):
@@ -111,6 +114,7 @@ _KINDS: Final = {
     RiskKind.DISKS_UNCHECKED: _Kind("warning", "The disks of {all} were not checked: no response."),
     RiskKind.TOPICS_UNCHECKED: _Kind("warning", "Some topics were not checked: they could not be described."),
     RiskKind.STORE_FAILING: _Kind("warning", "The object store fails on {all}: {detail}", lasting=True),
+    RiskKind.BACKUP_OLD: _Kind("warning", "The backup is behind: {detail}", lasting=True),
 }
 
 REPLICATE_COMMAND: Final = "rk cluster replicate"
@@ -128,6 +132,7 @@ _REMEDIES: Final = {
     Action.REPAIR_DISK: "Repair or replace the disk, and restart {all}.",
     Action.GRANT: "Ask as a user with DESCRIBE and DESCRIBE_CONFIGS on all topics.",
     Action.CHECK_STORE: "Follow the runbook object-store.",
+    Action.CHECK_BACKUP: "Run `rk backup status`, and follow the runbook backup-is-old.",
 }
 
 _NAMES_SHOWN: Final = 3
@@ -193,14 +198,24 @@ class Assessment:
         """Everything was checked and works, and any one node may stop."""
         return not self.risks
 
-    def with_store(self, tiers: DescribeTiersResponse | None) -> Assessment:
-        """Add the oldest problem with the object store. It is no reason to keep a node running."""
-        if tiers is None or not tiers.problems:
-            return self
-        nodes, oldest = {each.node_id for each in tiers.problems}, max(tiers.problems, key=lambda each: each.age_ms)
-        kind, detail = RiskKind.STORE_FAILING, f"{oldest.work}: {oldest.text}"
-        risk = Risk(kind=kind, action=Action.CHECK_STORE, waits_for=tuple(sorted(nodes)), detail=detail)
-        return Assessment(risks=(*self.risks, risk), by_node=self.by_node)
+    def with_store(
+        self, tiers: DescribeTiersResponse | None, backup: DescribeBackupResponse | None = None
+    ) -> Assessment:
+        """Add the oldest problem with the object store, and a late backup. Neither is a reason to keep a node running."""
+        risks = list(self.risks)
+        # A round also fails for causes outside the store, such as a partition without a leader.
+        if problems := [each for each in (tiers.problems if tiers else ()) if each.work != "backup"]:
+            nodes, oldest = {each.node_id for each in problems}, max(problems, key=lambda each: each.age_ms)
+            kind, detail = RiskKind.STORE_FAILING, f"{oldest.work}: {oldest.text}"
+            risks.append(Risk(kind=kind, action=Action.CHECK_STORE, waits_for=tuple(sorted(nodes)), detail=detail))
+        if (
+            backup
+            and backup.is_enabled
+            and (backup.problem or not 0 <= backup.complete_age_ms <= 3 * backup.interval_ms + 30_000)
+        ):
+            detail = "; ".join(filter(None, (last_point_text(backup), backup.problem)))
+            risks.append(Risk(kind=RiskKind.BACKUP_OLD, action=Action.CHECK_BACKUP, detail=detail))
+        return Assessment(risks=tuple(risks), by_node=self.by_node)
 
     def if_stops(self, node_id: int) -> tuple[Risk, ...]:
         return self.by_node.get(node_id, ())
@@ -210,6 +225,11 @@ class Assessment:
         if not risks:
             return StopVerdict.SAFE
         return StopVerdict.LASTING if all(each.lasting for each in risks) else StopVerdict.WAIT
+
+
+def last_point_text(backup: DescribeBackupResponse) -> str:
+    age_ms = backup.complete_age_ms
+    return "there is no complete point" if age_ms < 0 else f"the last complete point is {age_text(age_ms)} old"
 
 
 def age_text(age_ms: int) -> str:

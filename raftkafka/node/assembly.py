@@ -254,7 +254,7 @@ def _statistics(
     tracing: Tracing | None,
     security: Security,
 ) -> StatisticsReader:
-    raft, services = member.raft, broker.services
+    raft, services, store = member.raft, broker.services, given.settings.object_store
     return StatisticsReader(
         consensus=raft.consensus,
         store=given.store,
@@ -270,5 +270,6 @@ def _statistics(
         zookeeper=None if zookeeper is None else zookeeper[1].statistics,
         traces=None if tracing is None else tracing.statistics,
         tiers=None if services.tiers is None else services.tiers.statistics,
+        backup_interval_ms=store.backup_interval_ms if store.backup_enable else None,
         certificates=lambda: tuple([(name, each.expires_at) for name, each in security.tls.items()]),
     )

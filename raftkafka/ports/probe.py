@@ -357,6 +357,8 @@ class BrokerStatistics:
     zookeeper: ZooKeeperStatistics | None = None
     traces: TraceStatistics | None = None
     tiers: TierStatistics | None = None
+    backup_s: tuple[float, float] | None = None
+    """The time of the backup's newest complete point, and its interval."""
     certificates: tuple[tuple[str, float], ...] = ()
     """Each listener and the expiry time of its certificate, in seconds since the epoch."""
 

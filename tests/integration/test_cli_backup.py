@@ -53,7 +53,10 @@ async def test_a_topic_and_a_cluster_are_restored_and_damage_is_named(tmp_path):
         assert (await rk("backup restore --topic t", lost, 1))[1].count("\n") == 1
 
     async with Cluster(nodes=1) as new, Admin(new.bootstrap) as admin:
-        assert json.loads((await rk("backup restore --from store --dry-run --json", new, cwd=tmp_path))[0])["state"] == "planned"
+        assert (
+            json.loads((await rk("backup restore --from store --dry-run --json", new, cwd=tmp_path))[0])["state"]
+            == "planned"
+        )
         assert await admin.list_topics() == []
 
         (damaged,) = [each for each in store.rglob("*") if each.is_file() and b"wrong" in each.read_bytes()][:1]

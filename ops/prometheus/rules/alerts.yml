@@ -239,7 +239,7 @@ groups:
           runbook_url: ops/runbooks/object-store.md
 
       - alert: RaftKafkaObjectStoreFailing
-        expr: sum by (cluster, work) (raftkafka_tier_problems) > 0
+        expr: sum by (cluster, work) (raftkafka_tier_problems{work!="backup"}) > 0
         for: 5m
         labels:
           severity: warning
@@ -247,6 +247,19 @@ groups:
           summary: "the object store of cluster {{ $labels.cluster }} fails ({{ $labels.work }})"
           description: "The store is unreachable, refuses the credentials, lacks an object or belongs to another cluster. rk cluster status shows the error."
           runbook_url: ops/runbooks/object-store.md
+
+      - alert: RaftKafkaBackupIsOld
+        expr: |
+          time() - max by (cluster) (raftkafka_backup_last_point_timestamp_seconds) > 300
+          unless time() - max by (cluster) (raftkafka_backup_last_point_timestamp_seconds)
+            < 3 * max by (cluster) (raftkafka_backup_interval_seconds)
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "the backup of cluster {{ $labels.cluster }} has no recent complete point"
+          description: "A restore would lack all that was written since the last complete point. rk backup status shows its age and the cause."
+          runbook_url: ops/runbooks/backup-is-old.md
 
       - alert: RaftKafkaHangingTransaction
         expr: sum by (cluster) (raftkafka_partitions_with_hanging_transaction) > 0

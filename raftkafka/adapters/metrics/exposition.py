@@ -99,6 +99,8 @@ def states(statistics: BrokerStatistics) -> Iterator[str]:
         yield family(metric, [((), getattr(tiers, field))] if tiers else [])
     yield family(table.TIER_PROBLEMS, [((work,), count) for work, count, _ in tiers.works] if tiers else [])
     yield family(table.TIER_FAILURES, [((work,), count) for work, _, count in tiers.works] if tiers else [])
+    for at, metric in enumerate(table.OF_BACKUP):
+        yield family(metric, [((), statistics.backup_s[at])] if statistics.backup_s else [])
     yield from _partition_series(partitions[:PARTITIONS_WITH_SERIES_MAX])
 
 
@@ -135,7 +137,7 @@ def _cluster(statistics: BrokerStatistics) -> Iterator[str]:
     yield family(table.CLUSTER_LEADERLESS, [((), cluster.partitions_without_leader)] if cluster else [])
     yield family(table.CLUSTER_MOVED, [((), cluster.partitions_off_preferred_leader)] if cluster else [])
     found = [each.kind for each in cluster.risks] if cluster else []
-    kinds = [kind for kind in RiskKind if kind is not RiskKind.STORE_FAILING]  # each node reports that for itself
+    kinds = [kind for kind in RiskKind if kind not in (RiskKind.STORE_FAILING, RiskKind.BACKUP_OLD)]  # have their own
     risks: list[Sample] = [((kind.value, kind.severity), found.count(kind)) for kind in kinds]
     yield family(table.CLUSTER_RISKS, risks if cluster else [])
 

@@ -439,6 +439,10 @@ OF_TIERS: Final = {name.removesuffix("_total"): _row(f"tier_{name}", kind, text)
 """By the field of `TierStatistics` that each shows."""
 TIER_PROBLEMS: Final = _row("tier_problems", "gauge", "partitions or tasks whose work on the store is failing", "work")
 TIER_FAILURES: Final = _row("tier_failures_total", "counter", "failed attempts at work on the object store", "work")
+OF_BACKUP: Final = (
+    _row("backup_last_point_timestamp_seconds", "gauge", "time of the backup's newest complete point; 0 if none"),
+    _row("backup_interval_seconds", "gauge", "backup.interval.ms, on a node with backup.enable=true"),
+)
 
 _PARTITION_ROWS: Final[tuple[tuple[str, str, Kind, str], ...]] = (
     ("is_leader", "is_leader", "gauge", "1 if this node leads the partition"),

@@ -13,7 +13,7 @@ from raftkafka.cli.output import counted, line, printable, table
 from raftkafka.model.api import backup as api
 from raftkafka.model.backup import RestoreReport, RestoreState
 from raftkafka.model.disk_room import size_text
-from raftkafka.model.risks import age_text
+from raftkafka.model.risks import age_text, last_point_text
 
 _NEWEST_SHOWN: Final = 10
 
@@ -40,9 +40,8 @@ def status(found: api.DescribeBackupResponse) -> Iterator[str]:
     every, kept = age_text(found.interval_ms), age_text(found.retention_ms)
     yield f"backup: on, to {found.url}, every {every}, kept for {kept}" if found.is_enabled else "backup: off"
     if found.is_enabled or found.age_ms >= 0:
-        yield f"last complete point: {'none' if found.complete_age_ms < 0 else f'{age_text(found.complete_age_ms)} ago'}"
-    if found.age_ms != found.complete_age_ms:
-        yield f"last partial point: {age_text(found.age_ms)} ago"
+        partial = f"; a partial one is {age_text(found.age_ms)} old" if found.age_ms != found.complete_age_ms else ""
+        yield last_point_text(found) + partial
     if found.problem:
         yield f"problem: {found.problem}"
     if (last := found.restore) is not None:

@@ -9,6 +9,7 @@ from typing import Final, Protocol, TypeVar
 
 from raftkafka.client.types import TopicPartition
 from raftkafka.metadata.risks import ClusterFacts, PartitionFacts, TopicFacts, assess
+from raftkafka.model.api.backup import DescribeBackupResponse
 from raftkafka.model.api.cluster import DescribeClusterResponse, DescribeQuorumResponse, TopicMetadata
 from raftkafka.model.api.configs import DescribeConfigs, DescribeConfigsResource, DescribeConfigsResponse, ResourceType
 from raftkafka.model.api.log_dirs import DescribedLogDir
@@ -40,6 +41,7 @@ class Survey:
     min_insync_replicas: Mapping[str, int]
     has_all_topics: bool
     tiers: DescribeTiersResponse | None = None
+    backup: DescribeBackupResponse | None = None
 
     @property
     def leaving(self) -> set[NodeId]:
@@ -56,7 +58,7 @@ class Survey:
                 topics=map(self._facts, self.topics),
                 has_all_topics=self.has_all_topics,
             )
-        ).with_store(self.tiers)
+        ).with_store(self.tiers, self.backup)
 
     def _facts(self, topic: TopicMetadata) -> TopicFacts:
         partitions = []
@@ -93,6 +95,7 @@ class _Describes(Protocol):
     async def list_partition_reassignments(self) -> Mapping[TopicPartition, OngoingReassignment]: ...
     async def describe_log_dirs(self, brokers: list[NodeId], /) -> Mapping[NodeId, Sequence[DescribedLogDir]]: ...
     async def describe_tiers(self, topics: Sequence[str], /) -> DescribeTiersResponse: ...
+    async def describe_backup(self) -> DescribeBackupResponse: ...
     async def list_topics(self, *, include_internal: bool) -> Sequence[str]: ...
     async def known_topics(self, names: Sequence[str], /) -> Sequence[TopicMetadata]: ...
 
@@ -102,10 +105,11 @@ async def survey(
 ) -> Survey:
     cluster, quorum = await admin.describe_cluster(), await admin.describe_quorum()
     has_controller = quorum.leader_id != NO_NODE
-    upkeep, moves, tiers, answers = await asyncio.gather(
+    upkeep, moves, tiers, backup, answers = await asyncio.gather(
         _if_told(admin.describe_upkeep() if has_controller and cluster.feature_level >= UPKEEP else None),
         _if_told(admin.list_partition_reassignments() if has_controller else None),
         _if_told(admin.describe_tiers(())),
+        _if_told(admin.describe_backup() if has_controller else None),
         asyncio.gather(
             *(_if_told(admin.describe_log_dirs([each.node_id])) for each in cluster.brokers if not each.fenced)
         ),
@@ -136,6 +140,7 @@ async def survey(
         min_insync_replicas=least,
         has_all_topics=(listed | stored) - deleted <= listed & least.keys(),
         tiers=tiers,
+        backup=backup,
     )
 
 

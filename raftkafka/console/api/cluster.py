@@ -83,12 +83,18 @@ class ClusterRisk:
 
 
 @frozen
+class ClusterBackup:
+    complete_age_ms: Annotated[int | None, Says("the age of the last complete point; null if there is none")]
+
+
+@frozen
 class Cluster:
     cluster_id: str
     controller_id: int | None
     raft: RaftState
     brokers: tuple[BrokerState, ...]
     counts: Counts
+    backup: Annotated[ClusterBackup | None, Says("null if it is off, or the controller has not answered")]
     healthy: Annotated[bool, Says("true if there are no risks")]
     risks: Annotated[tuple[ClusterRisk, ...], Says("the most urgent first")]
     throughput: Annotated[
@@ -104,9 +110,11 @@ async def get_cluster(call: Call[NoQuery, None]) -> Cluster:
     context = call.context
     figures = await in_slices(context.broker.view.cluster)
     context.throughput.look(partial(log_sizes, context))
-    asked = quorum_of(context), _groups(context), log_dirs(context), tiers_of(context, ())
-    quorum, groups, dirs, tiers = await asyncio.gather(*asked)
-    assessment = (await in_slices(context.broker.view.risks, quorum, dirs)).with_store(tiers)
+    described = or_none(asyncio.wait_for((await context.admin()).describe_backup(), GLANCE_S))
+    asked = quorum_of(context), _groups(context), log_dirs(context), tiers_of(context, ()), described
+    quorum, groups, dirs, tiers, backup = await asyncio.gather(*asked)
+    assessment = (await in_slices(context.broker.view.risks, quorum, dirs)).with_store(tiers, backup)
+    age_ms = backup.complete_age_ms if backup and backup.complete_age_ms >= 0 else None
     leader = figures.leader_id
     rate = context.throughput.total
     return Cluster(
@@ -121,6 +129,7 @@ async def get_cluster(call: Call[NoQuery, None]) -> Cluster:
             lag={} if quorum is None else _lag(quorum),
         ),
         brokers=brokers_of(figures, quorum, broker_sizes(dirs)),
+        backup=ClusterBackup(complete_age_ms=age_ms) if backup and backup.is_enabled else None,
         healthy=assessment.healthy,
         risks=tuple(map(_risk, assessment.risks)),
         counts=Counts(

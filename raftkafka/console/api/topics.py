@@ -15,6 +15,7 @@ from raftkafka.console.context import Context
 from raftkafka.console.sizes import figures_of, log_sizes
 from raftkafka.model.api.cluster import TopicMetadata
 from raftkafka.model.api.tiers import TieredPartition
+from raftkafka.model.backup import RESTORE_MARK
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import NO_NODE
 from raftkafka.model.rights import AclOperation, AclResourceType
@@ -84,7 +85,8 @@ class TopicDescription:
     name: str
     id: str
     internal: bool
-    read_only: Annotated[bool, Says("a link copies the topic, and has not promoted it")]
+    read_only: Annotated[bool, Says("a link copies the topic and has not promoted it, or a restore fills it")]
+    restoring: bool
     link: Annotated[str | None, Says("the link of a read-only topic; null without DESCRIBE on the cluster")]
     partitions: tuple[PartitionState, ...]
     configs: Annotated[tuple[ConfigValue, ...], Says("empty without DESCRIBE_CONFIGS on the topic")]
@@ -173,7 +175,8 @@ async def get_topic(call: Call[NoQuery, None]) -> TopicDescription:
         id=topic.topic_id.hex(),
         internal=topic.is_internal,
         read_only=link is not None,
-        link=link if view.offers(AclOperation.DESCRIBE, AclResourceType.CLUSTER) else None,
+        restoring=link == RESTORE_MARK,
+        link=link if link != RESTORE_MARK and view.offers(AclOperation.DESCRIBE, AclResourceType.CLUSTER) else None,
         partitions=tuple(partitions),
         configs=config_values(await context.broker.configs(topic.name) or ()),
     )

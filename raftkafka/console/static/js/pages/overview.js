@@ -1,7 +1,7 @@
 // The cluster overview: health, leaders and this node's traffic.
 
 import { countTile, brokerState, card, head, pill, tile } from "../components/parts.js";
-import { bytes, bytesRate, isNode, milliseconds, number, short } from "../format.js";
+import { bytes, bytesRate, duration, isNode, milliseconds, number, short } from "../format.js";
 import { on, past } from "../events.js";
 import { h, put } from "../dom.js";
 import { Chart } from "../components/chart.js";
@@ -48,13 +48,15 @@ async function openCluster({ root, signal }) {
     card(t("raft"), raft.element, { inside: false, note: raftNote })));
 }
 
-function tilesOf({ controller_id, raft, counts, throughput }) {
+function tilesOf({ controller_id, raft, counts, throughput, backup, risks }) {
   const alarm = (count, kind) => ({ kind: count ? kind : "" });
   return [
     tile(t("cluster.records_in"), short(throughput?.records_in_per_s), { href: "#/topics" }),
     tile(t("cluster.bytes_in"), bytesRate(throughput?.bytes_in_per_s), { href: "#/topics" }),
     tile(t("controller"), isNode(controller_id) ? String(controller_id) : "–", { href: isNode(controller_id) ? `#/brokers/${controller_id}` : undefined }),
-    countTile(t("raft.term"), raft.term),
+    backup // the card of Raft has the term too
+      ? tile(t("backup.age"), backup.complete_age_ms === null ? t("none") : duration(backup.complete_age_ms), alarm(risks.some(({ kind }) => kind === "backup_old"), "warn"))
+      : countTile(t("raft.term"), raft.term),
     countTile(t("nav.topics"), counts.topics, { href: "#/topics" }),
     countTile(t("partitions"), counts.partitions, { href: "#/map" }),
     countTile(t("under_replicated"), counts.under_replicated, { ...alarm(counts.under_replicated, "warn"), href: "#/map" }),

@@ -37,7 +37,7 @@ export async function open({ root, params, query, signal, title }) {
     partitions.setRows(topic.partitions);
     configs.setRows(topic.configs);
     put(tiles, tilesOf(topic));
-    put(mirrored, topic.read_only ? readOnly(topic.link) : null);
+    put(mirrored, topic.read_only ? readOnly(topic) : null);
     write.disabled = grow.disabled = topic.read_only;
   }, { touches: (topics) => topics === null || topics === undefined || topics.includes(name) });
   put(root, head(name, {
@@ -49,7 +49,7 @@ export async function open({ root, params, query, signal, title }) {
       grow,
       button(t("reassign.action"), () => go("/reassign", { topics: name })),
       button(t("delete"), () => confirmByName({
-        title: t("topic.delete"), text: t("topic.delete.text", { count: topic.partitions.length }) + (topic.read_only ? ` ${t("topic.delete.mirrored")}` : ""), name, label: t("type_name"), action: t("delete"),
+        title: t("topic.delete"), text: t("topic.delete.text", { count: topic.partitions.length }) + (topic.read_only ? ` ${t(topic.restoring ? "topic.restoring" : "topic.delete.mirrored")}` : ""), name, label: t("type_name"), action: t("delete"),
         run: async () => {
           await del(base, { confirm: name });
           say(t("topic.deleted", { name }));
@@ -65,8 +65,8 @@ export async function open({ root, params, query, signal, title }) {
 }
 
 /** `link` is null for a user who may not see links. */
-function readOnly(link) {
-  return h("div.problem.denied", {}, t("topic.read_only"), link === null ? null : [" ", h("a", { href: linkPath(link) }, t("topic.link", { name: link }))]);
+function readOnly({ link, restoring }) {
+  return h("div.problem.denied", {}, t(restoring ? "topic.restoring" : "topic.read_only"), link === null ? null : [" ", h("a", { href: linkPath(link) }, t("topic.link", { name: link }))]);
 }
 
 function tilesOf({ partitions }) {
