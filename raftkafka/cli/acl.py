@@ -10,7 +10,13 @@ import click
 
 from raftkafka.cli.admin import admin_of
 from raftkafka.cli.ending import FAILED
-from raftkafka.cli.options import bootstrap_option, json_option, node_option, timeout_option, warn_of_principal
+from raftkafka.cli.options import (
+    bootstrap_option,
+    cluster_options,
+    node_option,
+    timeout_option,
+    warn_of_principal,
+)
 from raftkafka.cli.output import as_json, line, say, table
 from raftkafka.model.topics import SUBJECT_PREFIX
 
@@ -67,6 +73,7 @@ def _adding(word: str) -> Callable[[Command], Command]:
             _resources,
             node_option,
             bootstrap_option,
+    cluster_options,
             timeout_option,
         ):
             command = option(command)
@@ -152,9 +159,7 @@ def _warn_of_literal_names(given: dict[str, Any]) -> None:
 @acl.command("list")
 @_resources
 @node_option
-@bootstrap_option
-@timeout_option
-@json_option
+@cluster_options
 def list_(json: bool, **given: Any) -> None:
     """Show access control lists, filtered by the options."""
     from raftkafka.cli.session import run
@@ -181,9 +186,7 @@ def list_(json: bool, **given: Any) -> None:
 )
 @_resources
 @node_option
-@bootstrap_option
-@timeout_option
-@json_option
+@cluster_options
 def remove(
     operations: Sequence[str], permission: str | None, literal: bool, everything: bool, json: bool, **given: Any
 ) -> int:

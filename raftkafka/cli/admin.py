@@ -49,6 +49,19 @@ def client_of(bootstrap_server: str, timeout_ms: int, *, server_properties: str 
     )
 
 
+def with_admin(
+    bootstrap_server: str, timeout_ms: int, call: Callable[[Admin], Awaitable[_Result]], properties: str | None = None
+) -> _Result:
+    """Run a call within `admin_of`. `properties` is its `server_properties`."""
+    from raftkafka.cli.session import run
+
+    async def asked() -> _Result:
+        async with admin_of(bootstrap_server, timeout_ms, server_properties=properties) as admin:
+            return await call(admin)
+
+    return run(asked())
+
+
 def ask(bootstrap_server: str, timeout_ms: int, call: Callable[[Admin], Awaitable[_Result]]) -> _Result:
     """Run a call that may take long, with a notice only if the cluster itself is slow to respond."""
     from raftkafka.cli.session import run, told_when_slow

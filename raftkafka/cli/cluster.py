@@ -10,9 +10,9 @@ from typing import TYPE_CHECKING
 
 import click
 
-from raftkafka.cli.admin import admin_of, client_of
+from raftkafka.cli.admin import admin_of, client_of, with_admin
 from raftkafka.cli.compiled_code import compiled_code_document, show_compiled_code
-from raftkafka.cli.options import bootstrap_option, json_option, node_option, timeout_option
+from raftkafka.cli.options import bootstrap_option, cluster_options, node_option, timeout_option
 from raftkafka.cli.output import as_json, line, say, sentence, table
 from raftkafka.cli.risks import may_stop, replicate, risk_document, show_risks
 from raftkafka.cli.terminal import clear_screen
@@ -56,10 +56,8 @@ def cluster() -> None:
 @click.option(
     "--watch", metavar="SECONDS", type=click.FloatRange(min=0.1), help="Repeat at this interval until Ctrl-C."
 )
-@bootstrap_option
 @node_option
-@timeout_option
-@json_option
+@cluster_options
 def status(
     watch: float | None, bootstrap_server: str, server_properties: str | None, timeout_ms: int, json: bool
 ) -> int:
@@ -184,17 +182,12 @@ def add_voter(
     NODE_ID must be running as an observer; HOST:PORT is its controller.listener. It is added once it has caught up.
     Existing topics keep their replicas: after growing to three nodes, run `rk cluster replicate`.
     """
-    from raftkafka.cli.session import run
-
     host, _, port = address.rpartition(":")
     if not host or not port.isdecimal() or not 0 < int(port) < 1 << 16:
         raise click.BadParameter(f"{address!r} is not HOST:PORT", param_hint="HOST:PORT")
 
-    async def ask() -> None:
-        async with admin_of(bootstrap_server, timeout_ms, server_properties=server_properties) as admin:
-            await admin.add_voter(node_id, host.strip("[]"), int(port))
-
-    run(ask())
+    host = host.strip("[]")
+    with_admin(bootstrap_server, timeout_ms, lambda admin: admin.add_voter(node_id, host, int(port)), server_properties)
     line(f"node {node_id} is a voter")
 
 
@@ -208,13 +201,7 @@ def remove_voter(node_id: int, bootstrap_server: str, server_properties: str | N
 
     If the node is the controller, the other voters elect a new one.
     """
-    from raftkafka.cli.session import run
-
-    async def ask() -> None:
-        async with admin_of(bootstrap_server, timeout_ms, server_properties=server_properties) as admin:
-            await admin.remove_voter(node_id)
-
-    run(ask())
+    with_admin(bootstrap_server, timeout_ms, lambda admin: admin.remove_voter(node_id), server_properties)
     line(f"node {node_id} is not a voter")
 
 
@@ -231,15 +218,13 @@ def upgrade(
 
     Run this once every broker has the new version. It cannot be undone: older versions no longer start.
     """
-    from raftkafka.cli.session import run
     from raftkafka.model.features import METADATA_VERSION
 
-    async def ask() -> tuple[int, int]:
-        async with admin_of(bootstrap_server, timeout_ms, server_properties=server_properties) as admin:
-            wanted = level or await _highest_level(admin)
-            return wanted, await admin.update_features({METADATA_VERSION: wanted}, validate_only=dry_run)
+    async def ask(admin: Admin) -> tuple[int, int]:
+        wanted = level or await _highest_level(admin)
+        return wanted, await admin.update_features({METADATA_VERSION: wanted}, validate_only=dry_run)
 
-    wanted, in_force = run(ask())
+    wanted, in_force = with_admin(bootstrap_server, timeout_ms, ask, server_properties)
     line(f"feature level {in_force}" + (f", {wanted} is possible" if dry_run else ""))
 
 
@@ -287,10 +272,8 @@ def _has_vote(quorum: DescribeQuorumResponse, voter: QuorumReplica) -> bool:
 @click.option(
     "--unclean", is_flag=True, help="Elect any live replica if no eligible one is available. Records may be lost."
 )
-@bootstrap_option
 @node_option
-@timeout_option
-@json_option
+@cluster_options
 def elect_leaders(
     topic: str | None,
     partition: int | None,

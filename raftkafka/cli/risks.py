@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Final
 import click
 
 from raftkafka.cli.admin import admin_of, client_of
-from raftkafka.cli.options import bootstrap_option, json_option, node_option, timeout_option
+from raftkafka.cli.options import cluster_options, node_option
 from raftkafka.cli.output import as_json, line, say
 
 if TYPE_CHECKING:
@@ -54,10 +54,8 @@ def risk_document(risk: Risk) -> dict[str, object]:
 @click.option(
     "--wait", metavar="SECONDS", type=click.IntRange(0, 10**9), default=0, help="Wait this long for the other nodes."
 )
-@bootstrap_option
 @node_option
-@timeout_option
-@json_option
+@cluster_options
 def may_stop(
     node_id: int, wait: int, bootstrap_server: str, server_properties: str | None, timeout_ms: int, json: bool
 ) -> int:
@@ -99,10 +97,8 @@ def may_stop(
 @click.command()
 @click.argument("topics", metavar="[TOPIC]...", nargs=-1)
 @click.option("--dry-run", is_flag=True, help="Only show what would be copied.")
-@bootstrap_option
 @node_option
-@timeout_option
-@json_option
+@cluster_options
 def replicate(
     topics: Sequence[str],
     dry_run: bool,

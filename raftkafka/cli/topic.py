@@ -8,12 +8,13 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from raftkafka.cli.admin import admin_of, client_of
+from raftkafka.cli.admin import admin_of, client_of, with_admin
 from raftkafka.cli.conflicts import one_value_each
-from raftkafka.cli.options import bootstrap_option, json_option, timeout_option
+from raftkafka.cli.options import cluster_options
 from raftkafka.cli.output import as_json, line, say, table
 
 if TYPE_CHECKING:
+    from raftkafka.client.admin.admin import Admin
     from raftkafka.model.api.cluster import TopicMetadata
 
 _TIER_COLUMNS = {"LOCAL-START": "local_start_offset", "REMOTE-BYTES": "remote_bytes", "TO-UPLOAD": "waiting_bytes"}
@@ -34,9 +35,7 @@ def topic() -> None:
     help="Default: the brokers' default.replication.factor.",
 )
 @click.option("--config", metavar="KEY=VALUE", multiple=True, help="A topic config; may be repeated.")
-@bootstrap_option
-@timeout_option
-@json_option
+@cluster_options
 def create(
     name: str,
     partitions: int | None,
@@ -76,18 +75,10 @@ def create(
 
 @topic.command("list")
 @click.option("--internal", is_flag=True, help="Show internal topics too.")
-@bootstrap_option
-@timeout_option
-@json_option
+@cluster_options
 def list_(internal: bool, bootstrap_server: str, timeout_ms: int, json: bool) -> None:
     """List the names of all topics."""
-    from raftkafka.cli.session import run
-
-    async def list_topics() -> list[str]:
-        async with admin_of(bootstrap_server, timeout_ms) as admin:
-            return await admin.list_topics(include_internal=internal)
-
-    names = run(list_topics())
+    names = with_admin(bootstrap_server, timeout_ms, lambda admin: admin.list_topics(include_internal=internal))
     if json:
         as_json({"topics": names})
     else:
@@ -97,9 +88,7 @@ def list_(internal: bool, bootstrap_server: str, timeout_ms: int, json: bool) ->
 
 @topic.command("describe")
 @click.argument("topics", metavar="[TOPIC]...", nargs=-1)
-@bootstrap_option
-@timeout_option
-@json_option
+@cluster_options
 def describe(topics: Sequence[str], bootstrap_server: str, timeout_ms: int, json: bool) -> None:
     """Show leaders, replicas, in-sync replicas, offsets and sizes.
 
@@ -158,9 +147,7 @@ def describe(topics: Sequence[str], bootstrap_server: str, timeout_ms: int, json
     required=True,
     help="The new total, which must exceed the current count.",
 )
-@bootstrap_option
-@timeout_option
-@json_option
+@cluster_options
 def alter(name: str, partitions: int, bootstrap_server: str, timeout_ms: int, json: bool) -> None:
     """Add partitions to a topic.
 
@@ -183,18 +170,10 @@ def alter(name: str, partitions: int, bootstrap_server: str, timeout_ms: int, js
 
 @topic.command("delete")
 @click.argument("topics", metavar="TOPIC...", nargs=-1, required=True)
-@bootstrap_option
-@timeout_option
-@json_option
+@cluster_options
 def delete(topics: Sequence[str], bootstrap_server: str, timeout_ms: int, json: bool) -> None:
     """Delete topics with all their records."""
-    from raftkafka.cli.session import run
-
-    async def delete_topics() -> None:
-        async with admin_of(bootstrap_server, timeout_ms) as admin:
-            await admin.delete_topics(list(topics))
-
-    run(delete_topics())
+    with_admin(bootstrap_server, timeout_ms, lambda admin: admin.delete_topics(list(topics)))
     if json:
         as_json({"deleted": list(topics)})
     else:
@@ -212,26 +191,22 @@ def delete(topics: Sequence[str], bootstrap_server: str, timeout_ms: int, json: 
     required=True,
     help="Delete records below this offset; -1 deletes all committed records.",
 )
-@bootstrap_option
-@timeout_option
-@json_option
+@cluster_options
 def delete_records(
     name: str, partition: int | None, before: int, bootstrap_server: str, timeout_ms: int, json: bool
 ) -> None:
     """Delete the records below an offset."""
-    from raftkafka.cli.session import run
     from raftkafka.client import TopicPartition
 
-    async def delete_them() -> dict[TopicPartition, int]:
-        async with admin_of(bootstrap_server, timeout_ms) as admin:
-            if partition is not None:
-                wanted = [TopicPartition(name, partition)]
-            else:
-                (described,) = await admin.describe_topics([name])
-                wanted = [TopicPartition(name, int(each.partition)) for each in described.partitions]
-            return await admin.delete_records(dict.fromkeys(wanted, before))
+    async def delete_them(admin: Admin) -> dict[TopicPartition, int]:
+        if partition is not None:
+            wanted = [TopicPartition(name, partition)]
+        else:
+            (described,) = await admin.describe_topics([name])
+            wanted = [TopicPartition(name, int(each.partition)) for each in described.partitions]
+        return await admin.delete_records(dict.fromkeys(wanted, before))
 
-    starts = run(delete_them())
+    starts = with_admin(bootstrap_server, timeout_ms, delete_them)
     if json:
         as_json(
             {

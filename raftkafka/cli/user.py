@@ -7,8 +7,14 @@ from pathlib import Path
 
 import click
 
-from raftkafka.cli.admin import admin_of
-from raftkafka.cli.options import bootstrap_option, json_option, node_option, timeout_option, warn_of_principal
+from raftkafka.cli.admin import with_admin
+from raftkafka.cli.options import (
+    bootstrap_option,
+    cluster_options,
+    node_option,
+    timeout_option,
+    warn_of_principal,
+)
 from raftkafka.cli.output import as_json, line, table
 
 
@@ -31,37 +37,22 @@ def set_(
     name: str, password_file: Path | None, server_properties: str | None, bootstrap_server: str, timeout_ms: int
 ) -> None:
     """Create a user or change a user's password."""
-    from raftkafka.cli.session import run
-
     warn_of_principal(name)
     password = _password(password_file)
 
-    async def ask() -> None:
-        async with admin_of(bootstrap_server, timeout_ms, server_properties=server_properties) as admin:
-            await admin.set_password(name, password)
-
-    run(ask())
+    with_admin(bootstrap_server, timeout_ms, lambda admin: admin.set_password(name, password), server_properties)
     line(f"user {name} can log in")
 
 
 @user.command("list")
 @node_option
-@bootstrap_option
-@timeout_option
-@json_option
+@cluster_options
 def list_(server_properties: str | None, bootstrap_server: str, timeout_ms: int, json: bool) -> None:
     """List users that have a password."""
-    from raftkafka.cli.session import run
-    from raftkafka.model.api.scram import DescribedUser
     from raftkafka.model.rights import ScramMechanism
 
-    async def ask() -> list[DescribedUser]:
-        async with admin_of(bootstrap_server, timeout_ms, server_properties=server_properties) as admin:
-            return await admin.describe_user_scram_credentials()
-
-    users = {
-        each.user: [ScramMechanism(info.mechanism).sasl_name for info in each.credential_infos] for each in run(ask())
-    }
+    found = with_admin(bootstrap_server, timeout_ms, lambda it: it.describe_user_scram_credentials(), server_properties)
+    users = {each.user: [ScramMechanism(info.mechanism).sasl_name for info in each.credential_infos] for each in found}
     if json:
         as_json({"users": [{"name": name, "mechanisms": mechanisms} for name, mechanisms in users.items()]})
     else:
@@ -75,13 +66,7 @@ def list_(server_properties: str | None, bootstrap_server: str, timeout_ms: int,
 @timeout_option
 def delete(name: str, server_properties: str | None, bootstrap_server: str, timeout_ms: int) -> None:
     """Delete a user's password. Existing connections stay open."""
-    from raftkafka.cli.session import run
-
-    async def ask() -> None:
-        async with admin_of(bootstrap_server, timeout_ms, server_properties=server_properties) as admin:
-            await admin.delete_user(name)
-
-    run(ask())
+    with_admin(bootstrap_server, timeout_ms, lambda admin: admin.delete_user(name), server_properties)
     line(f"user {name} is deleted")
 
 

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import click
 
-from raftkafka.cli.admin import admin_of, client_of
-from raftkafka.cli.options import bootstrap_option, json_option, timeout_option, topic_partition
+from raftkafka.cli.admin import client_of, with_admin
+from raftkafka.cli.options import cluster_options, topic_partition
 from raftkafka.cli.output import as_json, line, printable, say, sentence
 
 
@@ -16,9 +16,7 @@ def why() -> None:
 
 @why.command()
 @click.argument("name", metavar="TOPIC-PARTITION")
-@bootstrap_option
-@timeout_option
-@json_option
+@cluster_options
 def partition(name: str, bootstrap_server: str, timeout_ms: int, json: bool) -> None:
     """Explain a partition's leader and in-sync replicas.
 
@@ -31,7 +29,6 @@ def partition(name: str, bootstrap_server: str, timeout_ms: int, json: bool) -> 
     import sys
     from dataclasses import asdict
 
-    from raftkafka.cli.session import run
     from raftkafka.client.admin.admin import Admin
     from raftkafka.client.admin.extents import ask_tiers
     from raftkafka.client.admin.open_transactions import OpenTransaction, holder_document, holding_back, why_held
@@ -53,34 +50,31 @@ def partition(name: str, bootstrap_server: str, timeout_ms: int, json: bool) -> 
             say(f"open transactions are not shown: {sentence(error)}")
         return None
 
-    async def tell() -> None:
-        async with admin_of(bootstrap_server, timeout_ms) as admin:
-            told = await admin.describe_partition_history(place)
-            if not json:
-                for each in sentences(name, told):
-                    line(each)
-                sys.stdout.flush()
-            found = None if told.leader == NO_NODE else await holder(admin)
-            tiers = await ask_tiers(admin, [topic], timeout_ms / 10_000)
-            failing = [row for row in tiers.problems if row.topic is None or (row.topic, row.partition) == place]
-            if json:
-                held = None if found is None else holder_document(found)
-                more = {"transaction": held, "store_problems": list(map(asdict, failing))}
-                as_json({"topic": topic, "partition": number, **document(told), **more})
-                return
-            for each in () if found is None else why_held(found):
-                line(printable(each))
-            for row in failing:
-                line(f"The {row.work} has been failing on node {row.node_id} for {row.age_ms // 1000} s: {row.text}")
+    async def tell(admin: Admin) -> None:
+        told = await admin.describe_partition_history(place)
+        if not json:
+            for each in sentences(name, told):
+                line(each)
+            sys.stdout.flush()
+        found = None if told.leader == NO_NODE else await holder(admin)
+        tiers = await ask_tiers(admin, [topic], timeout_ms / 10_000)
+        failing = [row for row in tiers.problems if row.topic is None or (row.topic, row.partition) == place]
+        if json:
+            held = None if found is None else holder_document(found)
+            more = {"transaction": held, "store_problems": list(map(asdict, failing))}
+            as_json({"topic": topic, "partition": number, **document(told), **more})
+            return
+        for each in () if found is None else why_held(found):
+            line(printable(each))
+        for row in failing:
+            line(f"The {row.work} has been failing on node {row.node_id} for {row.age_ms // 1000} s: {row.text}")
 
-    run(tell())
+    with_admin(bootstrap_server, timeout_ms, tell)
 
 
 @why.command()
 @click.argument("name", metavar="GROUP")
-@bootstrap_option
-@timeout_option
-@json_option
+@cluster_options
 def group(name: str, bootstrap_server: str, timeout_ms: int, json: bool) -> None:
     """Explain a group's state, lag and coordinator.
 

@@ -7,12 +7,13 @@ from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 import click
 
-from raftkafka.cli.admin import admin_of
+from raftkafka.cli.admin import admin_of, with_admin
 from raftkafka.cli.options import cluster_options
 from raftkafka.cli.output import as_json, line, say, table
 
 if TYPE_CHECKING:
     from raftkafka.cli.config.target import Target
+    from raftkafka.client.admin.admin import Admin
     from raftkafka.model.api.configs import DescribedConfig
     from raftkafka.model.api.quotas import DescribedQuota
 
@@ -72,12 +73,11 @@ def describe(everything: bool, bootstrap_server: str, timeout_ms: int, json: boo
         _show_quotas(run(_quotas(wanted, bootstrap_server, timeout_ms)), json=json)
         return
 
-    async def ask() -> Sequence[DescribedConfig]:
-        async with admin_of(bootstrap_server, timeout_ms) as admin:
-            resource = wanted.resource
-            return (await admin.describe_configs([resource], include_synonyms=True))[resource]
+    async def ask(admin: Admin) -> Sequence[DescribedConfig]:
+        resource = wanted.resource
+        return (await admin.describe_configs([resource], include_synonyms=True))[resource]
 
-    found = [each for each in run(ask()) if everything or each.source != _DEFAULT]
+    found = [each for each in with_admin(bootstrap_server, timeout_ms, ask) if everything or each.source != _DEFAULT]
     if json:
         as_json({**wanted.named, "configs": [_document(each) for each in found]})
         return
@@ -150,16 +150,14 @@ def _alter(
     *,
     word: str,
 ) -> None:
-    from raftkafka.cli.session import run
 
-    async def change() -> None:
-        async with admin_of(bootstrap_server, timeout_ms) as admin:
-            if wanted.is_client:
-                await admin.alter_client_quotas([wanted.alteration(changes)], validate_only=validate_only)
-            else:
-                await admin.alter_configs({wanted.resource: list(changes)}, validate_only=validate_only)
+    async def change(admin: Admin) -> None:
+        if wanted.is_client:
+            await admin.alter_client_quotas([wanted.alteration(changes)], validate_only=validate_only)
+        else:
+            await admin.alter_configs({wanted.resource: list(changes)}, validate_only=validate_only)
 
-    run(change())
+    with_admin(bootstrap_server, timeout_ms, change)
     if json:
         as_json({**wanted.named, "altered": list(names), "validated_only": validate_only})
         return

@@ -10,7 +10,7 @@ from typing import Any
 import click
 
 from raftkafka.cli.consume.times import Time
-from raftkafka.cli.options import CONNECT_TIMEOUT_MS_MAX, bootstrap_option, json_option, timeout_option
+from raftkafka.cli.options import CONNECT_TIMEOUT_MS_MAX
 from raftkafka.cli.schema_access import registry_of
 
 
@@ -46,9 +46,7 @@ from raftkafka.cli.schema_access import registry_of
 )
 @click.option("--decode", is_flag=True, help="Print Avro and Protobuf as JSON, and mark aborted and open records.")
 @click.option("--output", type=click.Path(path_type=Path), help="Write to this file instead of stdout.")
-@bootstrap_option
-@timeout_option
-@json_option
+@cluster_options
 def consume(
     partition: int | None,
     group: str | None,

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 import click
 
-from raftkafka.cli.admin import admin_of
+from raftkafka.cli.admin import with_admin
 from raftkafka.cli.group.redrive import redrive
 from raftkafka.cli.group.reset import is_share_group, reset_offsets
 from raftkafka.cli.options import cluster_options
@@ -15,10 +15,10 @@ from raftkafka.cli.output import as_json, line, say, table
 from raftkafka.cli.terminal import clear_screen
 
 if TYPE_CHECKING:
+    from raftkafka.client.admin.admin import Admin
     from raftkafka.client.admin.group_lag import GroupReport
     from raftkafka.client.admin.share_accounts import Accounts
     from raftkafka.client.admin.unfinished import Unfinished
-    from raftkafka.model.api.groups import ListedGroup
 
 
 @click.group(no_args_is_help=True)
@@ -42,13 +42,7 @@ group.add_command(reset_offsets)
 @cluster_options
 def list_(state: Sequence[str], types: Sequence[str], bootstrap_server: str, timeout_ms: int, json: bool) -> None:
     """List the groups with their states and types."""
-    from raftkafka.cli.session import run
-
-    async def ask() -> list[ListedGroup]:
-        async with admin_of(bootstrap_server, timeout_ms) as admin:
-            return await admin.list_groups(states=state, types=types)
-
-    groups = run(ask())
+    groups = with_admin(bootstrap_server, timeout_ms, lambda admin: admin.list_groups(states=state, types=types))
     if json:
         as_json(
             {
@@ -88,42 +82,40 @@ def describe(
     """
     import asyncio
 
-    from raftkafka.cli.session import run
     from raftkafka.client.admin import group_lag as group_reports
     from raftkafka.client.admin.group_descriptions import SHARE
     from raftkafka.client.admin.share_accounts import accounts_of
     from raftkafka.client.admin.unfinished import unfinished_of
     from raftkafka.model.errors import ApiError, ErrorCode
 
-    async def show() -> None:
-        async with admin_of(bootstrap_server, timeout_ms) as admin:
-            while True:
-                found = await group_reports.groups_of(admin, groups)
-                if what == "records":
-                    if groups and (others := [each.group_id for each in found if each.group_type != SHARE]):
-                        raise ApiError(ErrorCode.GROUP_ID_NOT_FOUND, f"group {others[0]!r} is not a share group")
-                    found = [each for each in found if each.group_type == SHARE]
-                whole = json or what in ("offsets", "records")
-                reports = (
-                    await group_reports.report(admin, found)
-                    if whole
-                    else [group_reports.GroupReport(group=each, partitions=()) for each in found]
-                )
-                unfinished = {
-                    each.group.group_id: (await unfinished_of(admin, each))[0] for each in reports if what == "records"
-                }
-                accounts = {
-                    each.group.group_id: await accounts_of(admin, each, unfinished[each.group.group_id])
-                    for each in reports
-                    if what == "records"
-                }
-                _show(reports, unfinished, accounts, what, json=json, again=watch is not None)
-                if watch is None:
-                    return
-                await asyncio.sleep(watch)
+    async def show(admin: Admin) -> None:
+        while True:
+            found = await group_reports.groups_of(admin, groups)
+            if what == "records":
+                if groups and (others := [each.group_id for each in found if each.group_type != SHARE]):
+                    raise ApiError(ErrorCode.GROUP_ID_NOT_FOUND, f"group {others[0]!r} is not a share group")
+                found = [each for each in found if each.group_type == SHARE]
+            whole = json or what in ("offsets", "records")
+            reports = (
+                await group_reports.report(admin, found)
+                if whole
+                else [group_reports.GroupReport(group=each, partitions=()) for each in found]
+            )
+            unfinished = {
+                each.group.group_id: (await unfinished_of(admin, each))[0] for each in reports if what == "records"
+            }
+            accounts = {
+                each.group.group_id: await accounts_of(admin, each, unfinished[each.group.group_id])
+                for each in reports
+                if what == "records"
+            }
+            _show(reports, unfinished, accounts, what, json=json, again=watch is not None)
+            if watch is None:
+                return
+            await asyncio.sleep(watch)
 
     try:
-        run(show())
+        with_admin(bootstrap_server, timeout_ms, show)
     except KeyboardInterrupt:
         if watch is None:
             raise
@@ -175,13 +167,7 @@ def _show(
 @cluster_options
 def delete(groups: Sequence[str], bootstrap_server: str, timeout_ms: int, json: bool) -> None:
     """Delete empty groups and their offsets."""
-    from raftkafka.cli.session import run
-
-    async def delete_groups() -> None:
-        async with admin_of(bootstrap_server, timeout_ms) as admin:
-            await admin.delete_groups(groups)
-
-    run(delete_groups())
+    with_admin(bootstrap_server, timeout_ms, lambda admin: admin.delete_groups(groups))
     if json:
         as_json({"deleted": list(groups)})
     else:
@@ -204,13 +190,12 @@ def remove_members(
     if everyone == bool(members):
         raise click.UsageError("name the members, or use --all")
     from raftkafka.cli.output import printable
-    from raftkafka.cli.session import run
 
-    async def remove() -> list[str]:
-        async with admin_of(bootstrap_server, timeout_ms) as admin:
-            return await admin.remove_members_from_consumer_group(name, None if everyone else members)
-
-    removed = run(remove())
+    removed = with_admin(
+        bootstrap_server,
+        timeout_ms,
+        lambda admin: admin.remove_members_from_consumer_group(name, None if everyone else members),
+    )
     if json:
         as_json({"group": name, "removed": removed})
     elif not removed:
@@ -230,35 +215,33 @@ def delete_offsets(name: str, topics: Sequence[str], bootstrap_server: str, time
     A share group must be empty, and forgets whole topics only.
     """
     from raftkafka.cli.group.scope import scope_of
-    from raftkafka.cli.session import run
     from raftkafka.client.types import TopicPartition
 
     scope = scope_of(topics)
 
-    async def forget() -> list[TopicPartition]:
-        async with admin_of(bootstrap_server, timeout_ms) as admin:
-            if await is_share_group(admin, name):
-                if any(numbers is not None for _, numbers in scope):
-                    raise click.BadParameter("a share group forgets whole topics only", param_hint="--topic")
-                names = {topic for topic, _ in scope}
-                wanted = [each for each in sorted(await admin.list_share_group_offsets(name)) if each.topic in names]
-                await admin.delete_share_group_offsets(name, [each.topic for each in wanted])
-                return wanted
-            committed = await admin.list_consumer_group_offsets(name)
-            wanted = [
-                each
-                for topic, numbers in scope
-                for each in (
-                    [each for each in sorted(committed) if each.topic == topic]
-                    if numbers is None
-                    else [TopicPartition(topic, number) for number in numbers]
-                )
-            ]
-            if wanted:
-                await admin.delete_consumer_group_offsets(name, wanted)
+    async def forget(admin: Admin) -> list[TopicPartition]:
+        if await is_share_group(admin, name):
+            if any(numbers is not None for _, numbers in scope):
+                raise click.BadParameter("a share group forgets whole topics only", param_hint="--topic")
+            names = {topic for topic, _ in scope}
+            wanted = [each for each in sorted(await admin.list_share_group_offsets(name)) if each.topic in names]
+            await admin.delete_share_group_offsets(name, [each.topic for each in wanted])
             return wanted
+        committed = await admin.list_consumer_group_offsets(name)
+        wanted = [
+            each
+            for topic, numbers in scope
+            for each in (
+                [each for each in sorted(committed) if each.topic == topic]
+                if numbers is None
+                else [TopicPartition(topic, number) for number in numbers]
+            )
+        ]
+        if wanted:
+            await admin.delete_consumer_group_offsets(name, wanted)
+        return wanted
 
-    forgotten = run(forget())
+    forgotten = with_admin(bootstrap_server, timeout_ms, forget)
     if json:
         as_json({"group": name, "deleted": [{"topic": each.topic, "partition": each.partition} for each in forgotten]})
     elif not forgotten:

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from raftkafka.cli.admin import admin_of
+from raftkafka.cli.admin import with_admin
 from raftkafka.cli.options import cluster_options
 from raftkafka.cli.output import as_json, line, no_partition, say, table
 
@@ -65,24 +65,22 @@ def reset_offsets(
         raise click.BadParameter("choose one of --dry-run and --execute", param_hint="--execute")
     from raftkafka.cli.group.offsets_file import write_offsets
     from raftkafka.cli.group.scope import scope_of
-    from raftkafka.cli.session import run
 
     reset = reset_of(how, name)
     scope = scope_of(topics)
     if not scope and not all_topics and how["from_file"] is None:
         raise click.BadParameter("name a topic, or use --all-topics", param_hint="--topic")
 
-    async def move() -> dict[TopicPartition, int]:
-        async with admin_of(bootstrap_server, timeout_ms) as admin:
-            is_shared = share or await is_share_group(admin, name)
-            if is_shared and all_topics:
-                wanted = list(await admin.list_share_group_offsets(name))
-            else:
-                wanted = await partitions_of(admin, name, scope, reset, all_topics=all_topics)
-            apply = admin.reset_share_group_offsets if is_shared else admin.reset_consumer_group_offsets
-            return await apply(name, wanted, reset, dry_run=not execute)
+    async def move(admin: Admin) -> dict[TopicPartition, int]:
+        is_shared = share or await is_share_group(admin, name)
+        if is_shared and all_topics:
+            wanted = list(await admin.list_share_group_offsets(name))
+        else:
+            wanted = await partitions_of(admin, name, scope, reset, all_topics=all_topics)
+        apply = admin.reset_share_group_offsets if is_shared else admin.reset_consumer_group_offsets
+        return await apply(name, wanted, reset, dry_run=not execute)
 
-    moved = run(move())
+    moved = with_admin(bootstrap_server, timeout_ms, move)
     if json:
         as_json(
             {

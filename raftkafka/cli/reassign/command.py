@@ -2,19 +2,19 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 import click
 
-from raftkafka.cli.admin import admin_of
+from raftkafka.cli.admin import admin_of, with_admin
 from raftkafka.cli.options import cluster_options
 from raftkafka.cli.output import as_json, joined, line, table
 
 if TYPE_CHECKING:
+    from raftkafka.client.admin.admin import Admin
     from raftkafka.client.types import TopicPartition
-    from raftkafka.model.api.reassignments import OngoingReassignment
 
 _FILE = click.argument(
     "file", metavar="FILE", type=click.Path(exists=True, dir_okay=False, allow_dash=True, path_type=Path)
@@ -36,15 +36,9 @@ def execute(file: Path, bootstrap_server: str, timeout_ms: int, json: bool) -> N
     {"version":1,"partitions":[{"topic":"t","partition":0,"replicas":[2,3]}]}. The first replica is the preferred
     leader. `rk reassign list` shows unfinished moves.
     """
-    from raftkafka.cli.session import run
-
     targets = _targets(file)
 
-    async def begin() -> None:
-        async with admin_of(bootstrap_server, timeout_ms) as admin:
-            await admin.alter_partition_reassignments(targets)
-
-    run(begin())
+    with_admin(bootstrap_server, timeout_ms, lambda admin: admin.alter_partition_reassignments(targets))
     if json:
         as_json({"reassigning": [partition._asdict() for partition in targets]})
     else:
@@ -60,18 +54,15 @@ def cancel(file: Path, bootstrap_server: str, timeout_ms: int, json: bool) -> No
 
     FILE has the format of `rk reassign execute`; its replica lists are ignored.
     """
-    from raftkafka.cli.session import run
-
     named = list(_targets(file))
 
-    async def take_back() -> list[TopicPartition]:
-        async with admin_of(bootstrap_server, timeout_ms) as admin:
-            moving = list(await admin.list_partition_reassignments(named))
-            if moving:
-                await admin.alter_partition_reassignments(dict.fromkeys(moving))
-            return moving
+    async def take_back(admin: Admin) -> list[TopicPartition]:
+        moving = list(await admin.list_partition_reassignments(named))
+        if moving:
+            await admin.alter_partition_reassignments(dict.fromkeys(moving))
+        return moving
 
-    cancelled = run(take_back())
+    cancelled = with_admin(bootstrap_server, timeout_ms, take_back)
     if json:
         as_json({"cancelled": [partition._asdict() for partition in cancelled]})
     elif not cancelled:
@@ -157,13 +148,7 @@ def verify(file: Path, bootstrap_server: str, timeout_ms: int, json: bool) -> in
 @cluster_options
 def list_(bootstrap_server: str, timeout_ms: int, json: bool) -> None:
     """Show the moves that are under way."""
-    from raftkafka.cli.session import run
-
-    async def ask() -> Mapping[TopicPartition, OngoingReassignment]:
-        async with admin_of(bootstrap_server, timeout_ms) as admin:
-            return await admin.list_partition_reassignments()
-
-    moving = run(ask())
+    moving = with_admin(bootstrap_server, timeout_ms, lambda admin: admin.list_partition_reassignments())
     if json:
         as_json(
             {

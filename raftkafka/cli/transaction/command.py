@@ -7,13 +7,14 @@ from typing import TYPE_CHECKING, Final
 
 import click
 
-from raftkafka.cli.admin import admin_of
+from raftkafka.cli.admin import admin_of, with_admin
 from raftkafka.cli.options import cluster_options, topic_partition
 from raftkafka.cli.output import as_json, line, say, table
 
 if TYPE_CHECKING:
+    from raftkafka.client.admin.admin import Admin
     from raftkafka.client.admin.open_transactions import OpenTransaction
-    from raftkafka.client.admin.transaction_types import TransactionDescription, TransactionListing
+    from raftkafka.client.admin.transaction_types import TransactionDescription
 
 OPEN_STATES: Final = ("Ongoing", "PrepareCommit", "PrepareAbort")
 STATES: Final = ("Empty", *OPEN_STATES, "CompleteCommit", "CompleteAbort")
@@ -41,15 +42,12 @@ def transaction() -> None:
 def list_(states: Sequence[str], open_for: str | None, bootstrap_server: str, timeout_ms: int, json: bool) -> None:
     """List transactional ids with the state of their transactions."""
     from raftkafka.cli.group.scope import duration_ms
-    from raftkafka.cli.session import run
 
     longer_than_ms = -1 if open_for is None else duration_ms(open_for, "--open-for")
 
-    async def ask() -> list[TransactionListing]:
-        async with admin_of(bootstrap_server, timeout_ms) as admin:
-            return await admin.list_transactions(states=states, duration_ms=longer_than_ms)
-
-    found = run(ask())
+    found = with_admin(
+        bootstrap_server, timeout_ms, lambda admin: admin.list_transactions(states=states, duration_ms=longer_than_ms)
+    )
     if json:
         as_json(
             {
@@ -79,15 +77,13 @@ def describe(ids: Sequence[str], bootstrap_server: str, timeout_ms: int, json: b
 
     Without an id, shows all open transactions.
     """
-    from raftkafka.cli.session import run
     from raftkafka.cli.transaction import report
 
-    async def ask() -> dict[str, TransactionDescription]:
-        async with admin_of(bootstrap_server, timeout_ms) as admin:
-            names = ids or [each.transactional_id for each in await admin.list_transactions(states=OPEN_STATES)]
-            return await admin.describe_transactions(names)
+    async def ask(admin: Admin) -> dict[str, TransactionDescription]:
+        names = ids or [each.transactional_id for each in await admin.list_transactions(states=OPEN_STATES)]
+        return await admin.describe_transactions(names)
 
-    found = run(ask())
+    found = with_admin(bootstrap_server, timeout_ms, ask)
     if json:
         as_json({"transactions": [report.document(*each) for each in found.items()]})
     else:
@@ -166,18 +162,16 @@ def commit(partition: str, start_offset: int, force: bool, bootstrap_server: str
 
     Use this if the producer's commit was acknowledged but did not reach the partition: see rk transaction find-hanging.
     """
-    from raftkafka.cli.session import run
     from raftkafka.client.admin.transaction_ending import commit_hanging
     from raftkafka.client.types import TopicPartition
 
     place = TopicPartition(*topic_partition(partition, "--partition"))
 
-    async def ask() -> None:
-        async with admin_of(bootstrap_server, timeout_ms) as admin:
-            await admin.describe_topics([place.topic])  # fails immediately if the topic is missing
-            await commit_hanging(admin, place, start_offset, force=force)
+    async def ask(admin: Admin) -> None:
+        await admin.describe_topics([place.topic])  # fails immediately if the topic is missing
+        await commit_hanging(admin, place, start_offset, force=force)
 
-    run(ask())
+    with_admin(bootstrap_server, timeout_ms, ask)
     if json:
         as_json({"committed": [place._asdict()]})
     else:
@@ -201,20 +195,18 @@ def find_hanging(topics: Sequence[str], open_for: str, bootstrap_server: str, ti
     the coordinator ended the producer's last transaction, if it still knows.
     """
     from raftkafka.cli.group.scope import duration_ms
-    from raftkafka.cli.session import run
     from raftkafka.cli.transaction import report
     from raftkafka.client.admin.open_transactions import all_partitions, open_transactions
     from raftkafka.client.types import WallClock
 
     before_ms = WallClock().now_ms() - duration_ms(open_for, "--open-for")
 
-    async def ask() -> list[OpenTransaction]:
-        async with admin_of(bootstrap_server, timeout_ms) as admin:
-            partitions = await all_partitions(admin, topics)
-            found = await open_transactions(admin, partitions, written_before_ms=before_ms)
-            return [each for each in found if each.is_hanging]
+    async def ask(admin: Admin) -> list[OpenTransaction]:
+        partitions = await all_partitions(admin, topics)
+        found = await open_transactions(admin, partitions, written_before_ms=before_ms)
+        return [each for each in found if each.is_hanging]
 
-    found = run(ask())
+    found = with_admin(bootstrap_server, timeout_ms, ask)
     if json:
         as_json({"hanging": [report.hanging_document(each) for each in found]})
         return
