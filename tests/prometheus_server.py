@@ -35,6 +35,7 @@ def why_no_prometheus() -> str | None:
 def shortened(rules: str) -> str:
     """The rules with their ranges and durations cut from minutes to seconds; nothing else changes."""
     rules = rules.replace("upload_stall_seconds) > 600", "upload_stall_seconds) > 5")
+    rules = rules.replace("last_point_timestamp_seconds) > 300", "last_point_timestamp_seconds) > 15")
     rules = re.sub(r"\[(\w+)\]", lambda found: f"[{_SHORT[found[1]]}]", rules)
     rules = re.sub(r"(?<=\] offset )\w+", lambda found: _SHORT[found[0]], rules)
     return re.sub(r"(?m)^( +for:) \w+$", rf"\1 {FOR}", rules)

@@ -47,7 +47,7 @@ users:
   # If any are listed, all other users need ACLs.
   superUsers: []
 
-# The store for tiered topics.
+# The store for tiered topics, and for the backup that backup.enable in `config` turns on.
 objectStore:
   # s3://BUCKET/PREFIX, gs://BUCKET/PREFIX or az://CONTAINER/PREFIX.
   url: ""

@@ -10,13 +10,7 @@ import click
 
 from raftkafka.cli.admin import admin_of
 from raftkafka.cli.ending import FAILED
-from raftkafka.cli.options import (
-    bootstrap_option,
-    cluster_options,
-    node_option,
-    timeout_option,
-    warn_of_principal,
-)
+from raftkafka.cli.options import bootstrap_option, cluster_options, node_option, timeout_option, warn_of_principal
 from raftkafka.cli.output import as_json, line, say, table
 from raftkafka.model.topics import SUBJECT_PREFIX
 
@@ -73,7 +67,7 @@ def _adding(word: str) -> Callable[[Command], Command]:
             _resources,
             node_option,
             bootstrap_option,
-    cluster_options,
+            cluster_options,
             timeout_option,
         ):
             command = option(command)

@@ -143,18 +143,11 @@ def _show(status: _Status, *, json: bool, again: bool) -> None:
     for each in goal_lines(status.upkeep) if status.upkeep else ():
         line(each)
     line("")
-    table(
-        ("BROKER", "ADDRESS", "RACK", "STATE"),
-        [
-            (
-                broker.node_id,
-                f"{broker.host}:{broker.port}",
-                broker.rack or "-",
-                "fenced" if broker.fenced else "active",
-            )
-            for broker in described.brokers
-        ],
-    )
+    rows = [
+        (each.node_id, f"{each.host}:{each.port}", each.rack or "-", "fenced" if each.fenced else "active")
+        for each in described.brokers
+    ]
+    table(("BROKER", "ADDRESS", "RACK", "STATE"), rows)
     line("")
     table(("VOTER", "LOG END", "BEHIND", "STATE"), [_voter_row(quorum, each) for each in quorum.voters])
     if quorum.observers:
@@ -284,28 +277,25 @@ def elect_leaders(
     json: bool,
 ) -> None:
     """Move leadership back to the preferred replicas that are in sync."""
-    from raftkafka.cli.session import run
-
     if partition is not None and topic is None:
         raise click.UsageError("--partition needs --topic")
     if unclean and topic is None:
         raise click.UsageError("--unclean may lose records: name the topic with --topic")
 
-    async def elect() -> Mapping[TopicPartition, ElectedPartition]:
+    async def elect(admin: Admin) -> Mapping[TopicPartition, ElectedPartition]:
         from raftkafka.client.types import TopicPartition
         from raftkafka.model.api.elections import ElectionType
 
         kind = ElectionType.UNCLEAN if unclean else ElectionType.PREFERRED
-        async with admin_of(bootstrap_server, timeout_ms, server_properties=server_properties) as admin:
-            wanted = None
-            if topic is not None and partition is not None:
-                wanted = [TopicPartition(topic, partition)]
-            elif topic is not None:
-                (described,) = await admin.describe_topics([topic])
-                wanted = [TopicPartition(topic, each.partition) for each in described.partitions]
-            return await admin.elect_leaders(kind, wanted)
+        wanted = None
+        if topic is not None and partition is not None:
+            wanted = [TopicPartition(topic, partition)]
+        elif topic is not None:
+            (described,) = await admin.describe_topics([topic])
+            wanted = [TopicPartition(topic, each.partition) for each in described.partitions]
+        return await admin.elect_leaders(kind, wanted)
 
-    outcomes = run(elect())
+    outcomes = with_admin(bootstrap_server, timeout_ms, elect, server_properties)
     if json:
         as_json(
             {
@@ -334,14 +324,8 @@ def _document(status: _Status) -> dict[str, object]:
         "commit_index": quorum.commit_index,
         "feature_level": cluster.feature_level,
         "brokers": [
-            {
-                "node_id": broker.node_id,
-                "host": broker.host,
-                "port": broker.port,
-                "rack": broker.rack,
-                "fenced": broker.fenced,
-            }
-            for broker in cluster.brokers
+            {"node_id": it.node_id, "host": it.host, "port": it.port, "rack": it.rack, "fenced": it.fenced}
+            for it in cluster.brokers
         ],
         "voters": [{**_quorum_document(each), "has_vote": _has_vote(quorum, each)} for each in quorum.voters],
         "observers": [_quorum_document(each) for each in quorum.observers],

@@ -32,10 +32,7 @@ EXCLUSIVE: Final[Pairs] = {
 }
 """Options that ask for different things. The command is refused."""
 
-NEEDLESS: Final[Pairs] = {
-    "rk broker": [("--with-parent", "--check")],
-    "rk link promote": [("--quiet-ms", "--force")],
-}
+NEEDLESS: Final[Pairs] = {"rk broker": [("--with-parent", "--check")], "rk link promote": [("--quiet-ms", "--force")]}
 """The first option adjusts a step that the second one skips. The command says so, and runs."""
 
 

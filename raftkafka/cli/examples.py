@@ -8,11 +8,7 @@ from typing import Final
 import click
 
 EXAMPLES: Final[Mapping[str, Sequence[str]]] = {
-    "rk": (
-        "rk up",
-        "rk produce orders --file orders.txt",
-        "rk consume orders --from-beginning",
-    ),
+    "rk": ("rk up", "rk produce orders --file orders.txt", "rk consume orders --from-beginning"),
     "rk up": ("rk up", "rk up --nodes 3", "rk up --nodes 3 --secure", "rk up --load incident.rkcap"),
     "rk broker": ("rk broker server.properties", "rk broker --check server.properties"),
     "rk topic alter": ("rk topic alter orders --partitions 6",),

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from raftkafka.cli.admin import admin_of, client_of, with_admin
+from raftkafka.cli.admin import client_of, with_admin
 from raftkafka.cli.conflicts import one_value_each
 from raftkafka.cli.options import cluster_options
 from raftkafka.cli.output import as_json, line, say, table
@@ -49,28 +49,14 @@ def create(
 
     Its name has up to 249 characters: letters, digits, '.', '_' and '-'.
     """
-    from raftkafka.cli.session import run
-
     configs = _configs(config)
-
-    async def create_topic() -> None:
-        async with admin_of(bootstrap_server, timeout_ms) as admin:
-            created = await admin.create_topic(
-                name, num_partitions=partitions or -1, replication_factor=replication_factor or -1, configs=configs
-            )
-        if json:
-            as_json(
-                {
-                    "topic": created.name,
-                    "topic_id": created.topic_id.hex(),
-                    "partitions": created.num_partitions,
-                    "replication_factor": created.replication_factor,
-                }
-            )
-        else:
-            line(f"Created topic {created.name}.")
-
-    run(create_topic())
+    shape = {"num_partitions": partitions or -1, "replication_factor": replication_factor or -1}
+    created = with_admin(bootstrap_server, timeout_ms, lambda admin: admin.create_topic(name, configs=configs, **shape))
+    if json:
+        counts = {"partitions": created.num_partitions, "replication_factor": created.replication_factor}
+        as_json({"topic": created.name, "topic_id": created.topic_id.hex(), **counts})
+    else:
+        line(f"Created topic {created.name}.")
 
 
 @topic.command("list")
@@ -153,15 +139,10 @@ def alter(name: str, partitions: int, bootstrap_server: str, timeout_ms: int, js
 
     Existing records do not move, but keys may map to other partitions afterwards.
     """
-    from raftkafka.cli.session import run
+    from raftkafka.model.api.partitions import NewPartitions
 
-    async def grow() -> None:
-        from raftkafka.model.api.partitions import NewPartitions
-
-        async with admin_of(bootstrap_server, timeout_ms) as admin:
-            await admin.create_partitions([NewPartitions(name=name, count=partitions)])
-
-    run(grow())
+    wanted = [NewPartitions(name=name, count=partitions)]
+    with_admin(bootstrap_server, timeout_ms, lambda admin: admin.create_partitions(wanted))
     if json:
         as_json({"topic": name, "partitions": partitions})
     else:

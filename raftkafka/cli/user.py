@@ -8,13 +8,7 @@ from pathlib import Path
 import click
 
 from raftkafka.cli.admin import with_admin
-from raftkafka.cli.options import (
-    bootstrap_option,
-    cluster_options,
-    node_option,
-    timeout_option,
-    warn_of_principal,
-)
+from raftkafka.cli.options import bootstrap_option, cluster_options, node_option, timeout_option, warn_of_principal
 from raftkafka.cli.output import as_json, line, table
 
 

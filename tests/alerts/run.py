@@ -233,6 +233,7 @@ class Trial:
                         "RaftKafkaUnderReplicated",
                         "RaftKafkaUnderMinIsr",
                         "RaftKafkaPartitionsWithoutLeader",
+                        "RaftKafkaBackupIsOld",
                     ),
                     text="node 3 is killed",
                     strike=self._kill_replicas,
@@ -446,6 +447,8 @@ def table(rows: list[Row]) -> str:
 async def run(directory: Path, only: set[str]) -> list[Row]:
     properties = {
         **with_store(directory / "cluster" / "objects"),
+        "backup.enable": "true",
+        "backup.interval.ms": "2000",
         "offsets.topic.num.partitions": "5",
         "log.retention.check.interval.ms": "1000",
         "transaction.max.timeout.ms": str(TRANSACTION_MAX_MS),

@@ -50,6 +50,12 @@ def test_the_object_store_gets_its_credentials_from_a_secret_or_the_service_acco
     assert not settings_of({"objectStore": None, "serviceAccount": None}, tmp_path).object_store.is_enabled
 
 
+def test_config_turns_the_backup_on(tmp_path):
+    config = {"backup.enable": True, "backup.retention.ms": 2_592_000_000}
+    found = settings_of({"objectStore": {"url": "s3://history/a"}, "config": config}, tmp_path).object_store
+    assert (found.backup_enable, found.backup_retention_ms) == (True, 2_592_000_000)
+
+
 @pytest.mark.parametrize(
     "values", [{"config": {"object.store.secret.key": "made-up"}}, {"objectStore": {"url": "s3://key:made-up@history"}}]
 )

@@ -21,8 +21,7 @@ async def rk(line, cluster, code=0, cwd=None):
     words = (sys.executable, "-m", "raftkafka.cli.main", *line.split(), "--bootstrap-server", cluster.bootstrap)
     process = await asyncio.create_subprocess_exec(*words, cwd=cwd, stdout=-1, stderr=-1)
     out, err = map(bytes.decode, await process.communicate())
-    print("$ rk", line, "\n" + out + err)
-    assert process.returncode == code
+    assert process.returncode == code, out + err
     return out, err
 
 

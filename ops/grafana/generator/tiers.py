@@ -6,6 +6,8 @@ from typing import Final
 
 from ops.grafana.generator.model import Panel, Row, Unit
 
+_LAST_POINT: Final = 'raftkafka_backup_last_point_timestamp_seconds{cluster="$cluster", instance="$node"}'
+
 
 def _now(name: str) -> str:
     return f'raftkafka_tier_{name}{{cluster="$cluster", instance="$node"}}'
@@ -57,6 +59,14 @@ TIERS: Final = Row(
             "ops",
             {"failed {{work}}": _rate("failures_total"), "objects deleted": _rate("deleted_objects_total")},
             "Single failures are retried and do no harm. Only the controller deletes objects.",
+        ),
+        Panel(
+            title="Age of the backup",
+            unit="s",
+            queries={"last complete point": f"time() - ({_LAST_POINT} > 0)"},
+            description="A restore loses what was written in this time. If it keeps rising, `rk backup status` shows why.",
+            runbook="backup-is-old",
+            no_data="no point",
         ),
         _panel(
             "Cache",

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import time
+from asyncio import CancelledError
 from contextlib import closing
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final
@@ -28,6 +29,11 @@ if TYPE_CHECKING:
 _PERSISTS_S: Final = 2.0
 """A shorter problem is not shown: new partitions, for example, have no leader for a moment."""
 _HINT: Final = "follow it with `rk backup status --wait`, or end it with `rk backup cancel`"
+_HINTS: Final = {
+    ErrorCode.RESOURCE_NOT_FOUND: "see `rk backup status`",
+    ErrorCode.KAFKA_STORAGE_ERROR: "put the object back, or run `rk backup cancel` and find a point with `rk backup verify`",
+    ErrorCode.CLUSTER_AUTHORIZATION_FAILED: f"restored ACLs may apply, and the restore goes on; as another user, {_HINT}",
+}
 
 _at_option: Final = click.option(
     "--at",
@@ -84,9 +90,9 @@ def list_points(shows_all: bool, bootstrap_server: str, timeout_ms: int, json: b
 @_at_option
 @source_options
 def verify(at: int | None, bootstrap_server: str, timeout_ms: int, json: bool, **options: Any) -> int:
-    """Read and check all that the points need, or with --at, one point.
+    """Read and check all that the points need.
 
-    Exits with 1 if an object is missing or damaged.
+    With --at, it goes back from that point to the first sound one. Exits with 1 if an object is missing or damaged.
     """
     source, at_ms = source_of(**options), -1 if at is None else at
 
@@ -129,6 +135,7 @@ def restore(
     if new_name and not topic:
         raise click.UsageError("--as needs --topic", click.get_current_context())
     source, at_ms, plan = source_of(**options), -1 if at is None else at, RestoreReport()
+    names = {"topic": topic, "new_name": new_name}
 
     def on_plan(found: RestoreReport) -> bool:
         nonlocal plan
@@ -138,16 +145,18 @@ def restore(
         return not dry_run
 
     async def run(admin: Admin) -> tuple[str | None, RestoreReport | None]:
-        names = {"topic": topic, "new_name": new_name}
-        begun = await admin.restore_backup(source, at_ms=at_ms, allows_partial=partial, on_plan=on_plan, **names)
+        try:
+            begun = await admin.restore_backup(source, at_ms=at_ms, allows_partial=partial, on_plan=on_plan, **names)
+        except CancelledError:
+            say(f"the restore may have begun; {_HINT}" if plan.time_ms else "nothing was changed")
+            raise
         return begun, None if begun is None or no_wait else await _follow(admin, begun)
 
     restore_id, done = ask(bootstrap_server, timeout_ms, run)
     if json:
-        state, names = "done" if done else "running" if restore_id else "planned", {"new_name": new_name or topic}
-        as_json(
-            {"restore_id": restore_id, "state": state, "topic": topic, **names, "report": report.document(done or plan)}
-        )
+        state = "done" if done else "running" if restore_id else "planned"
+        names["new_name"] = new_name or topic
+        as_json({"restore_id": restore_id, "state": state, **names, "report": report.document(done or plan)})
     elif done is not None:
         news = replace(done, notes=tuple([each for each in done.notes if each not in plan.notes]))
         show(report.restore("restored", topic, new_name, news, has_groups=True))
@@ -189,12 +198,9 @@ async def _follow(admin: Admin, restore_id: str) -> RestoreReport:
     with closing(LiveLine()) as live:
         try:
             return await admin.wait_for_restore(restore_id, on_progress, lambda error: tell(sentence(error)))
-        except BaseException as error:
-            code = error.code if isinstance(error, ApiError) else None
-            if code is ErrorCode.KAFKA_STORAGE_ERROR:
-                live.say("the restore waits for this object; to use another point, run `rk backup cancel` and `verify`")
-            elif code is ErrorCode.CLUSTER_AUTHORIZATION_FAILED:
-                live.say(f"the restore goes on, and its ACLs may apply already; as a user whom they allow, {_HINT}")
-            elif code is not ErrorCode.RESOURCE_NOT_FOUND:
-                live.say(f"the restore goes on; {_HINT}")
+        except CancelledError:
+            live.say(f"the restore goes on; {_HINT}")
             raise
+        except ApiError as error:
+            hint = _HINTS.get(error.code, f"the restore goes on; {_HINT}")
+            raise ApiError(error.code, f"{error.message.rstrip('.')}; {hint}") from error

@@ -19,15 +19,7 @@ if TYPE_CHECKING:
 
 Command = TypeVar("Command", bound=Callable[..., Any])
 
-SOURCES: Final = {
-    1: "topic",
-    2: "broker",
-    3: "all brokers",
-    4: "file",
-    5: "default",
-    6: "logger",
-    8: "group",
-}
+SOURCES: Final = {1: "topic", 2: "broker", 3: "all brokers", 4: "file", 5: "default", 6: "logger", 8: "group"}
 
 
 def _target_options(command: Command) -> Command:

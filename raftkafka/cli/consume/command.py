@@ -10,7 +10,7 @@ from typing import Any
 import click
 
 from raftkafka.cli.consume.times import Time
-from raftkafka.cli.options import CONNECT_TIMEOUT_MS_MAX
+from raftkafka.cli.options import CONNECT_TIMEOUT_MS_MAX, cluster_options
 from raftkafka.cli.schema_access import registry_of
 
 

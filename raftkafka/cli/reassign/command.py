@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 import click
 
-from raftkafka.cli.admin import admin_of, with_admin
+from raftkafka.cli.admin import with_admin
 from raftkafka.cli.options import cluster_options
 from raftkafka.cli.output import as_json, joined, line, table
 
@@ -86,7 +86,6 @@ def generate(
     `rk cluster balance` evens out all topics together, and also weighs their sizes.
     """
     from raftkafka.cli.reassign.files import as_file, assignment_of
-    from raftkafka.cli.session import run
     from raftkafka.client.admin.replica_placement import SpreadError, machines_of, spread
 
     try:
@@ -94,16 +93,15 @@ def generate(
     except ValueError:
         raise click.BadParameter(f"{brokers!r} is not a list of ids", param_hint="--brokers") from None
 
-    async def propose() -> tuple[str, str]:
-        async with admin_of(bootstrap_server, timeout_ms) as admin:
-            described = await admin.describe_topics(list(dict.fromkeys(topics)))
-            cluster = await admin.describe_cluster()
-            machines = await machines_of(admin)
+    async def propose(admin: Admin) -> tuple[str, str]:
+        described = await admin.describe_topics(list(dict.fromkeys(topics)))
+        cluster = await admin.describe_cluster()
+        machines = await machines_of(admin)
         proposed = spread(described, cluster.brokers, wanted, rack_aware=not disable_rack_aware, machines=machines)
         return as_file(assignment_of(described)), as_file(proposed)
 
     try:
-        current, proposed = run(propose())
+        current, proposed = with_admin(bootstrap_server, timeout_ms, propose)
     except SpreadError as error:
         raise click.BadParameter(str(error), param_hint="--brokers") from error
     line(f'{{"current":{current},"proposed":{proposed}}}' if json else proposed)
@@ -118,17 +116,15 @@ def verify(file: Path, bootstrap_server: str, timeout_ms: int, json: bool) -> in
     The exit code is 1 until all of them are complete.
     """
     from raftkafka.cli.reassign.files import MoveState, assignment_of, describe_state, state_of
-    from raftkafka.cli.session import run
 
     targets = _targets(file)
 
-    async def ask() -> dict[TopicPartition, tuple[MoveState, Sequence[int]]]:
-        async with admin_of(bootstrap_server, timeout_ms) as admin:
-            ongoing = await admin.list_partition_reassignments(targets)
-            now = assignment_of(await admin.describe_topics(sorted({each.topic for each in targets})))
+    async def ask(admin: Admin) -> dict[TopicPartition, tuple[MoveState, Sequence[int]]]:
+        ongoing = await admin.list_partition_reassignments(targets)
+        now = assignment_of(await admin.describe_topics(sorted({each.topic for each in targets})))
         return {each: (state_of(each, targets[each], ongoing, now), now.get(each, ())) for each in sorted(targets)}
 
-    states = run(ask())
+    states = with_admin(bootstrap_server, timeout_ms, ask)
     if json:
         as_json(
             {

@@ -18,10 +18,7 @@ Result = TypeVar("Result")
 LOG_FORMAT: Final = "[%(asctime)s] %(levelname)s %(message)s (%(name)s)"
 """As Kafka's tools-log4j.properties."""
 
-_SHARED: Final = (
-    Option("help", "Show this help."),
-    Option("version", "Show the version."),
-)
+_SHARED: Final = (Option("help", "Show this help."), Option("version", "Show the version."))
 ZOOKEEPER: Final = Option("zookeeper", "Not supported: use --bootstrap-server.", "hosts")
 BOOTSTRAP_SERVER: Final = Option("bootstrap-server", "Broker addresses, separated by commas (required).", "host:port")
 COMMAND_CONFIG: Final = Option("command-config", "A file of client settings, such as TLS and login.", "config file")

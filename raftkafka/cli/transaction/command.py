@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Final
 
 import click
 
-from raftkafka.cli.admin import admin_of, with_admin
+from raftkafka.cli.admin import with_admin
 from raftkafka.cli.options import cluster_options, topic_partition
 from raftkafka.cli.output import as_json, line, say, table
 
@@ -112,25 +112,19 @@ def abort(
     With TRANSACTIONAL-ID, its coordinator aborts it in all partitions and refuses the producer from then on. A hanging transaction, which no
     coordinator knows, is named by --partition and --start-offset: see rk transaction find-hanging.
     """
-    from raftkafka.cli.session import run
     from raftkafka.client.admin import transaction_ending
     from raftkafka.client.types import TopicPartition
 
-    async def abort_by_id(name: str) -> tuple[TopicPartition, ...]:
-        async with admin_of(bootstrap_server, timeout_ms) as admin:
-            return await transaction_ending.abort(admin, name)
-
-    async def abort_in(place: TopicPartition, start_offset: int) -> None:
-        async with admin_of(bootstrap_server, timeout_ms) as admin:
-            await admin.describe_topics([place.topic])  # fails immediately if the topic is missing
-            await transaction_ending.abort_hanging(admin, place, start_offset, force=force)
+    async def abort_in(admin: Admin, place: TopicPartition, start_offset: int) -> None:
+        await admin.describe_topics([place.topic])  # fails immediately if the topic is missing
+        await transaction_ending.abort_hanging(admin, place, start_offset, force=force)
 
     if name is not None:
         if partition is not None or start_offset is not None:
             raise click.UsageError("give TRANSACTIONAL-ID, or --partition and --start-offset, not both")
         if force:
             say("--force has no effect with TRANSACTIONAL-ID")
-        places = run(abort_by_id(name))
+        places = with_admin(bootstrap_server, timeout_ms, lambda admin: transaction_ending.abort(admin, name))
         if json:
             as_json({"transactional_id": name, "aborted": [each._asdict() for each in places]})
         else:
@@ -139,7 +133,7 @@ def abort(
     if partition is None or start_offset is None:
         raise click.UsageError("say which transaction: TRANSACTIONAL-ID, or --partition and --start-offset")
     place = TopicPartition(*topic_partition(partition, "--partition"))
-    run(abort_in(place, start_offset))
+    with_admin(bootstrap_server, timeout_ms, lambda admin: abort_in(admin, place, start_offset))
     if json:
         as_json({"transactional_id": None, "aborted": [place._asdict()]})
     else:

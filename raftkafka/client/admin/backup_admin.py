@@ -17,12 +17,7 @@ _ABILITY: Final = "back up or restore"
 _STORE_S: Final = 30.0
 """The time that the controller may spend on the store for one request."""
 _POLL_S: Final = 0.1
-_OUTAGES: Final = (
-    ErrorCode.NOT_CONTROLLER,
-    ErrorCode.REQUEST_TIMED_OUT,
-    ErrorCode.BROKER_NOT_AVAILABLE,
-    ErrorCode.NETWORK_EXCEPTION,
-)
+_OUTAGES: Final = (ErrorCode.NOT_CONTROLLER, ErrorCode.REQUEST_TIMED_OUT, ErrorCode.BROKER_NOT_AVAILABLE)
 _OWN: Final = api.BackupSource()
 
 
@@ -100,9 +95,7 @@ class BackupAdministration(ControllerCalls):
                 on_outage(error)
                 continue
             if found is None or found.restore_id != restore_id or found.state is RestoreState.CANCELLED:
-                raise ApiError(
-                    ErrorCode.RESOURCE_NOT_FOUND, "The restore was cancelled, or another one has followed it."
-                )
+                raise ApiError(ErrorCode.RESOURCE_NOT_FOUND, "The restore was cancelled, or another has followed it.")
             if found.state is RestoreState.DONE:
                 return found.report
             if found.is_stuck:

@@ -173,10 +173,7 @@ async def list_groups(call: Call[GroupsQuery, None]) -> Groups:
     described = await admin.describe_groups(page, omit_forbidden=True)
     reports = await or_none(asyncio.wait_for(reports_of(context.broker, admin, page[:WITH_LAG_MAX]), _LAG_S))
     lags = await in_slices(lambda: {each.group.group_id: total_lag(each) for each in reports or ()})
-    return Groups(
-        total=len(found),
-        groups=tuple([_summary(each, lags) for each in described if each.state != "Dead"]),
-    )
+    return Groups(total=len(found), groups=tuple([_summary(each, lags) for each in described if each.state != "Dead"]))
 
 
 @ROUTES.add("GET", "/groups/{group}", "One group with its members, committed offsets and lag")
@@ -235,12 +232,7 @@ async def reset_group(call: Call[NoQuery, Reset]) -> ResetOffsets:
         after = await admin.reset_consumer_group_offsets(name, partitions, _reset(wanted.to), dry_run=wanted.dry_run)
     return ResetOffsets(
         offsets=tuple(
-            ResetOffset(
-                topic=each.topic,
-                partition=each.partition,
-                before=before.get(each),
-                after=offset,
-            )
+            ResetOffset(topic=each.topic, partition=each.partition, before=before.get(each), after=offset)
             for each, offset in sorted(after.items())
         )
     )

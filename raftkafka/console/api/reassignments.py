@@ -81,9 +81,7 @@ class Assignment:
 class Start:
     assignments: Annotated[tuple[Assignment, ...], Size(1, MOVES_MAX)]
     throttle_bytes_per_s: Annotated[
-        int | None,
-        Range(1, INT64_MAX),
-        Says("per broker, until all moves have finished"),
+        int | None, Range(1, INT64_MAX), Says("per broker, until all moves have finished")
     ] = None
 
 

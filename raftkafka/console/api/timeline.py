@@ -45,8 +45,7 @@ class Timeline:
     last_ms: Annotated[int, Says("now, by this node's clock")]
     events: Annotated[tuple[TimelineEvent, ...], Says("events of single partitions, oldest first")]
     incidents: Annotated[
-        tuple[Incident, ...],
-        Says("events grouped by cause, such as one broker failure; oldest first"),
+        tuple[Incident, ...], Says("events grouped by cause, such as one broker failure; oldest first")
     ]
 
 

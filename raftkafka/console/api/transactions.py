@@ -100,8 +100,7 @@ async def list_transactions(call: Call[TransactionsQuery, None]) -> Transactions
     open_ids = [each.transactional_id for each in page if each.state in OPEN_STATES]
     described = await describe_known(admin, open_ids[:DESCRIBED_MAX])
     return Transactions(
-        total=len(found),
-        transactions=tuple([_summary(each, described.get(each.transactional_id)) for each in page]),
+        total=len(found), transactions=tuple([_summary(each, described.get(each.transactional_id)) for each in page])
     )
 
 
