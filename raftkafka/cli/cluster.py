@@ -10,9 +10,9 @@ from typing import TYPE_CHECKING
 
 import click
 
-from raftkafka.cli.admin import admin_of, client_of
+from raftkafka.cli.admin import admin_of, client_of, with_admin
 from raftkafka.cli.compiled_code import compiled_code_document, show_compiled_code
-from raftkafka.cli.options import bootstrap_option, json_option, node_option, timeout_option
+from raftkafka.cli.options import bootstrap_option, cluster_options, node_option, timeout_option
 from raftkafka.cli.output import as_json, line, say, sentence, table
 from raftkafka.cli.risks import may_stop, replicate, risk_document, show_risks
 from raftkafka.cli.terminal import clear_screen
@@ -23,6 +23,7 @@ from raftkafka.model.frozen import frozen
 if TYPE_CHECKING:
     from raftkafka.client.admin.admin import Admin
     from raftkafka.client.types import TopicPartition
+    from raftkafka.model.api.backup import DescribeBackupResponse
     from raftkafka.model.api.cluster import DescribeClusterResponse, DescribeQuorumResponse, QuorumReplica
     from raftkafka.model.api.compiled_code import CompiledCode
     from raftkafka.model.api.elections import ElectedPartition
@@ -38,6 +39,7 @@ class _Status:
     cluster: DescribeClusterResponse
     quorum: DescribeQuorumResponse
     upkeep: DescribeUpkeepResponse | None
+    backup: DescribeBackupResponse | None
     assessment: Assessment
     compiled_code: Mapping[NodeId, CompiledCode | None]
     partitions: int
@@ -54,10 +56,8 @@ def cluster() -> None:
 @click.option(
     "--watch", metavar="SECONDS", type=click.FloatRange(min=0.1), help="Repeat at this interval until Ctrl-C."
 )
-@bootstrap_option
 @node_option
-@timeout_option
-@json_option
+@cluster_options
 def status(
     watch: float | None, bootstrap_server: str, server_properties: str | None, timeout_ms: int, json: bool
 ) -> int:
@@ -109,6 +109,7 @@ async def _ask(admin: Admin) -> _Status:
         cluster=survey.cluster,
         quorum=survey.quorum,
         upkeep=survey.upkeep,
+        backup=survey.backup if survey.backup and survey.backup.is_enabled else None,
         assessment=survey.assessment(),
         compiled_code={each: code.get(each) for each in sorted(nodes)},
         partitions=len(partitions),
@@ -119,6 +120,8 @@ async def _ask(admin: Admin) -> _Status:
 
 def _show(status: _Status, *, json: bool, again: bool) -> None:
     import sys
+
+    from raftkafka.model.risks import last_point_text
 
     described, quorum = status.cluster, status.quorum
     if json:
@@ -135,21 +138,16 @@ def _show(status: _Status, *, json: bool, again: bool) -> None:
         f"partitions {status.partitions}, without a leader {status.leaderless}, "
         f"under-replicated {status.under_replicated}"
     )
+    if status.backup:
+        line(f"backup: {last_point_text(status.backup)}")
     for each in goal_lines(status.upkeep) if status.upkeep else ():
         line(each)
     line("")
-    table(
-        ("BROKER", "ADDRESS", "RACK", "STATE"),
-        [
-            (
-                broker.node_id,
-                f"{broker.host}:{broker.port}",
-                broker.rack or "-",
-                "fenced" if broker.fenced else "active",
-            )
-            for broker in described.brokers
-        ],
-    )
+    rows = [
+        (each.node_id, f"{each.host}:{each.port}", each.rack or "-", "fenced" if each.fenced else "active")
+        for each in described.brokers
+    ]
+    table(("BROKER", "ADDRESS", "RACK", "STATE"), rows)
     line("")
     table(("VOTER", "LOG END", "BEHIND", "STATE"), [_voter_row(quorum, each) for each in quorum.voters])
     if quorum.observers:
@@ -177,17 +175,12 @@ def add_voter(
     NODE_ID must be running as an observer; HOST:PORT is its controller.listener. It is added once it has caught up.
     Existing topics keep their replicas: after growing to three nodes, run `rk cluster replicate`.
     """
-    from raftkafka.cli.session import run
-
     host, _, port = address.rpartition(":")
     if not host or not port.isdecimal() or not 0 < int(port) < 1 << 16:
         raise click.BadParameter(f"{address!r} is not HOST:PORT", param_hint="HOST:PORT")
 
-    async def ask() -> None:
-        async with admin_of(bootstrap_server, timeout_ms, server_properties=server_properties) as admin:
-            await admin.add_voter(node_id, host.strip("[]"), int(port))
-
-    run(ask())
+    host = host.strip("[]")
+    with_admin(bootstrap_server, timeout_ms, lambda admin: admin.add_voter(node_id, host, int(port)), server_properties)
     line(f"node {node_id} is a voter")
 
 
@@ -201,13 +194,7 @@ def remove_voter(node_id: int, bootstrap_server: str, server_properties: str | N
 
     If the node is the controller, the other voters elect a new one.
     """
-    from raftkafka.cli.session import run
-
-    async def ask() -> None:
-        async with admin_of(bootstrap_server, timeout_ms, server_properties=server_properties) as admin:
-            await admin.remove_voter(node_id)
-
-    run(ask())
+    with_admin(bootstrap_server, timeout_ms, lambda admin: admin.remove_voter(node_id), server_properties)
     line(f"node {node_id} is not a voter")
 
 
@@ -224,15 +211,13 @@ def upgrade(
 
     Run this once every broker has the new version. It cannot be undone: older versions no longer start.
     """
-    from raftkafka.cli.session import run
     from raftkafka.model.features import METADATA_VERSION
 
-    async def ask() -> tuple[int, int]:
-        async with admin_of(bootstrap_server, timeout_ms, server_properties=server_properties) as admin:
-            wanted = level or await _highest_level(admin)
-            return wanted, await admin.update_features({METADATA_VERSION: wanted}, validate_only=dry_run)
+    async def ask(admin: Admin) -> tuple[int, int]:
+        wanted = level or await _highest_level(admin)
+        return wanted, await admin.update_features({METADATA_VERSION: wanted}, validate_only=dry_run)
 
-    wanted, in_force = run(ask())
+    wanted, in_force = with_admin(bootstrap_server, timeout_ms, ask, server_properties)
     line(f"feature level {in_force}" + (f", {wanted} is possible" if dry_run else ""))
 
 
@@ -280,10 +265,8 @@ def _has_vote(quorum: DescribeQuorumResponse, voter: QuorumReplica) -> bool:
 @click.option(
     "--unclean", is_flag=True, help="Elect any live replica if no eligible one is available. Records may be lost."
 )
-@bootstrap_option
 @node_option
-@timeout_option
-@json_option
+@cluster_options
 def elect_leaders(
     topic: str | None,
     partition: int | None,
@@ -294,28 +277,25 @@ def elect_leaders(
     json: bool,
 ) -> None:
     """Move leadership back to the preferred replicas that are in sync."""
-    from raftkafka.cli.session import run
-
     if partition is not None and topic is None:
         raise click.UsageError("--partition needs --topic")
     if unclean and topic is None:
         raise click.UsageError("--unclean may lose records: name the topic with --topic")
 
-    async def elect() -> Mapping[TopicPartition, ElectedPartition]:
+    async def elect(admin: Admin) -> Mapping[TopicPartition, ElectedPartition]:
         from raftkafka.client.types import TopicPartition
         from raftkafka.model.api.elections import ElectionType
 
         kind = ElectionType.UNCLEAN if unclean else ElectionType.PREFERRED
-        async with admin_of(bootstrap_server, timeout_ms, server_properties=server_properties) as admin:
-            wanted = None
-            if topic is not None and partition is not None:
-                wanted = [TopicPartition(topic, partition)]
-            elif topic is not None:
-                (described,) = await admin.describe_topics([topic])
-                wanted = [TopicPartition(topic, each.partition) for each in described.partitions]
-            return await admin.elect_leaders(kind, wanted)
+        wanted = None
+        if topic is not None and partition is not None:
+            wanted = [TopicPartition(topic, partition)]
+        elif topic is not None:
+            (described,) = await admin.describe_topics([topic])
+            wanted = [TopicPartition(topic, each.partition) for each in described.partitions]
+        return await admin.elect_leaders(kind, wanted)
 
-    outcomes = run(elect())
+    outcomes = with_admin(bootstrap_server, timeout_ms, elect, server_properties)
     if json:
         as_json(
             {
@@ -344,14 +324,8 @@ def _document(status: _Status) -> dict[str, object]:
         "commit_index": quorum.commit_index,
         "feature_level": cluster.feature_level,
         "brokers": [
-            {
-                "node_id": broker.node_id,
-                "host": broker.host,
-                "port": broker.port,
-                "rack": broker.rack,
-                "fenced": broker.fenced,
-            }
-            for broker in cluster.brokers
+            {"node_id": it.node_id, "host": it.host, "port": it.port, "rack": it.rack, "fenced": it.fenced}
+            for it in cluster.brokers
         ],
         "voters": [{**_quorum_document(each), "has_vote": _has_vote(quorum, each)} for each in quorum.voters],
         "observers": [_quorum_document(each) for each in quorum.observers],
@@ -361,6 +335,7 @@ def _document(status: _Status) -> dict[str, object]:
             "under_replicated": status.under_replicated,
         },
         "upkeep": status.upkeep and upkeep_document(status.upkeep),
+        "backup": status.backup and {"complete_age_ms": None if (age := status.backup.complete_age_ms) < 0 else age},
         "healthy": status.assessment.healthy,
         "risks": [risk_document(each) for each in status.assessment.risks],
         "compiled_code": [compiled_code_document(*each) for each in status.compiled_code.items()],

@@ -2,19 +2,19 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 import click
 
-from raftkafka.cli.admin import admin_of
+from raftkafka.cli.admin import with_admin
 from raftkafka.cli.options import cluster_options
 from raftkafka.cli.output import as_json, joined, line, table
 
 if TYPE_CHECKING:
+    from raftkafka.client.admin.admin import Admin
     from raftkafka.client.types import TopicPartition
-    from raftkafka.model.api.reassignments import OngoingReassignment
 
 _FILE = click.argument(
     "file", metavar="FILE", type=click.Path(exists=True, dir_okay=False, allow_dash=True, path_type=Path)
@@ -36,15 +36,9 @@ def execute(file: Path, bootstrap_server: str, timeout_ms: int, json: bool) -> N
     {"version":1,"partitions":[{"topic":"t","partition":0,"replicas":[2,3]}]}. The first replica is the preferred
     leader. `rk reassign list` shows unfinished moves.
     """
-    from raftkafka.cli.session import run
-
     targets = _targets(file)
 
-    async def begin() -> None:
-        async with admin_of(bootstrap_server, timeout_ms) as admin:
-            await admin.alter_partition_reassignments(targets)
-
-    run(begin())
+    with_admin(bootstrap_server, timeout_ms, lambda admin: admin.alter_partition_reassignments(targets))
     if json:
         as_json({"reassigning": [partition._asdict() for partition in targets]})
     else:
@@ -60,18 +54,15 @@ def cancel(file: Path, bootstrap_server: str, timeout_ms: int, json: bool) -> No
 
     FILE has the format of `rk reassign execute`; its replica lists are ignored.
     """
-    from raftkafka.cli.session import run
-
     named = list(_targets(file))
 
-    async def take_back() -> list[TopicPartition]:
-        async with admin_of(bootstrap_server, timeout_ms) as admin:
-            moving = list(await admin.list_partition_reassignments(named))
-            if moving:
-                await admin.alter_partition_reassignments(dict.fromkeys(moving))
-            return moving
+    async def take_back(admin: Admin) -> list[TopicPartition]:
+        moving = list(await admin.list_partition_reassignments(named))
+        if moving:
+            await admin.alter_partition_reassignments(dict.fromkeys(moving))
+        return moving
 
-    cancelled = run(take_back())
+    cancelled = with_admin(bootstrap_server, timeout_ms, take_back)
     if json:
         as_json({"cancelled": [partition._asdict() for partition in cancelled]})
     elif not cancelled:
@@ -95,7 +86,6 @@ def generate(
     `rk cluster balance` evens out all topics together, and also weighs their sizes.
     """
     from raftkafka.cli.reassign.files import as_file, assignment_of
-    from raftkafka.cli.session import run
     from raftkafka.client.admin.replica_placement import SpreadError, machines_of, spread
 
     try:
@@ -103,16 +93,15 @@ def generate(
     except ValueError:
         raise click.BadParameter(f"{brokers!r} is not a list of ids", param_hint="--brokers") from None
 
-    async def propose() -> tuple[str, str]:
-        async with admin_of(bootstrap_server, timeout_ms) as admin:
-            described = await admin.describe_topics(list(dict.fromkeys(topics)))
-            cluster = await admin.describe_cluster()
-            machines = await machines_of(admin)
+    async def propose(admin: Admin) -> tuple[str, str]:
+        described = await admin.describe_topics(list(dict.fromkeys(topics)))
+        cluster = await admin.describe_cluster()
+        machines = await machines_of(admin)
         proposed = spread(described, cluster.brokers, wanted, rack_aware=not disable_rack_aware, machines=machines)
         return as_file(assignment_of(described)), as_file(proposed)
 
     try:
-        current, proposed = run(propose())
+        current, proposed = with_admin(bootstrap_server, timeout_ms, propose)
     except SpreadError as error:
         raise click.BadParameter(str(error), param_hint="--brokers") from error
     line(f'{{"current":{current},"proposed":{proposed}}}' if json else proposed)
@@ -127,17 +116,15 @@ def verify(file: Path, bootstrap_server: str, timeout_ms: int, json: bool) -> in
     The exit code is 1 until all of them are complete.
     """
     from raftkafka.cli.reassign.files import MoveState, assignment_of, describe_state, state_of
-    from raftkafka.cli.session import run
 
     targets = _targets(file)
 
-    async def ask() -> dict[TopicPartition, tuple[MoveState, Sequence[int]]]:
-        async with admin_of(bootstrap_server, timeout_ms) as admin:
-            ongoing = await admin.list_partition_reassignments(targets)
-            now = assignment_of(await admin.describe_topics(sorted({each.topic for each in targets})))
+    async def ask(admin: Admin) -> dict[TopicPartition, tuple[MoveState, Sequence[int]]]:
+        ongoing = await admin.list_partition_reassignments(targets)
+        now = assignment_of(await admin.describe_topics(sorted({each.topic for each in targets})))
         return {each: (state_of(each, targets[each], ongoing, now), now.get(each, ())) for each in sorted(targets)}
 
-    states = run(ask())
+    states = with_admin(bootstrap_server, timeout_ms, ask)
     if json:
         as_json(
             {
@@ -157,13 +144,7 @@ def verify(file: Path, bootstrap_server: str, timeout_ms: int, json: bool) -> in
 @cluster_options
 def list_(bootstrap_server: str, timeout_ms: int, json: bool) -> None:
     """Show the moves that are under way."""
-    from raftkafka.cli.session import run
-
-    async def ask() -> Mapping[TopicPartition, OngoingReassignment]:
-        async with admin_of(bootstrap_server, timeout_ms) as admin:
-            return await admin.list_partition_reassignments()
-
-    moving = run(ask())
+    moving = with_admin(bootstrap_server, timeout_ms, lambda admin: admin.list_partition_reassignments())
     if json:
         as_json(
             {
