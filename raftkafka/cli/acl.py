@@ -67,7 +67,6 @@ def _adding(word: str) -> Callable[[Command], Command]:
             _resources,
             node_option,
             bootstrap_option,
-            cluster_options,
             timeout_option,
         ):
             command = option(command)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
 import click
@@ -85,6 +86,8 @@ def describe(topics: Sequence[str], bootstrap_server: str, timeout_ms: int, json
     from raftkafka.cli.session import run, told_when_slow
     from raftkafka.client.admin.extents import offsets_of, sizes_of, tiers_of
     from raftkafka.model.api.offsets import EARLIEST, LATEST
+    from raftkafka.model.backup import RestoreState
+    from raftkafka.model.errors import ApiError
 
     async def describe_topics() -> list[dict[str, Any]]:
         servers, admin = client_of(bootstrap_server, timeout_ms)
@@ -93,8 +96,17 @@ def describe(topics: Sequence[str], bootstrap_server: str, timeout_ms: int, json
                 names = list(topics) or await admin.list_topics()
                 found, wait_s = await admin.describe_topics(names) if names else [], timeout_ms / 5_000
             offsets = [offsets_of(admin, found, each, wait_s) for each in (EARLIEST, LATEST)]
-            figures = await asyncio.gather(*offsets, sizes_of(admin, found, wait_s), tiers_of(admin, found, wait_s))
-            return [_described(each, *figures) for each in found]
+            sizes = sizes_of(admin, found, wait_s), tiers_of(admin, found, wait_s)
+            starts, ends, *figures = await asyncio.gather(*offsets, *sizes)
+            if len(ends) < len(starts):  # a topic that is being restored has no end, and hides those of its leaders
+                with suppress(ApiError, TimeoutError):
+                    last = (await asyncio.wait_for(admin.describe_backup(), wait_s)).restore
+                    if last is not None and last.state is RestoreState.RUNNING:
+                        say(f"{last.new_name or 'the cluster'} is being restored; see `rk backup status`")
+                        ends = await offsets_of(
+                            admin, [it for it in found if last.new_name not in ("", it.name)], LATEST, wait_s
+                        )
+            return [_described(each, starts, ends, *figures) for each in found]
 
     found = run(describe_topics())
     if json:

@@ -11,6 +11,7 @@ from raftkafka.client.types import TopicPartition
 from raftkafka.console.context import Context, or_none
 from raftkafka.model.api.cluster import TopicMetadata
 from raftkafka.model.api.offsets import EARLIEST, LATEST, ListOffsetsPartitionResponse
+from raftkafka.model.backup import RESTORE_MARK
 from raftkafka.model.ids import NO_NODE
 from raftkafka.model.slices import sliced
 
@@ -26,7 +27,9 @@ class Extent(NamedTuple):
 
 async def extents(context: Context, topics: Iterable[TopicMetadata]) -> dict[TopicPartition, Extent]:
     """Return each partition's range, omitting those without a leader or whose leader does not respond in time."""
-    by_leader = await in_slices(_by_leader, topics)
+    # A topic that is being restored has no end yet, and its leader's answer would wait for it.
+    mirrored_by = context.broker.view.mirrored_by
+    by_leader = await in_slices(_by_leader, (it for it in sliced(topics) if mirrored_by(it.name) != RESTORE_MARK))
     # One unresponsive leader must not hide the others' results.
     parts = await asyncio.gather(*(_of(context, each) for _, each in sorted(by_leader.items())))
     return {partition: extent for part in parts for partition, extent in part.items()}
@@ -34,7 +37,7 @@ async def extents(context: Context, topics: Iterable[TopicMetadata]) -> dict[Top
 
 def _by_leader(topics: Iterable[TopicMetadata]) -> dict[int, list[TopicPartition]]:
     by_leader: dict[int, list[TopicPartition]] = {}
-    for topic in sliced(topics):
+    for topic in topics:
         for each in sliced(topic.partitions):
             if each.leader_id != NO_NODE:
                 by_leader.setdefault(each.leader_id, []).append(TopicPartition(topic.name, each.partition))

@@ -43,7 +43,13 @@ async def test_the_age_of_the_backup_and_a_restore(browser, new_cluster, tmp_pat
     assert status["backup"]["complete_age_ms"] >= 0
     assert "stopped" not in {each["severity"] for each in status["risks"]}
     assert "backup: the last complete point is " in (await rk("cluster status", cluster))[0]
-    for line in ("topic describe", "link status", "why partition back-0"):
+    out, err = await rk("topic describe --json", cluster)
+    assert {it["topic"]: it["partitions"][0]["end_offset"] for it in json.loads(out)["topics"]} == {
+        "back": None,
+        "t": 1,
+    }
+    assert "back is being restored" in err
+    for line in ("link status", "why partition back-0"):
         assert "<backup>" not in "".join(await rk(line, cluster))
 
     visitor = Visitor(browser, cluster, SCREENSHOTS / "backup")

@@ -5,21 +5,30 @@ from __future__ import annotations
 import asyncio
 import json
 import re
+import signal
 import sys
+from subprocess import PIPE
 
 import pytest
 
 from raftkafka.client import Admin, Producer
 from raftkafka.testing import Cluster
 from tests.backups import until_saved, with_backup
+from tests.cluster_fixtures import new_cluster
+
+__all__ = ["new_cluster"]
 
 pytestmark = pytest.mark.integration
 
 
+async def begin(line, cluster, cwd=None):
+    words = (sys.executable, "-m", "raftkafka.cli.main", *line.split(), "--bootstrap-server", cluster.bootstrap)
+    return await asyncio.create_subprocess_exec(*words, cwd=cwd, stdout=PIPE, stderr=PIPE)
+
+
 async def rk(line, cluster, code=0, cwd=None):
     """Return stdout and stderr."""
-    words = (sys.executable, "-m", "raftkafka.cli.main", *line.split(), "--bootstrap-server", cluster.bootstrap)
-    process = await asyncio.create_subprocess_exec(*words, cwd=cwd, stdout=-1, stderr=-1)
+    process = await begin(line, cluster, cwd)
     out, err = map(bytes.decode, await process.communicate())
     assert process.returncode == code, out + err
     return out, err
@@ -74,3 +83,40 @@ async def test_a_topic_and_a_cluster_are_restored_and_damage_is_named(tmp_path):
         damaged.write_bytes(sound)
         assert "restored everything" in (await rk(f"backup restore --from {store}", new))[0]
         assert await values(new, "t") == [b"right", b"wrong"]
+
+
+async def test_a_restore_outlasts_an_interrupt_and_its_command_outlasts_the_controller(new_cluster, tmp_path):
+    async def until_said(process, text):
+        while text not in (line := (await process.stderr.readline()).decode()):
+            assert line, f"the command has ended without {text!r}"
+
+    async with Cluster(nodes=1, properties=with_backup(store := tmp_path / "store")) as lost:
+        await lost.create_topic("t")
+        await write(lost, b"right")
+        async with Admin(lost.bootstrap) as admin:
+            await until_saved(admin)
+    # A link to itself cannot be read, and is not missing either.
+    unread = [each for each in store.glob("*/backup/*.data") if b"right" in each.read_bytes()]
+    for each in unread:
+        each.rename(tmp_path / each.name)
+        each.symlink_to(each)
+    new = new_cluster(1)
+    new.start()
+    await new.ready()
+
+    first = await begin(f"backup restore --from {store}", new)
+    await until_said(first, "waiting: ")
+    first.send_signal(signal.SIGINT)
+    await until_said(first, "the restore goes on")
+    await first.communicate()
+    assert first.returncode == 130
+
+    second = await begin("backup status --wait --timeout-ms 2000", new)
+    await until_said(second, "waiting: ")
+    new.kill(1)
+    await until_said(second, "waiting: BROKER_NOT_AVAILABLE")
+    for each in unread:
+        (tmp_path / each.name).replace(each)
+    new.start(1)
+    assert b"restored everything" in (await second.communicate())[0]
+    assert second.returncode == 0

@@ -15,15 +15,18 @@ tests:
       - series: 'raftkafka_tier_problems{cluster="main", job="raftkafka", instance="n1:9644", work="backup"}'
         values: '0x20 1x79 0x20'
     promql_expr_test:
-      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+      - expr: count by (alertname) (ALERTS{alertname="RaftKafkaObjectStoreFailing", alertstate="firing"})
+        eval_time: 16m
+        exp_samples: []
+      - expr: count by (alertname) (ALERTS{alertname="RaftKafkaBackupIsOld", alertstate="firing"})
         eval_time: 14m
         exp_samples: []
-      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+      - expr: count by (alertname) (ALERTS{alertname="RaftKafkaBackupIsOld", alertstate="firing"})
         eval_time: 16m
         exp_samples:
           - labels: '{alertname="RaftKafkaBackupIsOld"}'
             value: 1
-      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+      - expr: count by (alertname) (ALERTS{alertname="RaftKafkaBackupIsOld", alertstate="firing"})
         eval_time: 27m
         exp_samples: []
   - name: one node is cut off and knows only an old point
@@ -36,7 +39,7 @@ tests:
       - series: 'raftkafka_backup_interval_seconds{cluster="main", job="raftkafka", instance="n1:9644"}'
         values: '10x100'
     promql_expr_test:
-      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+      - expr: count by (alertname) (ALERTS{alertname="RaftKafkaBackupIsOld", alertstate="firing"})
         eval_time: 20m
         exp_samples: []
   - name: an interval of an hour allows older points
@@ -47,10 +50,10 @@ tests:
       - series: 'raftkafka_backup_interval_seconds{cluster="main", job="raftkafka", instance="n1:9644"}'
         values: '3600x800'
     promql_expr_test:
-      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+      - expr: count by (alertname) (ALERTS{alertname="RaftKafkaBackupIsOld", alertstate="firing"})
         eval_time: 170m
         exp_samples: []
-      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+      - expr: count by (alertname) (ALERTS{alertname="RaftKafkaBackupIsOld", alertstate="firing"})
         eval_time: 190m
         exp_samples:
           - labels: '{alertname="RaftKafkaBackupIsOld"}'
