@@ -42,19 +42,19 @@ tests:
       - expr: count by (alertname) (ALERTS{alertname="RaftKafkaBackupIsOld", alertstate="firing"})
         eval_time: 20m
         exp_samples: []
-  - name: an interval of an hour allows older points
+  - name: an interval of ten minutes allows older points
     interval: 15s
     input_series:
       - series: 'raftkafka_backup_last_point_timestamp_seconds{cluster="main", job="raftkafka", instance="n1:9644"}'
-        values: '1x800'
+        values: '1x160'
       - series: 'raftkafka_backup_interval_seconds{cluster="main", job="raftkafka", instance="n1:9644"}'
-        values: '3600x800'
+        values: '600x160'
     promql_expr_test:
       - expr: count by (alertname) (ALERTS{alertname="RaftKafkaBackupIsOld", alertstate="firing"})
-        eval_time: 170m
+        eval_time: 33m
         exp_samples: []
       - expr: count by (alertname) (ALERTS{alertname="RaftKafkaBackupIsOld", alertstate="firing"})
-        eval_time: 190m
+        eval_time: 37m
         exp_samples:
           - labels: '{alertname="RaftKafkaBackupIsOld"}'
             value: 1
