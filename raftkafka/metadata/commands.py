@@ -16,10 +16,7 @@ from typing import Annotated
 from raftkafka.metadata.command_types import command_type
 from raftkafka.metadata.links import Link, Mirror
 from raftkafka.metadata.upkeep import Upkeep
-from raftkafka.metadata.znodes.commands import (
-    ChangeZnodes,
-    ZnodeCommand,
-)
+from raftkafka.metadata.znodes.commands import ChangeZnodes, ZnodeCommand
 from raftkafka.model.api.broker_lifecycle import HeldLogs, IsrMember, ListenerEndpoint
 from raftkafka.model.api.quotas import QuotaSubject
 from raftkafka.model.backup import Restore, Saved

@@ -115,13 +115,7 @@ def place_after(
 
 
 def _round(
-    rings: _Rings,
-    idle: Sequence[Broker],
-    indexes: range,
-    *,
-    start: int,
-    shift: int,
-    replication_factor: int,
+    rings: _Rings, idle: Sequence[Broker], indexes: range, *, start: int, shift: int, replication_factor: int
 ) -> tuple[tuple[NodeId, ...], ...]:
     placed: list[tuple[NodeId, ...]] = []
     for index in sliced(indexes):

@@ -51,9 +51,7 @@ def begun(partition: PartitionState, wanted: tuple[NodeId, ...]) -> PartitionSta
     """
     before = origin(partition)
     holds = {*partition.isr, *partition.elr}
-    stays = tuple(
-        [each for each in partition.replicas if each not in wanted and (each in before or each in holds)],
-    )
+    stays = tuple([each for each in partition.replicas if each not in wanted and (each in before or each in holds)])
     replicas = (*wanted, *stays)
     return _moved(partition, replicas, adding=_without(replicas, before), removing=stays)
 

@@ -83,11 +83,7 @@ def decode(data: bytes | memoryview, *, size_max: int) -> Any:
         raise ProtocolError(f"a CBOR item of {len(data)} bytes exceeds the limit of {size_max}")
     try:
         return cbor2.loads(
-            data,
-            semantic_decoders=_NO_TAGS,
-            tag_hook=_refuse,
-            max_depth=DEPTH_MAX,
-            allow_indefinite=False,
+            data, semantic_decoders=_NO_TAGS, tag_hook=_refuse, max_depth=DEPTH_MAX, allow_indefinite=False
         )
     except ProtocolError:
         raise

@@ -53,7 +53,5 @@ def within_limit(settings: Settings, descriptors: int) -> Settings:
             network.connections_max,
         )
     return replace(
-        settings,
-        network=replace(network, connections_max=connections),
-        log=replace(log, open_segments_max=segments),
+        settings, network=replace(network, connections_max=connections), log=replace(log, open_segments_max=segments)
     )

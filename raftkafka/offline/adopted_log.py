@@ -13,13 +13,7 @@ from typing import Final
 from crc32c import crc32c
 
 from raftkafka.model.errors import StartupError
-from raftkafka.model.ids import (
-    Offset,
-    PartitionIndex,
-    TimestampMs,
-    TopicId,
-    TopicIdPartition,
-)
+from raftkafka.model.ids import Offset, PartitionIndex, TimestampMs, TopicId, TopicIdPartition
 from raftkafka.model.settings.values import INT64_MAX
 from raftkafka.offline.kafka_batches import mapped
 from raftkafka.ports.disk import Disk

@@ -19,12 +19,7 @@ _Record = TypeVar("_Record", bound=tuple[object, ...])
 
 IS_COMPILED: Final = load("records._codec")
 if IS_COMPILED:
-    from raftkafka.compiled.records._codec import (
-        lay_out_records,
-        lay_out_values,
-        read_records,
-        read_values,
-    )
+    from raftkafka.compiled.records._codec import lay_out_records, lay_out_values, read_records, read_values
 else:
 
     def lay_out_values(values: Sequence[bytes], /) -> bytearray | None:
@@ -57,10 +52,4 @@ else:
         return None
 
 
-__all__ = [
-    "IS_COMPILED",
-    "lay_out_records",
-    "lay_out_values",
-    "read_records",
-    "read_values",
-]
+__all__ = ["IS_COMPILED", "lay_out_records", "lay_out_values", "read_records", "read_values"]

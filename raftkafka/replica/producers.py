@@ -83,16 +83,7 @@ class ProducerTable(Sequences):
     `compiled/append/_sequences.h` is the twin of `check` and `note` for ordinary batches.
     """
 
-    __slots__ = (
-        "_checkpoints",
-        "_decided",
-        "_first",
-        "_heard_from",
-        "_may_open",
-        "_open",
-        "_undo_from",
-        "undo",
-    )
+    __slots__ = ("_checkpoints", "_decided", "_first", "_heard_from", "_may_open", "_open", "_undo_from", "undo")
 
     def __init__(self, end: int, packed: Iterable[tuple[int, bytes]] = ()) -> None:
         """`packed` has the entries in the order of their last batches, as of `end`."""

@@ -238,12 +238,7 @@ class Network:
             return _Closed()
         link = Link(
             self,
-            NodeAuthServer(
-                secret=self._secret,
-                node_id=self._node_id,
-                nonce=self._nonce(),
-                identity=self._identity(),
-            ),
+            NodeAuthServer(secret=self._secret, node_id=self._node_id, nonce=self._nonce(), identity=self._identity()),
             self._complaints,
             self._audit,
             slack_s=self._patience.largest_slack_s(asyncio.get_running_loop().time()),
@@ -270,11 +265,7 @@ class Network:
 
     def _proof_for(self, voter: RaftVoter, nonce: bytes) -> NodeAuthClient:
         return NodeAuthClient(
-            secret=self._secret,
-            node_id=self._node_id,
-            nonce=nonce,
-            expected=voter.node_id,
-            identity=self._identity(),
+            secret=self._secret, node_id=self._node_id, nonce=nonce, expected=voter.node_id, identity=self._identity()
         )
 
     async def answers(self, voter: RaftVoter) -> bool:

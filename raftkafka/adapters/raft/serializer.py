@@ -21,13 +21,7 @@ from raftkafka.adapters.raft.voters import VoterBook
 from raftkafka.broker import background
 from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.broker.turns import in_slices
-from raftkafka.model.errors import (
-    CorruptionError,
-    DiskFullError,
-    InvariantViolationError,
-    RaftKafkaError,
-    StorageError,
-)
+from raftkafka.model.errors import CorruptionError, DiskFullError, InvariantViolationError, RaftKafkaError, StorageError
 from raftkafka.model.ids import RaftIndex
 from raftkafka.model.slices import sliced
 from raftkafka.ports.consensus import StateMachine

@@ -116,9 +116,7 @@ class RaftTransport(Transport):
                 return self._promises.send_when_durable(
                     voter,
                     VoteRequest(
-                        term=message["term"],
-                        last_index=message["last_log_index"],
-                        last_term=message["last_log_term"],
+                        term=message["term"], last_index=message["last_log_index"], last_term=message["last_log_term"]
                     ),
                 )
             case "response_vote":
@@ -258,12 +256,7 @@ class RaftTransport(Transport):
         if self._fixes.own_commit_during_snapshot:
             commit_index = pysyncobj_fixes.own_commit_during_snapshot(self._core, commit_index)
         question = self._question = Question(number=number, previous_index=-1)
-        received = {
-            "type": "append_entries",
-            "term": message.term,
-            "commit_index": commit_index,
-            "serialized": content,
-        }
+        received = {"type": "append_entries", "term": message.term, "commit_index": commit_index, "serialized": content}
         self._core.receive(voter, received)
         # Every entry in a snapshot is committed.
         self._core.raise_commit_index(self._core.applied_index)
@@ -293,12 +286,7 @@ class RaftTransport(Transport):
         # Clamp the index to the range between the first entry and the end of the leader's log.
         next_index = max(2, min(answer.next_index, core.last_entry()[1] + 1))
         before = core.next_index(voter)
-        received = {
-            "type": "next_node_idx",
-            "next_node_idx": next_index,
-            "reset": reset,
-            "success": success,
-        }
+        received = {"type": "next_node_idx", "next_node_idx": next_index, "reset": reset, "success": success}
         core.receive(voter, received)
         if not counts:
             core.ignore_answer(voter)

@@ -134,10 +134,7 @@ class VoterChanges:
         _check_one_differs(self._book.current, voters)
         _check_readable(voters)
         if not self._stays_able(core, voters):
-            raise ApiError(
-                ErrorCode.INVALID_REQUEST,
-                "no majority of the new voter set is connected and up to date",
-            )
+            raise ApiError(ErrorCode.INVALID_REQUEST, "no majority of the new voter set is connected and up to date")
         core.append_own(bytes([COMMAND_VOTERS]) + encode(voters), outcome)
 
     @staticmethod

@@ -45,9 +45,7 @@ class Authorizer:
     def _adopt(self, image: Image) -> None:
         self._acls = image.acls
         self._rights = Rights(
-            image.acls,
-            super_users=self._settings.super_users,
-            allow_without_acls=self._settings.allow_without_acls,
+            image.acls, super_users=self._settings.super_users, allow_without_acls=self._settings.allow_without_acls
         )
         self._decisions: dict[tuple[tuple[str, ...], str, int, int], tuple[dict[str, bool], Callable[[str], bool]]] = {}
         """For each caller, operation and resource type: the decisions by name, and the test that makes them."""

@@ -9,11 +9,7 @@ from raftkafka.model.api.reassignments import (
     ReassignedPartition,
     ReassignedTopic,
 )
-from raftkafka.model.api.scram import (
-    DescribedUser,
-    DescribeUserScramCredentials,
-    DescribeUserScramCredentialsResponse,
-)
+from raftkafka.model.api.scram import DescribedUser, DescribeUserScramCredentials, DescribeUserScramCredentialsResponse
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.slices import sliced_rows
 

@@ -46,12 +46,7 @@ from raftkafka.model.api.broker_lifecycle import AlterPartition, BrokerHeartbeat
 from raftkafka.model.api.cluster import ApiVersions, DescribeCluster, DescribeQuorum, Metadata
 from raftkafka.model.api.committed_offsets import OffsetCommit, OffsetDelete, OffsetFetch
 from raftkafka.model.api.compiled_code import DescribeCompiledCode
-from raftkafka.model.api.configs import (
-    AlterConfigs,
-    DescribeConfigs,
-    IncrementalAlterConfigs,
-    ListConfigResources,
-)
+from raftkafka.model.api.configs import AlterConfigs, DescribeConfigs, IncrementalAlterConfigs, ListConfigResources
 from raftkafka.model.api.consumer_groups import ConsumerGroupDescribe, ConsumerGroupHeartbeat
 from raftkafka.model.api.delegation_tokens import DescribeDelegationToken
 from raftkafka.model.api.delete_records import DeleteRecords

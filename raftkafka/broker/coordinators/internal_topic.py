@@ -33,12 +33,7 @@ class InternalTopic:
     """One creation at a time, however many clients ask."""
 
     def __init__(
-        self,
-        *,
-        store: MetadataStore,
-        channel: ControllerChannel,
-        topic: Callable[[], NewTopic],
-        timeout_s: float,
+        self, *, store: MetadataStore, channel: ControllerChannel, topic: Callable[[], NewTopic], timeout_s: float
     ) -> None:
         """`topic` returns the specification to create it with, which depends on the size of the cluster."""
         self._store = store

@@ -27,11 +27,7 @@ from raftkafka.model.api.cluster import (
     MetadataResponse,
     TopicMetadata,
 )
-from raftkafka.model.api.history import (
-    DescribePartitionHistory,
-    DescribePartitionHistoryResponse,
-    PartitionEvent,
-)
+from raftkafka.model.api.history import DescribePartitionHistory, DescribePartitionHistoryResponse, PartitionEvent
 from raftkafka.model.api.topics import CreateTopics, CreateTopicsResponse, NewTopic
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
@@ -222,11 +218,7 @@ def _unknown(name: str, refused: dict[str, ErrorCode]) -> TopicMetadata:
 def _described(broker: Broker, listener: str) -> DescribedBroker:
     advertised = broker.endpoint_for(listener)
     return DescribedBroker(
-        node_id=broker.node_id,
-        host=advertised.host,
-        port=advertised.port,
-        rack=broker.rack,
-        fenced=broker.fenced,
+        node_id=broker.node_id, host=advertised.host, port=advertised.port, rack=broker.rack, fenced=broker.fenced
     )
 
 

@@ -31,12 +31,7 @@ ALL: Final = -1
 
 class ProduceHandler:
     def __init__(
-        self,
-        *,
-        replicas: ReplicaTable,
-        store: MetadataStore,
-        clock: Clock,
-        has_lease: Callable[[], bool],
+        self, *, replicas: ReplicaTable, store: MetadataStore, clock: Clock, has_lease: Callable[[], bool]
     ) -> None:
         self._find = replicas.find
         self._store = store

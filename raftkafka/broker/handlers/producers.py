@@ -96,9 +96,6 @@ class ProducersHandler:
 
 def routes(services: Services) -> Routes:
     handler = ProducersHandler(
-        ids=services.producer_ids,
-        transactions=services.transactions,
-        replicas=services.replicas,
-        store=services.store,
+        ids=services.producer_ids, transactions=services.transactions, replicas=services.replicas, store=services.store
     )
     return {InitProducerId: handler.init_producer_id, DescribeProducers: handler.describe}

@@ -173,8 +173,6 @@ class LogCleaner:
         if cleaned.unread_batches and str(partition) not in self._told:
             self._told.add(str(partition))
             _log.warning(
-                "%s: %d batches are left as they are, because they cannot be decoded",
-                partition,
-                cleaned.unread_batches,
+                "%s: %d batches are left as they are, because they cannot be decoded", partition, cleaned.unread_batches
             )
         return True

@@ -37,14 +37,7 @@ from raftkafka.model.errors import (
     UnfitSettingsError,
 )
 from raftkafka.model.features import WRITE_JOURNAL
-from raftkafka.model.ids import (
-    NO_BROKER_EPOCH,
-    BrokerEpoch,
-    DirectoryId,
-    NodeId,
-    Offset,
-    TopicIdPartition,
-)
+from raftkafka.model.ids import NO_BROKER_EPOCH, BrokerEpoch, DirectoryId, NodeId, Offset, TopicIdPartition
 from raftkafka.model.settings.values import FlushPolicy, LogSettings
 from raftkafka.model.slices import pause, sliced
 from raftkafka.ports.clock import Clock

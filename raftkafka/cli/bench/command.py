@@ -36,10 +36,7 @@ def bench() -> None:
 @click.option("--rate", metavar="N", type=click.FloatRange(min=0, min_open=True), help="Maximum records per second.")
 @_ACKS
 @click.option(
-    "--compression",
-    type=click.Choice(("none", "gzip", "snappy", "lz4", "zstd")),
-    default="none",
-    show_default=True,
+    "--compression", type=click.Choice(("none", "gzip", "snappy", "lz4", "zstd")), default="none", show_default=True
 )
 @cluster_options
 def producer(

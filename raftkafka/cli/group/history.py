@@ -70,12 +70,7 @@ def group_document(
             for each in holdups(group)
         ],
         "members": [
-            {
-                "member_id": each.member_id,
-                "host": each.host,
-                "software": each.software,
-                **progress_of(each),
-            }
+            {"member_id": each.member_id, "host": each.host, "software": each.software, **progress_of(each)}
             for each in group.members
         ],
         "events": [

@@ -36,11 +36,7 @@ if TYPE_CHECKING:
     metavar="DIRECTORY",
     help="With --fix: require TLS and logins on externally reachable listeners, and create certificates in this directory.",
 )
-@click.option(
-    "--trusted-network",
-    is_flag=True,
-    help="With --fix: leave externally reachable listeners unprotected.",
-)
+@click.option("--trusted-network", is_flag=True, help="With --fix: leave externally reachable listeners unprotected.")
 @click.option(
     "--secret-file",
     metavar="PATH",

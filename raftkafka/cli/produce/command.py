@@ -57,9 +57,7 @@ if TYPE_CHECKING:
     help="The delivery timeout per record, in milliseconds.",
 )
 @click.option(
-    "--report",
-    type=click.Path(path_type=Path),
-    help="Write a JSON report of the acknowledged offsets to this file.",
+    "--report", type=click.Path(path_type=Path), help="Write a JSON report of the acknowledged offsets to this file."
 )
 @bootstrap_option
 @timeout_option

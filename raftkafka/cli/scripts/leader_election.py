@@ -56,9 +56,7 @@ def main(parsed: Parsed) -> int:
         noop = [each for each, outcome in outcomes.items() if outcome.error_code is ErrorCode.ELECTION_NOT_NEEDED]
         failed = [each for each in outcomes if each not in {*done, *noop}]
         if done:
-            sys.stdout.write(
-                f"Successfully completed leader election ({name}) for partitions {_names(done)}\n",
-            )
+            sys.stdout.write(f"Successfully completed leader election ({name}) for partitions {_names(done)}\n")
         if noop:
             sys.stdout.write(f"Valid replica already elected for partitions {_names(noop)}\n")
         for each in failed:

@@ -208,10 +208,7 @@ async def _abort(admin: Admin, arguments: argparse.Namespace) -> str:
         producer = found[0]
     await admin.abort_transaction(
         AbortTransactionSpec(
-            topic_partition=place,
-            producer_id=producer[0],
-            producer_epoch=producer[1],
-            coordinator_epoch=producer[2],
+            topic_partition=place, producer_id=producer[0], producer_epoch=producer[1], coordinator_epoch=producer[2]
         )
     )
     return ""

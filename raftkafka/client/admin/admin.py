@@ -50,23 +50,13 @@ if TYPE_CHECKING:
     from raftkafka.client.admin.configs import ConfigResource
     from raftkafka.client.admin.risks import Survey
     from raftkafka.model.api.compiled_code import CompiledCode
-    from raftkafka.model.api.configs import (
-        AlterableConfig,
-        DescribedConfig,
-        ResourceType,
-    )
+    from raftkafka.model.api.configs import AlterableConfig, DescribedConfig, ResourceType
     from raftkafka.model.api.elections import ElectedPartition
     from raftkafka.model.api.log_dirs import DescribedLogDir
     from raftkafka.model.api.offsets import ListOffsetsPartitionResponse
     from raftkafka.model.api.partitions import CreatePartitionsResponse, NewPartitions
-    from raftkafka.model.api.quotas import (
-        DescribedQuota,
-        QuotaAlteration,
-        QuotaFilter,
-    )
-    from raftkafka.model.api.reassignments import (
-        OngoingReassignment,
-    )
+    from raftkafka.model.api.quotas import DescribedQuota, QuotaAlteration, QuotaFilter
+    from raftkafka.model.api.reassignments import OngoingReassignment
     from raftkafka.model.api.tiers import DescribeTiersResponse
     from raftkafka.model.api.topics import (
         CreatedTopic,
@@ -199,10 +189,7 @@ class Admin(
             check(topic.error_code, topic.error_message or f"topic {topic.name!r}")
 
     async def alter_partition_reassignments(
-        self,
-        targets: Mapping[TopicPartition, Sequence[int] | None],
-        *,
-        allow_replication_factor_change: bool = True,
+        self, targets: Mapping[TopicPartition, Sequence[int] | None], *, allow_replication_factor_change: bool = True
     ) -> None:
         """Start moving partitions to these replicas (node ids, preferred leader first; KIP-455).
 
@@ -217,18 +204,14 @@ class Admin(
         from raftkafka.model.api.reassignments import AlterPartitionReassignmentsResponse
 
         request = reassignments.alter_request(
-            targets,
-            timeout_ms=self._timeout_ms,
-            allow_replication_factor_change=allow_replication_factor_change,
+            targets, timeout_ms=self._timeout_ms, allow_replication_factor_change=allow_replication_factor_change
         )
         reassignments.check_altered(
             await self._change(request, AlterPartitionReassignmentsResponse, lambda answer: answer.error_code)
         )
 
     async def elect_leaders(
-        self,
-        election_type: ElectionType = ElectionType.PREFERRED,
-        partitions: Iterable[TopicPartition] | None = None,
+        self, election_type: ElectionType = ElectionType.PREFERRED, partitions: Iterable[TopicPartition] | None = None
     ) -> dict[TopicPartition, ElectedPartition]:
         """Elect leaders (KIP-183, KIP-460). None selects all partitions and reports only those that need an election.
 

@@ -87,11 +87,7 @@ UNKNOWN_TOPIC_OR_PARTITION is not among them: it also ends the waits on a topic 
 """
 
 WRONG_NUMBERS: Final = frozenset(
-    {
-        ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER,
-        ErrorCode.UNKNOWN_PRODUCER_ID,
-        ErrorCode.INVALID_PRODUCER_EPOCH,
-    }
+    {ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER, ErrorCode.UNKNOWN_PRODUCER_ID, ErrorCode.INVALID_PRODUCER_EPOCH}
 )
 """Errors that reject the batch's numbers and require a new epoch (KIP-360)."""
 

@@ -3,10 +3,7 @@
 from __future__ import annotations
 
 from raftkafka.group.classic.members import NEVER, Member
-from raftkafka.group.effects import (
-    GroupLimits,
-    Now,
-)
+from raftkafka.group.effects import GroupLimits, Now
 from raftkafka.model.ids import MemberId
 
 

@@ -6,18 +6,9 @@ from typing import Final
 
 from raftkafka.group.classic.members import Member
 from raftkafka.group.classic.membership import ClassicMembership
-from raftkafka.group.effects import (
-    Client,
-    Effect,
-    GroupState,
-    Now,
-    ReplacementOf,
-    Ticket,
-)
+from raftkafka.group.effects import Client, Effect, GroupState, Now, ReplacementOf, Ticket
 from raftkafka.group.history import said
-from raftkafka.model.api.group_members import (
-    JoinGroup,
-)
+from raftkafka.model.api.group_members import JoinGroup
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.ids import NO_MEMBER, MemberId
 

@@ -159,9 +159,7 @@ class Members:
         return tuple(
             [
                 JoinGroupMember(
-                    member_id=each.member_id,
-                    group_instance_id=each.group_instance_id,
-                    metadata=each.metadata(protocol),
+                    member_id=each.member_id, group_instance_id=each.group_instance_id, metadata=each.metadata(protocol)
                 )
                 for each in self._members.values()
             ]

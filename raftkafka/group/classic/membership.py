@@ -30,11 +30,7 @@ from raftkafka.group.effects import (
 from raftkafka.group.history import event, new_history, said
 from raftkafka.group.records import StoredGroup
 from raftkafka.group.subscriptions import Subscriptions
-from raftkafka.model.api.group_members import (
-    JoinGroupResponse,
-    SyncGroup,
-    SyncGroupResponse,
-)
+from raftkafka.model.api.group_members import JoinGroupResponse, SyncGroup, SyncGroupResponse
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.ids import NO_GENERATION, NO_MEMBER, NO_TIMESTAMP, GenerationId, MemberId, TimestampMs
 

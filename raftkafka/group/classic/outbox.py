@@ -4,15 +4,8 @@ from __future__ import annotations
 
 from raftkafka.group.classic.deadlines import Deadlines
 from raftkafka.group.classic.members import Member, Members
-from raftkafka.group.effects import (
-    Answer,
-    Effect,
-    Ticket,
-)
-from raftkafka.model.api.group_members import (
-    JoinGroupResponse,
-    SyncGroupResponse,
-)
+from raftkafka.group.effects import Answer, Effect, Ticket
+from raftkafka.model.api.group_members import JoinGroupResponse, SyncGroupResponse
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.ids import NO_MEMBER, MemberId
 

@@ -49,17 +49,7 @@ def is_available() -> bool:
 class ProduceShortcut:
     """The shortcut of one connection. `wake` tells the connection that a response has become ready, and `close` closes it."""
 
-    __slots__ = (
-        "_close",
-        "_context",
-        "_hooks",
-        "_resting",
-        "now",
-        "probe",
-        "responses",
-        "wake",
-        "writes",
-    )
+    __slots__ = ("_close", "_context", "_hooks", "_resting", "now", "probe", "responses", "wake", "writes")
 
     READY: Final = READY
 

@@ -27,14 +27,7 @@ from raftkafka.model.api.acls import (
 )
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.features import LINK_MEMORY
-from raftkafka.model.rights import (
-    AclBinding,
-    AclFilter,
-    AclOperation,
-    AclPermission,
-    AclResourceType,
-    PatternType,
-)
+from raftkafka.model.rights import AclBinding, AclFilter, AclOperation, AclPermission, AclResourceType, PatternType
 from raftkafka.model.slices import sliced
 
 CREATIONS_MAX: Final = 10_000

@@ -217,11 +217,7 @@ def _check(wrong: str | None) -> None:
 
 
 def _changes(
-    configs: Iterable[AlterableConfig],
-    before: Mapping[str, str],
-    *,
-    lists: frozenset[str],
-    defaults: Mapping[str, str],
+    configs: Iterable[AlterableConfig], before: Mapping[str, str], *, lists: frozenset[str], defaults: Mapping[str, str]
 ) -> dict[str, str | None]:
     changes: dict[str, str | None] = {}
     for config in sliced(configs):

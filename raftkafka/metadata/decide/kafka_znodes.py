@@ -202,11 +202,7 @@ def _new_topic(image: Image, name: str, data: bytes | None, rules: Rules) -> tup
     """Create the topic with any configs that the tool wrote beforehand, as kafka-topics and CMAK do."""
     held = image.znodes.get(f"{view.TOPIC_CONFIGS}/{name}")
     configs = {} if held is None else formats.parsed_configs(held.data)
-    new = NewTopic(
-        name=name,
-        assignments=tuple(formats.parsed_topic(data).items()),
-        configs=tuple(configs.items()),
-    )
+    new = NewTopic(name=name, assignments=tuple(formats.parsed_topic(data).items()), configs=tuple(configs.items()))
     decision = decide_create_topics(
         image,
         CreateTopics(topics=(new,)),

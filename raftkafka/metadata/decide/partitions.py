@@ -41,10 +41,7 @@ def decide_alter_partition(image: Image, request: AlterPartition) -> Decision:
     commands = tuple(
         [
             ChangePartition(
-                topic_id=item.topic_id,
-                partition=item.partition,
-                partition_epoch=item.partition_epoch,
-                isr=item.new_isr,
+                topic_id=item.topic_id, partition=item.partition, partition_epoch=item.partition_epoch, isr=item.new_isr
             )
             for item, refusal in sliced(zip(request.partitions, refusals, strict=True))
             if refusal is ErrorCode.NONE

@@ -5,12 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
-from raftkafka.metadata.commands import (
-    Command,
-    SetLink,
-    SetMirror,
-    SkipProducerIds,
-)
+from raftkafka.metadata.commands import Command, SetLink, SetMirror, SkipProducerIds
 from raftkafka.metadata.decide.links import moved, no_link, topics_of
 from raftkafka.metadata.image import Image, Topic
 from raftkafka.metadata.links import NO_RANGE, range_above

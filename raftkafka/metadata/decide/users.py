@@ -23,13 +23,7 @@ from raftkafka.model.api.scram import (
     ScramUpsertion,
 )
 from raftkafka.model.errors import ApiError, ErrorCode
-from raftkafka.model.rights import (
-    ITERATIONS_MAX,
-    ITERATIONS_MIN,
-    CredentialKey,
-    ScramCredential,
-    ScramMechanism,
-)
+from raftkafka.model.rights import ITERATIONS_MAX, ITERATIONS_MIN, CredentialKey, ScramCredential, ScramMechanism
 from raftkafka.model.slices import sliced
 
 

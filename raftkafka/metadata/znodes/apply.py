@@ -13,12 +13,7 @@ from typing import TYPE_CHECKING, Final
 
 from raftkafka.metadata.image import Image
 from raftkafka.metadata.znodes import ownership, permissions, view
-from raftkafka.metadata.znodes.commands import (
-    ChangeZnodes,
-    CreateZkSession,
-    EndZkSession,
-    MoveZkSession,
-)
+from raftkafka.metadata.znodes.commands import ChangeZnodes, CreateZkSession, EndZkSession, MoveZkSession
 from raftkafka.metadata.znodes.draft import Noted, Outcome
 from raftkafka.metadata.znodes.operations import Caller, perform
 from raftkafka.metadata.znodes.permissions import SUPER

@@ -11,15 +11,7 @@ from operator import itemgetter
 from typing import NamedTuple
 
 from raftkafka.metadata.znodes.sorted_map import SortedMap
-from raftkafka.metadata.znodes.tree import (
-    Session,
-    Znode,
-    Znodes,
-    int32,
-    is_reapable,
-    key_of,
-    size_of,
-)
+from raftkafka.metadata.znodes.tree import Session, Znode, Znodes, int32, is_reapable, key_of, size_of
 from raftkafka.model.ids import RaftIndex
 from raftkafka.model.slices import sliced
 from raftkafka.model.zookeeper import paths

@@ -174,11 +174,7 @@ def indexed(nodes: SortedMap[str, Znode], sessions: SortedMap[int, Session]) -> 
         elif is_reapable(node.owner):
             reapable.append((path, None))
     return Znodes(
-        nodes=nodes,
-        sessions=sessions,
-        ephemerals=SortedMap(ephemerals),
-        reapable=SortedMap(reapable),
-        bytes=size,
+        nodes=nodes, sessions=sessions, ephemerals=SortedMap(ephemerals), reapable=SortedMap(reapable), bytes=size
     )
 
 

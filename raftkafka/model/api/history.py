@@ -9,14 +9,7 @@ from raftkafka.model.api import Request, Response
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.fields import AnyPartition, AnyTime, Int8
 from raftkafka.model.frozen import frozen
-from raftkafka.model.ids import (
-    NO_EPOCH,
-    NO_NODE,
-    NO_TOPIC_ID,
-    LeaderEpoch,
-    NodeId,
-    TopicId,
-)
+from raftkafka.model.ids import NO_EPOCH, NO_NODE, NO_TOPIC_ID, LeaderEpoch, NodeId, TopicId
 
 
 class PartitionCause(IntEnum):

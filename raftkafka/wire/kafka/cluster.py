@@ -312,8 +312,7 @@ DESCRIBE_QUORUM: Final = Api(
     high=2,
     flexible=0,
     request=Structure(
-        dict,
-        rows("topics", dict, Field("name", STRING), rows("partitions", dict, Field("partition", INT32))),
+        dict, rows("topics", dict, Field("name", STRING), rows("partitions", dict, Field("partition", INT32)))
     ),
     response=Structure(
         dict,
@@ -382,16 +381,7 @@ UPDATE_FEATURES: Final = Api(
         Field("validate_only", BOOL, since=1, default=False),
     ),
     response=Structure(
-        UpdateFeaturesResponse,
-        THROTTLE,
-        *OUTCOME,
-        rows(
-            "results",
-            dict,
-            Field("feature", STRING),
-            *OUTCOME,
-            until=1,
-        ),
+        UpdateFeaturesResponse, THROTTLE, *OUTCOME, rows("results", dict, Field("feature", STRING), *OUTCOME, until=1)
     ),
     answers=_updated,
 )

@@ -96,11 +96,7 @@ INCREMENTAL_ALTER_CONFIGS: Final = Api(
         ),
         Field("validate_only", BOOL),
     ),
-    response=Structure(
-        IncrementalAlterConfigsResponse,
-        THROTTLE,
-        Field("resources", array(_ALTERED.kind)),
-    ),
+    response=Structure(IncrementalAlterConfigsResponse, THROTTLE, Field("resources", array(_ALTERED.kind))),
 )
 
 
@@ -154,13 +150,7 @@ DESCRIBE_CONFIGS: Final = Api(
     response=Structure(
         DescribeConfigsResponse,
         THROTTLE,
-        rows(
-            "resources",
-            DescribedResource,
-            *OUTCOME,
-            *_RESOURCE,
-            Field("configs", shared_array(_CONFIG.kind)),
-        ),
+        rows("resources", DescribedResource, *OUTCOME, *_RESOURCE, Field("configs", shared_array(_CONFIG.kind))),
     ),
     asks=_describe,
 )
@@ -212,11 +202,7 @@ ALTER_CLIENT_QUOTAS: Final = Api(
         ),
         Field("validate_only", BOOL),
     ),
-    response=Structure(
-        AlterClientQuotasResponse,
-        THROTTLE,
-        rows("entries", AlteredQuota, *OUTCOME, _ENTITY),
-    ),
+    response=Structure(AlterClientQuotasResponse, THROTTLE, rows("entries", AlteredQuota, *OUTCOME, _ENTITY)),
     refuse=refusal_of,
 )
 
@@ -257,10 +243,7 @@ DESCRIBE_LOG_DIRS: Final = Api(
     low=0,
     high=5,
     flexible=2,
-    request=Structure(
-        dict,
-        rows("topics", dict, Field("name", STRING), Field("partitions", array(INT32)), nullable=0),
-    ),
+    request=Structure(dict, rows("topics", dict, Field("name", STRING), Field("partitions", array(INT32)), nullable=0)),
     response=Structure(
         dict,
         THROTTLE,

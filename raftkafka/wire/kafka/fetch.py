@@ -10,13 +10,7 @@ from functools import cache
 from struct import Struct
 from typing import Any, Final
 
-from raftkafka.model.api.fetch import (
-    Fetch,
-    FetchPartition,
-    FetchPartitionResponse,
-    FetchResponse,
-    ForgottenPartition,
-)
+from raftkafka.model.api.fetch import Fetch, FetchPartition, FetchPartitionResponse, FetchResponse, ForgottenPartition
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.ids import NO_EPOCH, NO_NODE, NO_OFFSET, NodeId, PartitionIndex, TopicId
 from raftkafka.model.kafka_types import unsigned_varint

@@ -4,11 +4,7 @@ from __future__ import annotations
 
 from typing import Any, Final
 
-from raftkafka.model.api.delete_records import (
-    DeleteRecords,
-    DeleteRecordsPartition,
-    DeleteRecordsPartitionResponse,
-)
+from raftkafka.model.api.delete_records import DeleteRecords, DeleteRecordsPartition, DeleteRecordsPartitionResponse
 from raftkafka.model.api.offsets import (
     EARLIEST,
     EARLIEST_LOCAL,

@@ -110,11 +110,7 @@ CREATE_ACLS: Final = Api(
     high=3,
     flexible=2,
     request=Structure(CreateAcls, rows("creations", AclBinding, *_ACL)),
-    response=Structure(
-        CreateAclsResponse,
-        THROTTLE,
-        rows("results", AclCreation, *OUTCOME),
-    ),
+    response=Structure(CreateAclsResponse, THROTTLE, rows("results", AclCreation, *OUTCOME)),
     refuse=refusal_of,
 )
 
@@ -187,9 +183,7 @@ ALTER_USER_SCRAM_CREDENTIALS: Final = Api(
         ),
     ),
     response=Structure(
-        AlterUserScramCredentialsResponse,
-        THROTTLE,
-        rows("results", AlteredUser, Field("user", STRING), *OUTCOME),
+        AlterUserScramCredentialsResponse, THROTTLE, rows("results", AlteredUser, Field("user", STRING), *OUTCOME)
     ),
     refuse=refusal_of,
 )

@@ -34,18 +34,7 @@ from raftkafka.model.errors import ApiError
 from raftkafka.model.slices import sliced_rows
 from raftkafka.wire.kafka import consumer_groups
 from raftkafka.wire.kafka.api import Api, TopicNames
-from raftkafka.wire.kafka.layout import (
-    INT32,
-    INT64,
-    OUTCOME,
-    STRING,
-    THROTTLE,
-    UUID,
-    Field,
-    Structure,
-    array,
-    rows,
-)
+from raftkafka.wire.kafka.layout import INT32, INT64, OUTCOME, STRING, THROTTLE, UUID, Field, Structure, array, rows
 
 _TOPIC: Final = (Field("topic_name", STRING), Field("topic_id", UUID))
 

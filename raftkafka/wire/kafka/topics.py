@@ -170,11 +170,7 @@ CREATE_PARTITIONS: Final = Api(
         Field("timeout_ms", INT32),
         Field("validate_only", BOOL),
     ),
-    response=Structure(
-        CreatePartitionsResponse,
-        THROTTLE,
-        rows("topics", GrownTopic, Field("name", STRING), *OUTCOME),
-    ),
+    response=Structure(CreatePartitionsResponse, THROTTLE, rows("topics", GrownTopic, Field("name", STRING), *OUTCOME)),
     asks=lambda asked, names, version: CreatePartitions(
         topics=tuple(
             [
@@ -314,10 +310,7 @@ DESCRIBE_TOPIC_PARTITIONS: Final = Api(
     high=0,
     flexible=0,
     request=Structure(
-        dict,
-        rows("topics", dict, Field("name", STRING)),
-        Field("partitions_max", INT32),
-        Field("cursor", _CURSOR),
+        dict, rows("topics", dict, Field("name", STRING)), Field("partitions_max", INT32), Field("cursor", _CURSOR)
     ),
     response=Structure(
         dict,

@@ -74,11 +74,7 @@ class Participation:
         self._needs_stand_in = may_block and has_sockets(self._loop)
         self._stand_in: StandIn | None = None
         self._interest = Interest(
-            router=router,
-            fetcher=fetcher,
-            settings=settings,
-            random=random,
-            changed=self._membership.ask_to_rejoin,
+            router=router, fetcher=fetcher, settings=settings, random=random, changed=self._membership.ask_to_rejoin
         )
         self.commits = Commits(coordinator=self._coordinator, group_id=settings.group_id, membership=self._membership)
         self._auto = AutoCommit(commits=self.commits, settings=settings, on_due=self._call)

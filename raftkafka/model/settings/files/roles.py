@@ -120,10 +120,7 @@ def _without_controllers(settings: Settings, keys: Keys, controllers: set[str]) 
         text = "the controller's address is not advertised to clients; nodes find it in controller.quorum.voters"
         keys.note("advertised.listeners", f"advertised.listeners: {text}")
     return replace(
-        settings,
-        listeners=others,
-        advertised_listeners=told,
-        controller_listener=replace(own[0], name=CONTROLLER),
+        settings, listeners=others, advertised_listeners=told, controller_listener=replace(own[0], name=CONTROLLER)
     )
 
 

@@ -83,10 +83,7 @@ def repair(files: Sequence[tuple[str, bytes]], known: Known) -> Repair:
             _drop_zookeeper(node, is_alone=len(nodes) == 1 and not node.draft.value(_VOTERS))
     secrets = {draft.value("cluster.secret.file") for draft in drafts}
     return Repair(
-        drafts=drafts,
-        questions=questions,
-        needs_secret=known.secret_file in secrets,
-        certified=tuple(certified),
+        drafts=drafts, questions=questions, needs_secret=known.secret_file in secrets, certified=tuple(certified)
     )
 
 
