@@ -10,21 +10,14 @@ from collections.abc import Callable
 from typing import Final
 
 from raftkafka.group.records import CommittedOffset, OffsetRecord
-from raftkafka.model.api.committed_offsets import (
-    OffsetCommit,
-    OffsetCommitPartition,
-    OffsetCommitPartitionResponse,
-    OffsetCommitResponse,
-    OffsetCommitTopic,
-    OffsetCommitTopicResponse,
-)
+from raftkafka.model.api import committed_offsets as api
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import TimestampMs
 from raftkafka.model.kafka_types import STRING_MAX_BYTES
 from raftkafka.model.slices import sliced, sliced_rows
 
-WhyNot = Callable[[OffsetCommitTopic, OffsetCommitPartition], ErrorCode]
+WhyNot = Callable[[api.OffsetCommitTopic, api.OffsetCommitPartition], ErrorCode]
 
 _NONE: Final = ErrorCode.NONE
 _TOO_LARGE: Final = ErrorCode.OFFSET_METADATA_TOO_LARGE
@@ -35,36 +28,38 @@ class CommitPlan:
     """The records and refusals of a commit. `reaches_group` is False if `why_not` has refused every partition."""
 
     records: tuple[OffsetRecord, ...]
-    topics: tuple[OffsetCommitTopicResponse, ...]
+    topics: tuple[api.OffsetCommitTopicResponse, ...]
     reaches_group: bool
 
-    def stored(self, code: ErrorCode) -> OffsetCommitResponse:
+    def stored(self, code: ErrorCode) -> api.OffsetCommitResponse:
         """The response, given the outcome of appending the records."""
-        return OffsetCommitResponse(topics=self.topics) if code is _NONE else self._with(code, instead_of=(_NONE,))
+        return api.OffsetCommitResponse(topics=self.topics) if code is _NONE else self._with(code, instead_of=(_NONE,))
 
-    def refused(self, code: ErrorCode) -> OffsetCommitResponse:
+    def refused(self, code: ErrorCode) -> api.OffsetCommitResponse:
         """The response if the client may not commit. As in Kafka, the size of the metadata does not matter then."""
         return self._with(code, instead_of=(_NONE, _TOO_LARGE))
 
-    def _with(self, code: ErrorCode, *, instead_of: tuple[ErrorCode, ...]) -> OffsetCommitResponse:
-        topics: list[OffsetCommitTopicResponse] = []
+    def _with(self, code: ErrorCode, *, instead_of: tuple[ErrorCode, ...]) -> api.OffsetCommitResponse:
+        topics: list[api.OffsetCommitTopicResponse] = []
         for topic in sliced(self.topics):
             rows = [
-                OffsetCommitPartitionResponse(partition=each.partition, error_code=code)
+                api.OffsetCommitPartitionResponse(partition=each.partition, error_code=code)
                 if each.error_code in instead_of
                 else each
                 for each in sliced_rows(topic.partitions)
             ]
-            topics.append(OffsetCommitTopicResponse(name=topic.name, partitions=tuple(rows)))
-        return OffsetCommitResponse(topics=tuple(topics))
+            topics.append(api.OffsetCommitTopicResponse(name=topic.name, partitions=tuple(rows)))
+        return api.OffsetCommitResponse(topics=tuple(topics))
 
 
-def plan_commit(request: OffsetCommit, why_not: WhyNot, *, metadata_max_bytes: int, now_ms: TimestampMs) -> CommitPlan:
+def plan_commit(
+    request: api.OffsetCommit, why_not: WhyNot, *, metadata_max_bytes: int, now_ms: TimestampMs
+) -> CommitPlan:
     records: list[OffsetRecord] = []
-    topics: list[OffsetCommitTopicResponse] = []
+    topics: list[api.OffsetCommitTopicResponse] = []
     reaches_group = not any(topic.partitions for topic in request.topics)
     for topic in sliced(request.topics):
-        answers: list[OffsetCommitPartitionResponse] = []
+        answers: list[api.OffsetCommitPartitionResponse] = []
         for each in sliced_rows(topic.partitions):
             metadata = each.committed_metadata or ""
             refusal = why_not(topic, each)
@@ -72,7 +67,7 @@ def plan_commit(request: OffsetCommit, why_not: WhyNot, *, metadata_max_bytes: i
                 reaches_group = True
                 if metadata and _is_too_long(metadata, metadata_max_bytes):
                     refusal = _TOO_LARGE
-            answers.append(OffsetCommitPartitionResponse(partition=each.partition, error_code=refusal))
+            answers.append(api.OffsetCommitPartitionResponse(partition=each.partition, error_code=refusal))
             if refusal is _NONE:
                 value = CommittedOffset(
                     offset=each.committed_offset,
@@ -83,11 +78,11 @@ def plan_commit(request: OffsetCommit, why_not: WhyNot, *, metadata_max_bytes: i
                 records.append(
                     OffsetRecord(group_id=request.group_id, topic=topic.name, partition=each.partition, value=value)
                 )
-        topics.append(OffsetCommitTopicResponse(name=topic.name, partitions=tuple(answers)))
+        topics.append(api.OffsetCommitTopicResponse(name=topic.name, partitions=tuple(answers)))
     return CommitPlan(records=tuple(records), topics=tuple(topics), reaches_group=reaches_group)
 
 
-def refused_commit(request: OffsetCommit, code: ErrorCode) -> OffsetCommitResponse:
+def refused_commit(request: api.OffsetCommit, code: ErrorCode) -> api.OffsetCommitResponse:
     """The same error for every partition."""
     return plan_commit(request, lambda *_: code, metadata_max_bytes=0, now_ms=TimestampMs(0)).stored(_NONE)
 

@@ -16,15 +16,7 @@ from raftkafka.group.effects import GroupLimits, GroupState, Now
 from raftkafka.group.offsets import NO_TOPICS, CommittedOffsets, Place
 from raftkafka.group.records import COPIED_EPOCH, CommittedOffset, GroupLogRecord, GroupRecord, OffsetRecord
 from raftkafka.group.share.membership import ShareMembership
-from raftkafka.model.api.committed_offsets import (
-    OffsetDelete,
-    OffsetDeletePartitionResponse,
-    OffsetDeleteTopicResponse,
-    OffsetFetchGroup,
-    OffsetFetchGroupResponse,
-    OffsetFetchPartitionResponse,
-    OffsetFetchTopicResponse,
-)
+from raftkafka.model.api import committed_offsets as api
 from raftkafka.model.api.groups import DescribedGroup, DescribedMember, ListedGroup
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.frozen import frozen
@@ -39,7 +31,7 @@ _PLACES_PER_STEP = 500
 class DeleteDecision:
     error_code: ErrorCode = ErrorCode.NONE
     records: tuple[OffsetRecord, ...] = ()
-    topics: tuple[OffsetDeleteTopicResponse, ...] = ()
+    topics: tuple[api.OffsetDeleteTopicResponse, ...] = ()
 
 
 class Group:
@@ -65,13 +57,13 @@ class Group:
 
     # Offsets
 
-    def fetch(self, wanted: OffsetFetchGroup, *, require_stable: bool = False) -> OffsetFetchGroupResponse:
+    def fetch(self, wanted: api.OffsetFetchGroup, *, require_stable: bool = False) -> api.OffsetFetchGroupResponse:
         """The offsets as they are at the time of the call; may pause after that.
 
         `require_stable` withholds offsets that an open transaction is about to replace (KIP-447).
         """
         names = None if wanted.topics is None else {each.name for each in wanted.topics}
-        asked: dict[str, list[OffsetFetchPartitionResponse]] = {}
+        asked: dict[str, list[api.OffsetFetchPartitionResponse]] = {}
         with self.offsets.view(names, require_stable=require_stable) as known:
             places: Iterable[tuple[str, Iterable[PartitionIndex]]]
             if wanted.topics is None:
@@ -81,10 +73,12 @@ class Group:
             for name, partitions in sliced(places):
                 offsets = known.get(name, {})
                 asked.setdefault(name, []).extend([_fetched(offsets, each) for each in sliced(partitions)])
-        topics = [OffsetFetchTopicResponse(name=name, partitions=tuple(rows)) for name, rows in sliced(asked.items())]
-        return OffsetFetchGroupResponse(group_id=self.group_id, topics=tuple(topics))
+        topics = [
+            api.OffsetFetchTopicResponse(name=name, partitions=tuple(rows)) for name, rows in sliced(asked.items())
+        ]
+        return api.OffsetFetchGroupResponse(group_id=self.group_id, topics=tuple(topics))
 
-    def decide_delete_offsets(self, request: OffsetDelete) -> DeleteDecision:
+    def decide_delete_offsets(self, request: api.OffsetDelete) -> DeleteDecision:
         """KIP-496: while the group has members, only offsets of unsubscribed topics can be deleted.
 
         May pause. The decision holds as long as `version` stays the same.
@@ -99,16 +93,16 @@ class Group:
                 return DeleteDecision(error_code=_E.NON_EMPTY_GROUP)
             subscribed = membership.subscriptions.topics
         places: dict[Place, None] = {}
-        topics: list[OffsetDeleteTopicResponse] = []
+        topics: list[api.OffsetDeleteTopicResponse] = []
         for topic in sliced(request.topics):
             # If the subscriptions are unknown, treat every topic as subscribed.
             refusal = _E.GROUP_SUBSCRIBED_TO_TOPIC if subscribed is None or topic.name in subscribed else _E.NONE
-            rows: list[OffsetDeletePartitionResponse] = []
+            rows: list[api.OffsetDeletePartitionResponse] = []
             for each in sliced(topic.partitions):
-                rows.append(OffsetDeletePartitionResponse(partition=each, error_code=refusal))
+                rows.append(api.OffsetDeletePartitionResponse(partition=each, error_code=refusal))
                 if refusal is _E.NONE and self.offsets.has(topic.name, each):
                     places[topic.name, each] = None
-            topics.append(OffsetDeleteTopicResponse(name=topic.name, partitions=tuple(rows)))
+            topics.append(api.OffsetDeleteTopicResponse(name=topic.name, partitions=tuple(rows)))
         return DeleteDecision(records=tuple(self.tombstones(sliced(places))), topics=tuple(topics))
 
     def expired(self, *, retention_ms: int, now: Now, among: list[Place] | None = None) -> list[Place]:
@@ -210,12 +204,12 @@ class Group:
 
 def _fetched(
     offsets: dict[PartitionIndex, CommittedOffset | None], partition: PartitionIndex
-) -> OffsetFetchPartitionResponse:
+) -> api.OffsetFetchPartitionResponse:
     value = offsets.get(partition)
     if value is None:
         code = _E.UNSTABLE_OFFSET_COMMIT if partition in offsets else _E.NONE
-        return OffsetFetchPartitionResponse(partition=partition, error_code=code)
-    return OffsetFetchPartitionResponse(
+        return api.OffsetFetchPartitionResponse(partition=partition, error_code=code)
+    return api.OffsetFetchPartitionResponse(
         partition=partition,
         committed_offset=value.offset,
         committed_leader_epoch=NO_EPOCH if value.leader_epoch == COPIED_EPOCH else value.leader_epoch,

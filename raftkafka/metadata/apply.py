@@ -12,58 +12,11 @@ from dataclasses import replace
 from types import MappingProxyType
 from typing import Any, Final
 
-from raftkafka.metadata import election, ip_rates, quotas, rights
+from raftkafka.metadata import commands, election, ip_rates, quotas, rights
 from raftkafka.metadata.applying import assignments, backups, configs, departures, mirroring, tiers
 from raftkafka.metadata.applying.assignments import put
 from raftkafka.metadata.applying.draft import Draft
 from raftkafka.metadata.changes import Changes
-from raftkafka.metadata.commands import (
-    AddAcl,
-    AddPartitions,
-    AdoptHead,
-    AllocateProducerIdBlock,
-    AlterBrokerConfigs,
-    AlterClientQuotas,
-    AlterGroupConfigs,
-    AlterTopicConfigs,
-    BeginControlledShutdown,
-    ChangeHead,
-    ChangeKafkaNodes,
-    ChangePartition,
-    Command,
-    CreateMirroredTopic,
-    CreateTopic,
-    DeleteTopic,
-    ElectUncleanLeader,
-    FenceBroker,
-    ForgetBroker,
-    ForgetInherited,
-    InitializeCluster,
-    LeaveOffice,
-    LoseReplica,
-    NameMachine,
-    NoteCopiedRights,
-    NoteOrigin,
-    NoteSaved,
-    NoteTime,
-    ReassignPartition,
-    RecoverReplica,
-    RegisterBroker,
-    RemoveAcl,
-    RemoveLink,
-    SetClaim,
-    SetDefaults,
-    SetFeatureLevel,
-    SetIpRate,
-    SetLink,
-    SetMirror,
-    SetRestore,
-    SetScramCredential,
-    SetUpkeep,
-    SkipProducerIds,
-    TakeOffice,
-    UnfenceBroker,
-)
 from raftkafka.metadata.election import Log, Rules
 from raftkafka.metadata.image import Broker, Growth, Image, PartitionState, Topic
 from raftkafka.metadata.znodes import apply as znodes
@@ -106,32 +59,32 @@ class Applied:
     outcomes: tuple[Outcome, ...] = ()
 
 
-def apply(image: Image, index: RaftIndex, command: Command) -> Applied:
+def apply(image: Image, index: RaftIndex, command: commands.Command) -> Applied:
     """Apply one command of the entry at `index`."""
     return apply_all(image, index, (command,))
 
 
-def apply_all(image: Image, index: RaftIndex, commands: Iterable[Command]) -> Applied:
+def apply_all(image: Image, index: RaftIndex, entry: Iterable[commands.Command]) -> Applied:
     """Apply the commands of the entry at `index` in order; a rejected one does not affect the others. May pause."""
     draft = Draft(image, index)
-    errors = tuple([_applied(draft, index, command) for command in sliced(commands)])
+    errors = tuple([_applied(draft, index, command) for command in sliced(entry)])
     after, changes = draft.freeze()
     outcomes = tuple([znodes.told(after, outcome) for outcome in sliced(draft.outcomes)])
     error = next((error for error in errors if error is not ErrorCode.NONE), ErrorCode.NONE)
     return Applied(image=after, error=error, errors=errors, changes=changes, outcomes=outcomes)
 
 
-def _applied(draft: Draft, index: RaftIndex, command: Command) -> ErrorCode:
+def _applied(draft: Draft, index: RaftIndex, command: commands.Command) -> ErrorCode:
     draft.begin(command)
     return _APPLIERS[type(command)](draft, index, command)
 
 
-def _note_time(draft: Draft, _: RaftIndex, command: NoteTime) -> ErrorCode:
+def _note_time(draft: Draft, _: RaftIndex, command: commands.NoteTime) -> ErrorCode:
     draft.time_ms = max(draft.time_ms, command.time_ms)
     return ErrorCode.NONE
 
 
-def _initialize(draft: Draft, _: RaftIndex, command: InitializeCluster) -> ErrorCode:
+def _initialize(draft: Draft, _: RaftIndex, command: commands.InitializeCluster) -> ErrorCode:
     if draft.cluster_id not in ("", command.cluster_id):
         return ErrorCode.INCONSISTENT_CLUSTER_ID
     if not command.cluster_id:
@@ -143,7 +96,7 @@ def _initialize(draft: Draft, _: RaftIndex, command: InitializeCluster) -> Error
     return ErrorCode.NONE
 
 
-def _set_feature_level(draft: Draft, _: RaftIndex, command: SetFeatureLevel) -> ErrorCode:
+def _set_feature_level(draft: Draft, _: RaftIndex, command: commands.SetFeatureLevel) -> ErrorCode:
     if command.replaces != draft.feature_level:
         return ErrorCode.INVALID_UPDATE_VERSION
     if command.level < draft.feature_level:
@@ -156,7 +109,7 @@ def _set_feature_level(draft: Draft, _: RaftIndex, command: SetFeatureLevel) -> 
     return ErrorCode.NONE
 
 
-def _register(draft: Draft, index: RaftIndex, command: RegisterBroker) -> ErrorCode:
+def _register(draft: Draft, index: RaftIndex, command: commands.RegisterBroker) -> ErrorCode:
     known = draft.brokers.get(command.node_id)
     if known is not None and known.incarnation_id == command.incarnation_id:
         return ErrorCode.NONE
@@ -185,7 +138,7 @@ def _register(draft: Draft, index: RaftIndex, command: RegisterBroker) -> ErrorC
     return ErrorCode.NONE
 
 
-def _what_is_left(known: Broker | None, command: RegisterBroker) -> Callable[[TopicIdPartition], Log]:
+def _what_is_left(known: Broker | None, command: commands.RegisterBroker) -> Callable[[TopicIdPartition], Log]:
     """The state of each log of a broker that has started again."""
     if known is None:
         return lambda _: Log.GONE
@@ -199,7 +152,7 @@ def _what_is_left(known: Broker | None, command: RegisterBroker) -> Callable[[To
     return lambda key: there if key in held else Log.GONE
 
 
-def _fence(draft: Draft, _: RaftIndex, command: FenceBroker) -> ErrorCode:
+def _fence(draft: Draft, _: RaftIndex, command: commands.FenceBroker) -> ErrorCode:
     broker, error = _broker(draft, command.node_id, command.epoch)
     if broker is None or broker.fenced:
         return error
@@ -208,7 +161,7 @@ def _fence(draft: Draft, _: RaftIndex, command: FenceBroker) -> ErrorCode:
     return ErrorCode.NONE
 
 
-def _unfence(draft: Draft, _: RaftIndex, command: UnfenceBroker) -> ErrorCode:
+def _unfence(draft: Draft, _: RaftIndex, command: commands.UnfenceBroker) -> ErrorCode:
     broker, error = _broker(draft, command.node_id, command.epoch)
     if broker is None or not broker.fenced:
         return error
@@ -224,7 +177,7 @@ def _unfence(draft: Draft, _: RaftIndex, command: UnfenceBroker) -> ErrorCode:
     return ErrorCode.NONE
 
 
-def _begin_shutdown(draft: Draft, _: RaftIndex, command: BeginControlledShutdown) -> ErrorCode:
+def _begin_shutdown(draft: Draft, _: RaftIndex, command: commands.BeginControlledShutdown) -> ErrorCode:
     broker, error = _broker(draft, command.node_id, command.epoch)
     if broker is None or broker.in_controlled_shutdown:
         return error
@@ -233,26 +186,26 @@ def _begin_shutdown(draft: Draft, _: RaftIndex, command: BeginControlledShutdown
     return ErrorCode.NONE
 
 
-def _forget_broker(draft: Draft, _: RaftIndex, command: ForgetBroker) -> ErrorCode:
+def _forget_broker(draft: Draft, _: RaftIndex, command: commands.ForgetBroker) -> ErrorCode:
     broker, error = _broker(draft, command.node_id, command.epoch)
     return error if broker is None else departures.forget(draft, command.node_id)
 
 
-def _name_machine(draft: Draft, _: RaftIndex, command: NameMachine) -> ErrorCode:
+def _name_machine(draft: Draft, _: RaftIndex, command: commands.NameMachine) -> ErrorCode:
     broker, error = _broker(draft, command.node_id, command.epoch)
     if broker is not None and broker.named_machine != command.machine:
         draft.set_broker(replace(broker, named_machine=command.machine))
     return error
 
 
-def _set_upkeep(draft: Draft, _: RaftIndex, command: SetUpkeep) -> ErrorCode:
+def _set_upkeep(draft: Draft, _: RaftIndex, command: commands.SetUpkeep) -> ErrorCode:
     if command.replaces != draft.upkeep:
         return ErrorCode.INVALID_UPDATE_VERSION
     draft.upkeep = command.upkeep
     return ErrorCode.NONE
 
 
-def _create_topic(draft: Draft, _: RaftIndex, command: CreateTopic) -> ErrorCode:
+def _create_topic(draft: Draft, _: RaftIndex, command: commands.CreateTopic) -> ErrorCode:
     if topics.why_illegal(command.name) is not None:
         return ErrorCode.INVALID_TOPIC_EXCEPTION
     if command.name in draft.topic_ids or command.topic_id in draft.topics:
@@ -288,7 +241,7 @@ def _create_topic(draft: Draft, _: RaftIndex, command: CreateTopic) -> ErrorCode
     return ErrorCode.NONE
 
 
-def _create_mirrored_topic(draft: Draft, index: RaftIndex, command: CreateMirroredTopic) -> ErrorCode:
+def _create_mirrored_topic(draft: Draft, index: RaftIndex, command: commands.CreateMirroredTopic) -> ErrorCode:
     if not mirroring.has_link(draft, command.mirror):
         return ErrorCode.RESOURCE_NOT_FOUND
     error = _applied(draft, index, command.topic)
@@ -298,7 +251,7 @@ def _create_mirrored_topic(draft: Draft, index: RaftIndex, command: CreateMirror
     return error
 
 
-def _delete_topic(draft: Draft, _: RaftIndex, command: DeleteTopic) -> ErrorCode:
+def _delete_topic(draft: Draft, _: RaftIndex, command: commands.DeleteTopic) -> ErrorCode:
     if command.topic_id not in draft.topics:
         return ErrorCode.UNKNOWN_TOPIC_ID
     mirroring.remember_handed_over(draft, draft.topics[command.topic_id])
@@ -306,7 +259,7 @@ def _delete_topic(draft: Draft, _: RaftIndex, command: DeleteTopic) -> ErrorCode
     return ErrorCode.NONE
 
 
-def _change_partition(draft: Draft, _: RaftIndex, command: ChangePartition) -> ErrorCode:
+def _change_partition(draft: Draft, _: RaftIndex, command: commands.ChangePartition) -> ErrorCode:
     partition = draft.partition(command.topic_id, command.partition)
     if partition is None:
         return ErrorCode.UNKNOWN_TOPIC_ID
@@ -329,7 +282,7 @@ def _change_partition(draft: Draft, _: RaftIndex, command: ChangePartition) -> E
     return ErrorCode.NONE
 
 
-def _lose_replica(draft: Draft, _: RaftIndex, command: LoseReplica) -> ErrorCode:
+def _lose_replica(draft: Draft, _: RaftIndex, command: commands.LoseReplica) -> ErrorCode:
     broker, error = _broker(draft, command.node_id, command.epoch)
     if broker is None:
         return error
@@ -342,7 +295,7 @@ def _lose_replica(draft: Draft, _: RaftIndex, command: LoseReplica) -> ErrorCode
     return ErrorCode.NONE
 
 
-def _recover_replica(draft: Draft, _: RaftIndex, command: RecoverReplica) -> ErrorCode:
+def _recover_replica(draft: Draft, _: RaftIndex, command: commands.RecoverReplica) -> ErrorCode:
     if command.node_id not in draft.brokers:
         return ErrorCode.BROKER_ID_NOT_REGISTERED
     partition = draft.partition(command.topic_id, command.partition)
@@ -357,7 +310,7 @@ def _recover_replica(draft: Draft, _: RaftIndex, command: RecoverReplica) -> Err
     return ErrorCode.NONE
 
 
-def _allocate_producer_ids(draft: Draft, _: RaftIndex, command: AllocateProducerIdBlock) -> ErrorCode:
+def _allocate_producer_ids(draft: Draft, _: RaftIndex, command: commands.AllocateProducerIdBlock) -> ErrorCode:
     broker, error = _broker(draft, command.node_id, command.epoch)
     if broker is None:
         return error
@@ -372,7 +325,7 @@ def _allocate_producer_ids(draft: Draft, _: RaftIndex, command: AllocateProducer
     return ErrorCode.NONE
 
 
-def _why_not_isr(draft: Draft, partition: PartitionState, command: ChangePartition) -> ErrorCode:
+def _why_not_isr(draft: Draft, partition: PartitionState, command: commands.ChangePartition) -> ErrorCode:
     """NONE if the proposed ISR, which differs from the current one, may replace it."""
     members = command.isr or ()
     nodes = {member.node_id for member in members}
@@ -416,7 +369,7 @@ def _withdraw(draft: Draft, node_id: NodeId, log_of: Callable[[TopicIdPartition]
                 put(draft, topic_id, partition, election.without(partition, node_id, log, rules, draft.active))
 
 
-def _change_kafka_nodes(draft: Draft, index: RaftIndex, command: ChangeKafkaNodes) -> ErrorCode:
+def _change_kafka_nodes(draft: Draft, index: RaftIndex, command: commands.ChangeKafkaNodes) -> ErrorCode:
     if command.rendered_at >= 0 and not command.refused:
         effects = command.effects[:1]
         znodes.carried_out(
@@ -445,51 +398,51 @@ def _change_kafka_nodes(draft: Draft, index: RaftIndex, command: ChangeKafkaNode
     return ErrorCode.NONE
 
 
-_APPLIERS: Final[Mapping[type[Command], Callable[[Draft, RaftIndex, Any], ErrorCode]]] = {
-    NoteTime: _note_time,
-    InitializeCluster: _initialize,
-    SetFeatureLevel: _set_feature_level,
-    RegisterBroker: _register,
-    FenceBroker: _fence,
-    UnfenceBroker: _unfence,
-    BeginControlledShutdown: _begin_shutdown,
-    ForgetBroker: _forget_broker,
-    NameMachine: _name_machine,
-    SetUpkeep: _set_upkeep,
-    CreateTopic: _create_topic,
-    DeleteTopic: _delete_topic,
-    ChangePartition: _change_partition,
-    LoseReplica: _lose_replica,
-    RecoverReplica: _recover_replica,
-    SetDefaults: configs.set_defaults,
-    AlterTopicConfigs: configs.alter_topic,
-    AlterBrokerConfigs: configs.alter_broker,
-    AlterGroupConfigs: configs.alter_group,
-    AlterClientQuotas: quotas.alter,
-    AddAcl: rights.add_acl,
-    RemoveAcl: rights.remove_acl,
-    SetScramCredential: rights.set_credential,
-    SetIpRate: ip_rates.set_rate,
-    AllocateProducerIdBlock: _allocate_producer_ids,
-    ReassignPartition: assignments.reassign,
-    AddPartitions: assignments.add_partitions,
-    ElectUncleanLeader: assignments.elect_unclean,
-    SetLink: mirroring.set_link,
-    RemoveLink: mirroring.remove_link,
-    CreateMirroredTopic: _create_mirrored_topic,
-    SetMirror: mirroring.set_mirror,
-    NoteCopiedRights: mirroring.note_rights,
-    NoteOrigin: mirroring.note_origin,
-    ForgetInherited: mirroring.forget_inherited,
-    SkipProducerIds: mirroring.skip_producer_ids,
-    ChangeHead: tiers.change_head,
-    AdoptHead: assignments.adopt_head,
-    SetClaim: tiers.set_claim,
-    NoteSaved: backups.note_saved,
-    SetRestore: backups.set_restore,
-    TakeOffice: kafka_znodes.take_office,
-    LeaveOffice: kafka_znodes.leave_office,
-    ChangeKafkaNodes: _change_kafka_nodes,
+_APPLIERS: Final[Mapping[type[commands.Command], Callable[[Draft, RaftIndex, Any], ErrorCode]]] = {
+    commands.NoteTime: _note_time,
+    commands.InitializeCluster: _initialize,
+    commands.SetFeatureLevel: _set_feature_level,
+    commands.RegisterBroker: _register,
+    commands.FenceBroker: _fence,
+    commands.UnfenceBroker: _unfence,
+    commands.BeginControlledShutdown: _begin_shutdown,
+    commands.ForgetBroker: _forget_broker,
+    commands.NameMachine: _name_machine,
+    commands.SetUpkeep: _set_upkeep,
+    commands.CreateTopic: _create_topic,
+    commands.DeleteTopic: _delete_topic,
+    commands.ChangePartition: _change_partition,
+    commands.LoseReplica: _lose_replica,
+    commands.RecoverReplica: _recover_replica,
+    commands.SetDefaults: configs.set_defaults,
+    commands.AlterTopicConfigs: configs.alter_topic,
+    commands.AlterBrokerConfigs: configs.alter_broker,
+    commands.AlterGroupConfigs: configs.alter_group,
+    commands.AlterClientQuotas: quotas.alter,
+    commands.AddAcl: rights.add_acl,
+    commands.RemoveAcl: rights.remove_acl,
+    commands.SetScramCredential: rights.set_credential,
+    commands.SetIpRate: ip_rates.set_rate,
+    commands.AllocateProducerIdBlock: _allocate_producer_ids,
+    commands.ReassignPartition: assignments.reassign,
+    commands.AddPartitions: assignments.add_partitions,
+    commands.ElectUncleanLeader: assignments.elect_unclean,
+    commands.SetLink: mirroring.set_link,
+    commands.RemoveLink: mirroring.remove_link,
+    commands.CreateMirroredTopic: _create_mirrored_topic,
+    commands.SetMirror: mirroring.set_mirror,
+    commands.NoteCopiedRights: mirroring.note_rights,
+    commands.NoteOrigin: mirroring.note_origin,
+    commands.ForgetInherited: mirroring.forget_inherited,
+    commands.SkipProducerIds: mirroring.skip_producer_ids,
+    commands.ChangeHead: tiers.change_head,
+    commands.AdoptHead: assignments.adopt_head,
+    commands.SetClaim: tiers.set_claim,
+    commands.NoteSaved: backups.note_saved,
+    commands.SetRestore: backups.set_restore,
+    commands.TakeOffice: kafka_znodes.take_office,
+    commands.LeaveOffice: kafka_znodes.leave_office,
+    commands.ChangeKafkaNodes: _change_kafka_nodes,
     CreateZkSession: znodes.create_session,
     MoveZkSession: znodes.move_session,
     EndZkSession: znodes.end_session,

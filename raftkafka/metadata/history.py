@@ -10,22 +10,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import Any, Final
 
-from raftkafka.metadata.commands import (
-    AddPartitions,
-    AlterBrokerConfigs,
-    AlterTopicConfigs,
-    BeginControlledShutdown,
-    ChangePartition,
-    Command,
-    CreateTopic,
-    ElectUncleanLeader,
-    FenceBroker,
-    LoseReplica,
-    ReassignPartition,
-    RegisterBroker,
-    SetDefaults,
-    UnfenceBroker,
-)
+from raftkafka.metadata import commands
 from raftkafka.metadata.image import Event, PartitionState, Stamp
 from raftkafka.model.api.history import PartitionCause
 from raftkafka.model.ids import NO_NODE, NodeId
@@ -39,30 +24,30 @@ EVENTS_OF_MANY_MAX: Final = 2
 _Cause = tuple[int, NodeId]
 _UNKNOWN: Final[_Cause] = (PartitionCause.UNKNOWN.value, NO_NODE)
 
-_CAUSES: Final[Mapping[type[Command], Callable[[Any, PartitionState | None], _Cause]]] = {
-    CreateTopic: lambda _, __: (PartitionCause.CREATED, NO_NODE),
-    AddPartitions: lambda _, __: (PartitionCause.CREATED, NO_NODE),
-    FenceBroker: lambda each, _: (
+_CAUSES: Final[Mapping[type[commands.Command], Callable[[Any, PartitionState | None], _Cause]]] = {
+    commands.CreateTopic: lambda _, __: (PartitionCause.CREATED, NO_NODE),
+    commands.AddPartitions: lambda _, __: (PartitionCause.CREATED, NO_NODE),
+    commands.FenceBroker: lambda each, _: (
         PartitionCause.BROKER_SILENT if each.silent else PartitionCause.BROKER_UNREACHABLE,
         each.node_id,
     ),
-    UnfenceBroker: lambda each, _: (PartitionCause.BROKER_BACK, each.node_id),
-    BeginControlledShutdown: lambda each, _: (PartitionCause.BROKER_SHUTS_DOWN, each.node_id),
-    RegisterBroker: lambda each, _: (PartitionCause.BROKER_RESTARTED, each.node_id),
-    ChangePartition: lambda each, before: (
+    commands.UnfenceBroker: lambda each, _: (PartitionCause.BROKER_BACK, each.node_id),
+    commands.BeginControlledShutdown: lambda each, _: (PartitionCause.BROKER_SHUTS_DOWN, each.node_id),
+    commands.RegisterBroker: lambda each, _: (PartitionCause.BROKER_RESTARTED, each.node_id),
+    commands.ChangePartition: lambda each, before: (
         (PartitionCause.LEADER_REPORTED, NO_NODE if before is None else before.leader)
         if each.leader is None
         else (PartitionCause.PREFERRED_ELECTION, each.leader)
     ),
-    ElectUncleanLeader: lambda _, __: (PartitionCause.UNCLEAN_ELECTION, NO_NODE),
-    LoseReplica: lambda each, _: (
+    commands.ElectUncleanLeader: lambda _, __: (PartitionCause.UNCLEAN_ELECTION, NO_NODE),
+    commands.LoseReplica: lambda each, _: (
         PartitionCause.REPLICA_DAMAGED if each.damaged else PartitionCause.REPLICA_OFFLINE,
         each.node_id,
     ),
-    ReassignPartition: lambda _, __: (PartitionCause.REASSIGNMENT, NO_NODE),
-    SetDefaults: lambda _, __: (PartitionCause.CONFIGS, NO_NODE),
-    AlterTopicConfigs: lambda _, __: (PartitionCause.CONFIGS, NO_NODE),
-    AlterBrokerConfigs: lambda _, __: (PartitionCause.CONFIGS, NO_NODE),
+    commands.ReassignPartition: lambda _, __: (PartitionCause.REASSIGNMENT, NO_NODE),
+    commands.SetDefaults: lambda _, __: (PartitionCause.CONFIGS, NO_NODE),
+    commands.AlterTopicConfigs: lambda _, __: (PartitionCause.CONFIGS, NO_NODE),
+    commands.AlterBrokerConfigs: lambda _, __: (PartitionCause.CONFIGS, NO_NODE),
 }
 
 
@@ -75,7 +60,7 @@ def event_of(
     before: PartitionState | None,
     after: PartitionState,
     *,
-    command: Command | None,
+    command: commands.Command | None,
     stamp: Stamp,
     controller_epoch: int,
 ) -> Event:

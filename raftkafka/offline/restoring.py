@@ -34,13 +34,7 @@ from raftkafka.model.settings.values import Settings
 from raftkafka.node.raft_contents import read
 from raftkafka.node.raft_files import default_path, raft_path, remove_raft_files, with_raft_files
 from raftkafka.ports.consensus import RaftVoter
-from raftkafka.storage.directory.log_directory import (
-    CLEAN_SHUTDOWN_FILE,
-    LOCK_FILE,
-    META_FILE,
-    identify,
-    write_identity,
-)
+from raftkafka.storage.directory import log_directory
 
 
 @frozen
@@ -71,7 +65,7 @@ def look(settings: Settings) -> Copy:
             index=found.last_index,
             voters=tuple([each.node_id for each in found.voters]),
             topics=len(found.image.topics),
-            in_order=all(disk.exists(f"{path}/{CLEAN_SHUTDOWN_FILE}") for path in log_paths(settings)),
+            in_order=all(disk.exists(f"{path}/{log_directory.CLEAN_SHUTDOWN_FILE}") for path in log_paths(settings)),
         )
 
 
@@ -155,8 +149,8 @@ def follow(settings: Settings) -> str:
         stack.callback(disk.close)
         for path in log_paths(settings):
             # A replacement for a lost disk is still empty.
-            if disk.exists(f"{path}/{META_FILE}"):
-                stack.callback(disk.lock(f"{path}/{LOCK_FILE}").release)
+            if disk.exists(f"{path}/{log_directory.META_FILE}"):
+                stack.callback(disk.lock(f"{path}/{log_directory.LOCK_FILE}").release)
         for path in with_raft_files(settings, disk):
             raise StartupError(f"the Raft files of node {settings.node_id} are in {path}: it can start with them")
         path = default_path(settings)
@@ -172,9 +166,9 @@ def stopped(settings: Settings) -> Iterator[OsDisk]:
     with ExitStack() as stack:
         stack.callback(disk.close)
         for path in log_paths(settings):
-            if not disk.exists(f"{path}/{META_FILE}"):
-                raise StartupError(f"{path} is not a log directory of a node: {META_FILE} is missing")
-            stack.callback(disk.lock(f"{path}/{LOCK_FILE}").release)
+            if not disk.exists(f"{path}/{log_directory.META_FILE}"):
+                raise StartupError(f"{path} is not a log directory of a node: {log_directory.META_FILE} is missing")
+            stack.callback(disk.lock(f"{path}/{log_directory.LOCK_FILE}").release)
         for path in with_raft_files(settings, disk):
             stack.callback(disk.lock(f"{path}/lock").release)
         yield disk
@@ -196,8 +190,8 @@ def _own_voter(settings: Settings, directory_id: bytes) -> RaftVoter:
 
 def _name_cluster(disk: OsDisk, settings: Settings, cluster_id: str) -> None:
     for path in log_paths(settings):
-        identity = identify(disk, path, "", settings.node_id, DirectoryId(b""))
-        write_identity(disk, path, replace(identity, cluster_id=cluster_id))
+        identity = log_directory.identify(disk, path, "", settings.node_id, DirectoryId(b""))
+        log_directory.write_identity(disk, path, replace(identity, cluster_id=cluster_id))
 
 
 async def _raise_term(disk: OsDisk, path: str, term: int) -> None:

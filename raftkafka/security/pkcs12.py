@@ -21,16 +21,7 @@ from cryptography.x509 import InvalidVersion
 
 from raftkafka.model.errors import CorruptionError
 from raftkafka.model.frozen import frozen
-from raftkafka.security import der
-from raftkafka.security.store_entries import (
-    Entries,
-    KeyEntry,
-    WrongPasswordError,
-    key_of,
-    utf_8,
-    utf_16,
-    without_warnings,
-)
+from raftkafka.security import der, store_entries
 
 _VERSION: Final = der.write(der.INTEGER, b"\x03")
 _PLAIN_CONTENT: Final = bytes.fromhex("2a864886f70d010701")  # 1.2.840.113549.1.7.1
@@ -63,21 +54,21 @@ def is_store(content: bytes) -> bool:
     return der.read(content).first.encoded == _VERSION
 
 
-def read(content: bytes, password: str | None) -> Entries:
+def read(content: bytes, password: str | None) -> store_entries.Entries:
     """As in Java, the MAC is verified only if there is a password. Raises CorruptionError."""
     _, signed, *mac = der.read(content).children(2)
     sections = _content_of(signed).octets
     if mac and password:
         _verify(content, sections, mac[0], password)
-    found: list[KeyEntry | _Certificate] = []
+    found: list[store_entries.KeyEntry | _Certificate] = []
     for section in der.read(sections).children():
         if section.first.content == _PLAIN_CONTENT:
             found += _bags(der.read(_content_of(section).octets))
         else:
             found += _decrypted(section, password)
-    keys = tuple([each for each in found if isinstance(each, KeyEntry)])
+    keys = tuple([each for each in found if isinstance(each, store_entries.KeyEntry)])
     certificates = [each for each in found if isinstance(each, _Certificate)]
-    return Entries(
+    return store_entries.Entries(
         keys=keys,
         trusted=_trusted(certificates, {each.alias for each in keys}),
         certificates=tuple([each.encoded for each in certificates]),
@@ -100,7 +91,7 @@ def _content_of(typed: der.Element) -> der.Element:
     return typed.children(2)[1].first
 
 
-def _bags(bags: der.Element) -> Iterator[KeyEntry | _Certificate]:
+def _bags(bags: der.Element) -> Iterator[store_entries.KeyEntry | _Certificate]:
     for bag in bags.children():
         kind, value, *attributes = bag.children(2)
         names = [each for group in attributes for each in group.children() if each.first.content == _FRIENDLY_NAME]
@@ -109,13 +100,13 @@ def _bags(bags: der.Element) -> Iterator[KeyEntry | _Certificate]:
             yield _Certificate(encoded=_content_of(value.first).octets, name=name)
         elif kind.content in (_KEY_BAG, _ENCRYPTED_KEY_BAG):
             encrypted = kind.content == _ENCRYPTED_KEY_BAG
-            yield KeyEntry(alias=name, unlock=partial(_unlock, value.first.encoded, encrypted=encrypted))
+            yield store_entries.KeyEntry(alias=name, unlock=partial(_unlock, value.first.encoded, encrypted=encrypted))
 
 
 def _unlock(encoded: bytes, password: str | None, *, encrypted: bool) -> PrivateKeyTypes:
     try:
-        return key_of(encoded, password, encrypted=encrypted)
-    except WrongPasswordError:
+        return store_entries.key_of(encoded, password, encrypted=encrypted)
+    except store_entries.WrongPasswordError:
         # Only the library's reader for whole stores takes an empty password, and a key in BER.
         bag = der.write(der.SEQUENCE, der.write(der.IDENTIFIER, _ENCRYPTED_KEY_BAG), der.write(der.EXPLICIT_0, encoded))
         key = _load_section(_plain(der.write(der.SEQUENCE, bag)), password).key
@@ -129,10 +120,10 @@ def _plain(content: bytes) -> bytes:
     return der.write(der.SEQUENCE, der.write(der.IDENTIFIER, _PLAIN_CONTENT), wrapped)
 
 
-def _decrypted(section: der.Element, password: str | None) -> Iterator[KeyEntry | _Certificate]:
+def _decrypted(section: der.Element, password: str | None) -> Iterator[store_entries.KeyEntry | _Certificate]:
     found = _load_section(section.encoded, password)
     if (key := found.key) is not None:
-        yield KeyEntry(unlock=lambda _: key)
+        yield store_entries.KeyEntry(unlock=lambda _: key)
     for each in filter(None, (found.cert, *found.additional_certs)):
         name = (each.friendly_name or b"").decode(errors="replace")
         yield _Certificate(encoded=each.certificate.public_bytes(Encoding.DER), name=name)
@@ -144,7 +135,7 @@ def _load_section(section: bytes, password: str | None) -> pkcs12.PKCS12KeyAndCe
     """
     sections, salt = der.write(der.SEQUENCE, section), bytes(8)
     if not password:
-        with suppress(WrongPasswordError):
+        with suppress(store_entries.WrongPasswordError):
             return _load(der.write(der.SEQUENCE, _VERSION, _plain(sections)), None)
     algorithm = der.write(der.SEQUENCE, der.write(der.IDENTIFIER, _SHA_256))
     value = der.write(der.OCTET_STRING, _mac_of(sections, "sha256", password or "", salt, 1))
@@ -154,12 +145,12 @@ def _load_section(section: bytes, password: str | None) -> pkcs12.PKCS12KeyAndCe
 
 def _load(store: bytes, password: str | None) -> pkcs12.PKCS12KeyAndCertificates:
     try:
-        with without_warnings():
-            return pkcs12.load_pkcs12(store, utf_8(password) if password else None)
+        with store_entries.without_warnings():
+            return pkcs12.load_pkcs12(store, store_entries.utf_8(password) if password else None)
     except UnsupportedAlgorithm as error:
         raise CorruptionError(f"is encrypted in a way that is not supported: {error}") from error
     except (ValueError, TypeError, InternalError, InvalidVersion) as error:
-        raise WrongPasswordError(_WRONG_PASSWORD) from error
+        raise store_entries.WrongPasswordError(_WRONG_PASSWORD) from error
 
 
 def _verify(store: bytes, sections: bytes, mac: der.Element, password: str) -> None:
@@ -173,7 +164,7 @@ def _verify(store: bytes, sections: bytes, mac: der.Element, password: str) -> N
     if iterations > _ITERATIONS_MAX:
         raise CorruptionError(f"is damaged: its MAC asks for more than {_ITERATIONS_MAX} iterations")
     if not hmac.compare_digest(_mac_of(sections, name, password, salt.octets, iterations), expected.octets):
-        raise WrongPasswordError(_WRONG_PASSWORD)
+        raise store_entries.WrongPasswordError(_WRONG_PASSWORD)
 
 
 def _mac_of(sections: bytes, name: str, password: str, salt: bytes, iterations: int) -> bytes:
@@ -183,7 +174,7 @@ def _mac_of(sections: bytes, name: str, password: str, salt: bytes, iterations: 
     def filled(part: bytes) -> bytes:
         return (part * size)[: -(-len(part) // size) * size]
 
-    key = b"\x03" * size + filled(salt) + filled(utf_16(password + "\0"))
+    key = b"\x03" * size + filled(salt) + filled(store_entries.utf_16(password + "\0"))
     for _ in range(iterations):
         key = hashlib.new(name, key).digest()
     return hmac.digest(key, sections, name)

@@ -12,16 +12,7 @@ from itertools import takewhile
 from random import Random
 from typing import Any, Final
 
-from raftkafka.adapters.raft.library import (
-    FAIL_REASON,
-    FOLLOWER,
-    Entry,
-    Node,
-    SyncObj,
-    SyncObjConf,
-    Transport,
-    monotonic,
-)
+from raftkafka.adapters.raft import library
 from raftkafka.model.ids import NodeId
 
 APPLIED_PER_TICK: Final = 32
@@ -32,7 +23,7 @@ Outcome = Callable[[object, int], None]
 """Called with the result of apply and a FAIL_REASON."""
 
 
-class RaftNode(Node):
+class RaftNode(library.Node):
     """The library's representation of a voter. The hash is stable, so sets of nodes iterate in a fixed order."""
 
     def __init__(self, node_id: NodeId) -> None:
@@ -42,7 +33,7 @@ class RaftNode(Node):
         return hash(int(self._id))
 
 
-class RaftCore(SyncObj):
+class RaftCore(library.SyncObj):
     """The library's Raft, with an injected clock, random source, log, snapshots and state machine.
 
     `apply` takes the index and the entry bytes (with the type byte) and returns the result. It is called only
@@ -57,8 +48,8 @@ class RaftCore(SyncObj):
         *,
         node_id: NodeId,
         others: Iterable[NodeId],
-        conf: SyncObjConf,
-        transport: Transport,
+        conf: library.SyncObjConf,
+        transport: library.Transport,
         random: Random,
         apply: Callable[[int, bytes], object],
         is_ready: Callable[[int, bytes], bool],
@@ -115,14 +106,14 @@ class RaftCore(SyncObj):
             super()._SyncObj__sendAppendEntries()
         finally:
             conf.appendEntriesPeriod = period_s
-            self._SyncObj__newAppendEntriesTime = monotonic() + period_s
+            self._SyncObj__newAppendEntriesTime = library.monotonic() + period_s
 
     def _SyncObj__getEntries(  # noqa: N802
         self,
         fromIDx: int,  # noqa: N803
         count: int | None = None,
         maxSizeBytes: int | None = None,  # noqa: N803
-    ) -> Iterable[Entry]:
+    ) -> Iterable[library.Entry]:
         if self._core_applying:
             # The library applies each entry before it takes the next, so `is_ready` sees the state before its entry.
             self._core_applying = False
@@ -136,7 +127,7 @@ class RaftCore(SyncObj):
             return []
         if maxSizeBytes is not None:
             count = SENT_PER_MESSAGE  # otherwise the library would copy the rest of the log
-        entries: list[Entry] = super()._SyncObj__getEntries(fromIDx, count, maxSizeBytes)
+        entries: list[library.Entry] = super()._SyncObj__getEntries(fromIDx, count, maxSizeBytes)
         return entries
 
     # Accessors for the fixes
@@ -168,8 +159,8 @@ class RaftCore(SyncObj):
         """The journal, as a sequence of entries."""
         return self._SyncObj__raftLog
 
-    def last_entry(self) -> Entry:
-        entry: Entry = self._SyncObj__raftLog[-1]
+    def last_entry(self) -> library.Entry:
+        entry: library.Entry = self._SyncObj__raftLog[-1]
         return entry
 
     def first_index(self) -> int:
@@ -217,7 +208,7 @@ class RaftCore(SyncObj):
                 self._SyncObj__raftNextIndex[node] = self.last_entry()[1] + 1
                 self._SyncObj__raftMatchIndex[node] = 0
             if node not in self._SyncObj__lastResponseTime:
-                self._SyncObj__lastResponseTime[node] = monotonic()
+                self._SyncObj__lastResponseTime[node] = library.monotonic()
 
     def append_own(self, command: bytes, outcome: Outcome) -> int:
         """As leader, append an entry in the same loop turn that checked its conditions, and return its index."""
@@ -231,7 +222,7 @@ class RaftCore(SyncObj):
 
     def step_down(self) -> None:
         """Give up leadership without changing the term."""
-        self._SyncObj__setState(FOLLOWER)
+        self._SyncObj__setState(library.FOLLOWER)
         self._SyncObj__raftLeader = None
 
     def next_index(self, node_id: NodeId) -> int:
@@ -269,7 +260,7 @@ class RaftCore(SyncObj):
             self._SyncObj__raftElectionDeadline += seconds
         heard = self._SyncObj__lastResponseTime
         for node in heard:
-            heard[node] = min(heard[node] + seconds, monotonic())
+            heard[node] = min(heard[node] + seconds, library.monotonic())
 
     def forget_leader(self) -> None:
         self._SyncObj__raftLeader = None
@@ -277,7 +268,7 @@ class RaftCore(SyncObj):
     def adopt_term(self, term: int) -> None:
         """Become a follower in a higher term, with no known leader."""
         self._SyncObj__setCurrentTerm(term, None)
-        self._SyncObj__setState(FOLLOWER)
+        self._SyncObj__setState(library.FOLLOWER)
         self._SyncObj__raftLeader = None
 
     # Operations for the driver and the node
@@ -304,7 +295,7 @@ class RaftCore(SyncObj):
         """Fail a command that the library tried to forward to the leader."""
         outcome = self._SyncObj__commandsWaitingReply.pop(request_id, None)
         if outcome is not None:
-            outcome(None, FAIL_REASON.NOT_LEADER)
+            outcome(None, library.FAIL_REASON.NOT_LEADER)
 
     def skipped_outcomes(self) -> list[Outcome]:
         """Remove and return the callbacks of entries that a snapshot skipped. The library would never call them."""

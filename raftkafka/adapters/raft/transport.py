@@ -10,23 +10,12 @@ import asyncio
 from collections.abc import Callable
 from typing import Any
 
-from raftkafka.adapters.raft import pysyncobj_fixes
+from raftkafka.adapters.raft import messages, pysyncobj_fixes
 from raftkafka.adapters.raft.after_sync import Promises, Question
 from raftkafka.adapters.raft.confirmations import Confirmations
 from raftkafka.adapters.raft.core import RaftCore, RaftNode
 from raftkafka.adapters.raft.journal import Journal
 from raftkafka.adapters.raft.library import Transport
-from raftkafka.adapters.raft.messages import (
-    Answer,
-    AppendEntries,
-    HigherTerm,
-    Message,
-    PreVoteAnswer,
-    PreVoteRequest,
-    SnapshotChunk,
-    Vote,
-    VoteRequest,
-)
 from raftkafka.adapters.raft.network import Network
 from raftkafka.adapters.raft.prevote import PreVote
 from raftkafka.adapters.raft.pysyncobj_fixes import Fixes, NumberedResets, OneVotePerVoter
@@ -72,7 +61,7 @@ class RaftTransport(Transport):
         self._outgoing: dict[NodeId, OutgoingTransfer] = {}
         self._incoming = IncomingTransfer()
         self._is_installable: Callable[[bytes], bool]
-        self._held: tuple[NodeId, SnapshotChunk, bytes] | None = None
+        self._held: tuple[NodeId, messages.SnapshotChunk, bytes] | None = None
         """The sender, the last chunk and the content of a snapshot that is being decoded."""
         self._question: Question | None = None
         self.confirmations = Confirmations(quorum)
@@ -115,12 +104,12 @@ class RaftTransport(Transport):
             case "request_vote":
                 return self._promises.send_when_durable(
                     voter,
-                    VoteRequest(
+                    messages.VoteRequest(
                         term=message["term"], last_index=message["last_log_index"], last_term=message["last_log_term"]
                     ),
                 )
             case "response_vote":
-                return self._promises.send_when_durable(voter, Vote(term=message["term"]))
+                return self._promises.send_when_durable(voter, messages.Vote(term=message["term"]))
             case "apply_command":
                 # The broker forwards requests itself: it authenticates them and knows which may be retried.
                 self._core.refuse_forwarded(message.get("request_id"))
@@ -142,7 +131,7 @@ class RaftTransport(Transport):
             return self._send_chunks(voter, transfer)
         return self._network.send(
             voter,
-            AppendEntries(
+            messages.AppendEntries(
                 term=message["term"],
                 commit_index=message["commit_index"],
                 number=self._resets.next_number(),
@@ -162,17 +151,17 @@ class RaftTransport(Transport):
 
     # From the links
 
-    def receive(self, voter: NodeId, message: Message) -> None:
+    def receive(self, voter: NodeId, message: messages.Message) -> None:
         match message:
-            case AppendEntries():
+            case messages.AppendEntries():
                 if self._is_from_a_leader(voter, message.term):
                     self._on_append(voter, message)
-            case SnapshotChunk():
+            case messages.SnapshotChunk():
                 if self._is_from_a_leader(voter, message.term):
                     self._on_chunk(voter, message, self._incoming.add(message))
-            case Answer():
+            case messages.Answer():
                 self._on_answer(voter, message)
-            case VoteRequest():
+            case messages.VoteRequest():
                 request = {
                     "type": "request_vote",
                     "term": message.term,
@@ -180,17 +169,17 @@ class RaftTransport(Transport):
                     "last_log_term": message.last_term,
                 }
                 self._core.receive(voter, request)
-            case Vote():
+            case messages.Vote():
                 self._on_vote(voter, message)
-            case PreVoteRequest():
+            case messages.PreVoteRequest():
                 self._pre_vote.on_request(voter, message, self._now())
-            case PreVoteAnswer():
+            case messages.PreVoteAnswer():
                 self._pre_vote.on_answer(voter, message)
-            case HigherTerm():
+            case messages.HigherTerm():
                 if self._core.is_leader and message.term > self._core.term:
                     self._core.adopt_term(message.term)
 
-    def _on_vote(self, voter: NodeId, vote: Vote) -> None:
+    def _on_vote(self, voter: NodeId, vote: messages.Vote) -> None:
         if not self._quorum.counts(voter):
             return
         if not self._fixes.one_vote_per_voter:
@@ -210,14 +199,14 @@ class RaftTransport(Transport):
     def _is_from_a_leader(self, voter: NodeId, term: int) -> bool:
         if term < self._core.term:
             if self._fixes.pre_vote:
-                self._network.send(voter, HigherTerm(term=self._core.term))
+                self._network.send(voter, messages.HigherTerm(term=self._core.term))
             return False
         self._held = None
         self.leader_heard_at = now = self._now()
         self._pre_vote.heard_from_leader(now)
         return True
 
-    def _on_append(self, voter: NodeId, message: AppendEntries) -> None:
+    def _on_append(self, voter: NodeId, message: messages.AppendEntries) -> None:
         acknowledge_to = None
         if self._fixes.keep_matching_entries:
             message, acknowledge_to = pysyncobj_fixes.keep_matching_entries(self._core, message)
@@ -246,7 +235,7 @@ class RaftTransport(Transport):
         if held is not None and self._is_from_a_leader(held[0], held[1].term):
             self._on_chunk(*held)
 
-    def _on_chunk(self, voter: NodeId, message: SnapshotChunk, content: bytes | None) -> None:
+    def _on_chunk(self, voter: NodeId, message: messages.SnapshotChunk, content: bytes | None) -> None:
         number = message.number
         if content is not None and not self._is_installable(content):
             # An answer to the previous chunk shows that this node is alive, and keeps the leader waiting for the last.
@@ -263,7 +252,7 @@ class RaftTransport(Transport):
         self._promises.answer_alive(voter, question)
         self._question = None
 
-    def _on_answer(self, voter: NodeId, answer: Answer) -> None:
+    def _on_answer(self, voter: NodeId, answer: messages.Answer) -> None:
         core = self._core
         if not core.is_leader or (
             self._fixes.answers_of_own_term and not pysyncobj_fixes.answers_of_own_term(core, answer)

@@ -8,26 +8,17 @@ from typing import Any, Final
 from raftkafka.broker.authorization.rules import SENTENCES, Access
 from raftkafka.broker.requests.partial_refusals import Proceed, refuse_rows
 from raftkafka.broker.requests.pending import Outcome
-from raftkafka.model.api.configs import (
-    AlterConfigs,
-    AlterConfigsResource,
-    AlteredResource,
-    AlterOperation,
-    DescribeConfigs,
-    DescribedResource,
-    IncrementalAlterConfigs,
-    ResourceType,
-)
+from raftkafka.model.api import configs as api
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.rights import CLUSTER_NAME, AclOperation, AclResourceType
 from raftkafka.model.slices import sliced_rows
 
 _CLIENT_METRICS: Final = 16
 _NAMED: Final[dict[int, AclResourceType]] = {
-    ResourceType.TOPIC: AclResourceType.TOPIC,
-    ResourceType.GROUP: AclResourceType.GROUP,
+    api.ResourceType.TOPIC: AclResourceType.TOPIC,
+    api.ResourceType.GROUP: AclResourceType.GROUP,
 }
-_KNOWN: Final = frozenset({*_NAMED, ResourceType.BROKER, ResourceType.BROKER_LOGGER, _CLIENT_METRICS})
+_KNOWN: Final = frozenset({*_NAMED, api.ResourceType.BROKER, api.ResourceType.BROKER_LOGGER, _CLIENT_METRICS})
 _ROWS: Final = ("resources", "resources")
 
 
@@ -50,27 +41,27 @@ def _refusal(answer: Any, row: Any, code: ErrorCode, fault: str | None = None) -
     )
 
 
-def check_describe(access: Access, request: DescribeConfigs, proceed: Proceed) -> Outcome:
+def check_describe(access: Access, request: api.DescribeConfigs, proceed: Proceed) -> Outcome:
     return refuse_rows(
         request,
         proceed,
         _ROWS,
         lambda row: _why_not(access, AclOperation.DESCRIBE_CONFIGS, row),
-        lambda row, code: _refusal(DescribedResource, row, code),
+        lambda row, code: _refusal(api.DescribedResource, row, code),
     )
 
 
-def check_alter(access: Access, request: AlterConfigs | IncrementalAlterConfigs, proceed: Proceed) -> Outcome:
+def check_alter(access: Access, request: api.AlterConfigs | api.IncrementalAlterConfigs, proceed: Proceed) -> Outcome:
     named = Counter((each.resource_type, each.resource_name) for each in sliced_rows(request.resources))
 
-    def fault(row: AlterConfigsResource) -> str | None:
+    def fault(row: api.AlterConfigsResource) -> str | None:
         if named[row.resource_type, row.resource_name] > 1:
             return "Each resource must appear at most once."
         if len({each.name for each in sliced_rows(row.configs)}) < len(row.configs):
             return "Each config must appear at most once."
-        if any(each.value is None and each.operation != AlterOperation.DELETE for each in sliced_rows(row.configs)):
+        if any(each.value is None and each.operation != api.AlterOperation.DELETE for each in sliced_rows(row.configs)):
             return "Only a config that is deleted may have no value."
-        if row.resource_type == ResourceType.BROKER_LOGGER and isinstance(request, AlterConfigs):
+        if row.resource_type == api.ResourceType.BROKER_LOGGER and isinstance(request, api.AlterConfigs):
             return "Only IncrementalAlterConfigs changes log levels."
         return None
 
@@ -79,5 +70,5 @@ def check_alter(access: Access, request: AlterConfigs | IncrementalAlterConfigs,
         proceed,
         _ROWS,
         lambda row: _why_not(access, AclOperation.ALTER_CONFIGS, row),
-        lambda row, code: _refusal(AlteredResource, row, code, fault(row)),
+        lambda row, code: _refusal(api.AlteredResource, row, code, fault(row)),
     )

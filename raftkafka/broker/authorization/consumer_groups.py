@@ -16,13 +16,7 @@ from raftkafka.broker.authorization.rules import SENTENCES, Access, on_each
 from raftkafka.broker.requests.partial_refusals import Proceed, after
 from raftkafka.broker.requests.pending import Outcome
 from raftkafka.model.api import Response
-from raftkafka.model.api.consumer_groups import (
-    ConsumerGroupDescribe,
-    ConsumerGroupDescribeResponse,
-    ConsumerGroupHeartbeat,
-    ConsumerGroupHeartbeatResponse,
-    DescribedConsumerGroup,
-)
+from raftkafka.model.api import consumer_groups as api
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.rights import AclOperation, AclResourceType
@@ -38,12 +32,12 @@ _TOPIC: Final = AclResourceType.TOPIC
 _NONE: Final = ErrorCode.NONE
 
 
-def check_heartbeat(access: Access, request: ConsumerGroupHeartbeat, proceed: Proceed) -> Outcome:
+def check_heartbeat(access: Access, request: api.ConsumerGroupHeartbeat, proceed: Proceed) -> Outcome:
     code = access.why_not(_READ, _GROUP, request.group_id)
     if code is _NONE and request.subscribed_topic_names:
         code = why_not_describe(access, request.subscribed_topic_names)
     if code is not _NONE:
-        return ConsumerGroupHeartbeatResponse(error_code=code, error_message=SENTENCES[code])
+        return api.ConsumerGroupHeartbeatResponse(error_code=code, error_message=SENTENCES[code])
     if access.context.may_describe is None:
         access.context.may_describe = _topic_test(access)
     return proceed(request)
@@ -84,18 +78,18 @@ _describe_groups: Final = on_each(
     "group_ids",
     "groups",
     lambda access, name: access.why_not(_DESCRIBE, _GROUP, name),
-    lambda name, code: DescribedConsumerGroup(group_id=name, error_code=code),
+    lambda name, code: api.DescribedConsumerGroup(group_id=name, error_code=code),
 )
 
 
-def check_describe(access: Access, request: ConsumerGroupDescribe, proceed: Proceed) -> Outcome:
-    def told(response: ConsumerGroupDescribeResponse) -> Response:
+def check_describe(access: Access, request: api.ConsumerGroupDescribe, proceed: Proceed) -> Outcome:
+    def told(response: api.ConsumerGroupDescribeResponse) -> Response:
         return replace(response, groups=tuple([_visible_group(access, each) for each in sliced(response.groups)]))
 
     return after(_describe_groups(access, request, proceed), told)
 
 
-def _visible_group(access: Access, group: DescribedConsumerGroup) -> DescribedConsumerGroup:
+def _visible_group(access: Access, group: api.DescribedConsumerGroup) -> api.DescribedConsumerGroup:
     """Our extensions name no topics beyond those of the assignments."""
     topics = {
         each.topic_name: None
@@ -104,5 +98,5 @@ def _visible_group(access: Access, group: DescribedConsumerGroup) -> DescribedCo
     }
     code = why_not_describe(access, tuple(topics))
     if code is not _NONE:
-        return DescribedConsumerGroup(group_id=group.group_id, error_code=code, error_message=HIDDEN_TOPIC)
+        return api.DescribedConsumerGroup(group_id=group.group_id, error_code=code, error_message=HIDDEN_TOPIC)
     return group

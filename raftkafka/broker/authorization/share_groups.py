@@ -12,27 +12,8 @@ from raftkafka.broker.authorization.topics import check_fetch
 from raftkafka.broker.requests.partial_refusals import Proceed, after
 from raftkafka.broker.requests.pending import Outcome
 from raftkafka.model.api import Request, Response, response_of
+from raftkafka.model.api import share_groups as api
 from raftkafka.model.api.share_fetch import MEMBER_ID_MAX_CHARS, ShareAcknowledge, ShareFetch
-from raftkafka.model.api.share_groups import (
-    UNKNOWN_TOPIC,
-    AlteredShareOffset,
-    AlteredShareOffsetsTopic,
-    AlterShareGroupOffsets,
-    DeletedShareOffsetsTopic,
-    DeleteShareGroupOffsets,
-    DescribedShareGroup,
-    DescribedShareOffset,
-    DescribedShareOffsetsGroup,
-    DescribedShareOffsetsTopic,
-    DescribeShareGroupOffsets,
-    DescribeShareGroupOffsetsResponse,
-    NewStartOffsetsTopic,
-    ShareGroupDescribe,
-    ShareGroupDescribeResponse,
-    ShareGroupHeartbeat,
-    ShareOffsetsGroup,
-    ShareOffsetsTopic,
-)
 from raftkafka.model.api.share_state import DescribedSharePartition, DescribeSharePartitions
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.features import SHARE_GROUPS
@@ -79,7 +60,7 @@ def _split(
 # Members
 
 
-def check_heartbeat(access: Access, request: ShareGroupHeartbeat, proceed: Proceed) -> Outcome:
+def check_heartbeat(access: Access, request: api.ShareGroupHeartbeat, proceed: Proceed) -> Outcome:
     code = _why_not_group(access, _READ, request.group_id)
     if code is _NONE and (code := why_not_describe(access, request.subscribed_topic_names or ())):
         # Kafka reports a bad member id before it checks the topics.
@@ -101,18 +82,18 @@ _describe_groups: Final = on_each(
     "group_ids",
     "groups",
     lambda access, name: _why_not_group(access, _DESCRIBE, name),
-    lambda name, code: DescribedShareGroup(group_id=name, error_code=code),
+    lambda name, code: api.DescribedShareGroup(group_id=name, error_code=code),
 )
 
 
-def check_describe(access: Access, request: ShareGroupDescribe, proceed: Proceed) -> Outcome:
-    def visible(group: DescribedShareGroup) -> DescribedShareGroup:
+def check_describe(access: Access, request: api.ShareGroupDescribe, proceed: Proceed) -> Outcome:
+    def visible(group: api.DescribedShareGroup) -> api.DescribedShareGroup:
         topics = {each.topic_name: None for member in sliced(group.members) for each in sliced_rows(member.assignment)}
         if code := why_not_describe(access, tuple(topics)):
-            return DescribedShareGroup(group_id=group.group_id, error_code=code, error_message=HIDDEN_TOPIC)
+            return api.DescribedShareGroup(group_id=group.group_id, error_code=code, error_message=HIDDEN_TOPIC)
         return group
 
-    def told(response: ShareGroupDescribeResponse) -> Response:
+    def told(response: api.ShareGroupDescribeResponse) -> Response:
         return replace(response, groups=tuple([visible(each) for each in sliced(response.groups)]))
 
     return after(_describe_groups(access, request, proceed), told)
@@ -134,30 +115,32 @@ _offsets_of_groups: Final = on_each(
     "groups",
     "groups",
     lambda access, group: _why_not_group(access, _DESCRIBE, group.group_id),
-    lambda group, code: DescribedShareOffsetsGroup(group_id=group.group_id, error_code=code),
+    lambda group, code: api.DescribedShareOffsetsGroup(group_id=group.group_id, error_code=code),
 )
 
 
-def check_describe_offsets(access: Access, request: DescribeShareGroupOffsets, proceed: Proceed) -> Outcome:
+def check_describe_offsets(access: Access, request: api.DescribeShareGroupOffsets, proceed: Proceed) -> Outcome:
     """Unauthorized topics are omitted from a request for all offsets, and refused if the request names them."""
-    hidden: list[list[ShareOffsetsTopic]] = []
+    hidden: list[list[api.ShareOffsetsTopic]] = []
 
-    def narrowed(group: ShareOffsetsGroup) -> ShareOffsetsGroup:
+    def narrowed(group: api.ShareOffsetsGroup) -> api.ShareOffsetsGroup:
         allowed, refused = _split(access, _DESCRIBE, group.topics or (), lambda topic: topic.topic_name)
         hidden.append(refused)
         return replace(group, topics=allowed) if refused else group
 
-    def refusal(topic: ShareOffsetsTopic) -> DescribedShareOffsetsTopic:
-        rows = [DescribedShareOffset(partition=each, **_error(_HIDDEN)) for each in sliced_rows(topic.partitions)]
-        return DescribedShareOffsetsTopic(topic_name=topic.topic_name, partitions=tuple(rows))
+    def refusal(topic: api.ShareOffsetsTopic) -> api.DescribedShareOffsetsTopic:
+        rows = [api.DescribedShareOffset(partition=each, **_error(_HIDDEN)) for each in sliced_rows(topic.partitions)]
+        return api.DescribedShareOffsetsTopic(topic_name=topic.topic_name, partitions=tuple(rows))
 
-    def visible(group: DescribedShareOffsetsGroup, refused: list[ShareOffsetsTopic]) -> DescribedShareOffsetsGroup:
+    def visible(
+        group: api.DescribedShareOffsetsGroup, refused: list[api.ShareOffsetsTopic]
+    ) -> api.DescribedShareOffsetsGroup:
         if group.error_code is not _NONE:
             return group
         topics = [each for each in sliced_rows(group.topics) if access.may(_DESCRIBE, _TOPIC, each.topic_name)]
         return replace(group, topics=(*topics, *map(refusal, sliced(refused))))
 
-    def told(response: DescribeShareGroupOffsetsResponse) -> Response:
+    def told(response: api.DescribeShareGroupOffsetsResponse) -> Response:
         pairs = zip(sliced(response.groups), hidden, strict=True)
         return replace(response, groups=tuple([visible(*each) for each in pairs]))
 
@@ -165,13 +148,17 @@ def check_describe_offsets(access: Access, request: DescribeShareGroupOffsets, p
     return after(_offsets_of_groups(access, left, proceed), told)
 
 
-def check_alter_offsets(access: Access, request: AlterShareGroupOffsets, proceed: Proceed) -> Outcome:
-    def refusal(topic: NewStartOffsetsTopic) -> AlteredShareOffsetsTopic:
+def check_alter_offsets(access: Access, request: api.AlterShareGroupOffsets, proceed: Proceed) -> Outcome:
+    def refusal(topic: api.NewStartOffsetsTopic) -> api.AlteredShareOffsetsTopic:
         name = topic.topic_name
         # Kafka tells the id to every client, and so reveals which hidden topics exist.
         topic_id = access.image.topic_ids.get(name) if access.may(_DESCRIBE, _TOPIC, name) else None
-        rows = [AlteredShareOffset(partition=each.partition, **_error(_HIDDEN)) for each in sliced(topic.partitions)]
-        return AlteredShareOffsetsTopic(topic_name=name, topic_id=topic_id or UNKNOWN_TOPIC, partitions=tuple(rows))
+        rows = [
+            api.AlteredShareOffset(partition=each.partition, **_error(_HIDDEN)) for each in sliced(topic.partitions)
+        ]
+        return api.AlteredShareOffsetsTopic(
+            topic_name=name, topic_id=topic_id or api.UNKNOWN_TOPIC, partitions=tuple(rows)
+        )
 
     if code := _why_not_group(access, _READ, request.group_id):
         return _refused(request, code)
@@ -180,11 +167,11 @@ def check_alter_offsets(access: Access, request: AlterShareGroupOffsets, proceed
     return _with_topics(proceed(replace(request, topics=allowed)), refusals)
 
 
-def check_delete_offsets(access: Access, request: DeleteShareGroupOffsets, proceed: Proceed) -> Outcome:
+def check_delete_offsets(access: Access, request: api.DeleteShareGroupOffsets, proceed: Proceed) -> Outcome:
     if code := _why_not_group(access, AclOperation.DELETE, request.group_id):
         return _refused(request, code)
     allowed, refused = _split(access, _READ, request.topic_names, str)
-    refusals = [DeletedShareOffsetsTopic(topic_name=each, **_error(_HIDDEN)) for each in sliced(refused)]
+    refusals = [api.DeletedShareOffsetsTopic(topic_name=each, **_error(_HIDDEN)) for each in sliced(refused)]
     return _with_topics(proceed(replace(request, topic_names=allowed)), refusals)
 
 

@@ -15,15 +15,8 @@ from raftkafka.broker.authorization.rules import SENTENCES, Access
 from raftkafka.broker.requests.partial_refusals import Proceed, after, refuse_rows
 from raftkafka.broker.requests.pending import Outcome
 from raftkafka.model.api import Response
+from raftkafka.model.api import topics as api
 from raftkafka.model.api.partitions import CreatePartitions, GrownTopic
-from raftkafka.model.api.topics import (
-    CreatedTopic,
-    CreateTopics,
-    CreateTopicsResponse,
-    DeletedTopic,
-    DeleteTopics,
-    TopicToDelete,
-)
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.ids import NO_TOPIC_ID
 from raftkafka.model.rights import CLUSTER_NAME, AclOperation, AclResourceType
@@ -50,7 +43,7 @@ def why_not_create(access: Access, name: str) -> ErrorCode:
 
 
 def _by_name(
-    request: CreateTopics | CreatePartitions, proceed: Proceed, why_not: Callable[[str], ErrorCode], answer: Any
+    request: api.CreateTopics | CreatePartitions, proceed: Proceed, why_not: Callable[[str], ErrorCode], answer: Any
 ) -> Outcome:
     named = Counter(each.name for each in request.topics)
 
@@ -65,10 +58,10 @@ def check_grow(access: Access, request: CreatePartitions, proceed: Proceed) -> O
     return _by_name(request, proceed, lambda name: access.why_not(AclOperation.ALTER, _TOPIC, name), GrownTopic)
 
 
-def check_create(access: Access, request: CreateTopics, proceed: Proceed) -> Outcome:
+def check_create(access: Access, request: api.CreateTopics, proceed: Proceed) -> Outcome:
     """The error for a name that collides with another topic must not name a hidden one."""
 
-    def without_hidden_names(response: CreateTopicsResponse) -> Response:
+    def without_hidden_names(response: api.CreateTopicsResponse) -> Response:
         invalid = ErrorCode.INVALID_TOPIC_EXCEPTION
         keys = {collision_key(each.name) for each in sliced_rows(response.topics) if each.error_code is invalid}
         if not keys:
@@ -85,35 +78,35 @@ def check_create(access: Access, request: CreateTopics, proceed: Proceed) -> Out
         ]
         return replace(response, topics=tuple(topics))
 
-    outcome = _by_name(request, proceed, lambda name: why_not_create(access, name), CreatedTopic)
+    outcome = _by_name(request, proceed, lambda name: why_not_create(access, name), api.CreatedTopic)
     return after(outcome, without_hidden_names)
 
 
-def check_created(access: Access, request: CreateTopics, proceed: Proceed) -> Outcome:
+def check_created(access: Access, request: api.CreateTopics, proceed: Proceed) -> Outcome:
     """The part of the receiving broker: it answers for internal topics, and adds the configs to the response."""
 
     def why_not(name: str) -> ErrorCode:
         return why_not_create(access, name) if name in INTERNAL_TOPICS else _NONE
 
-    def told(topic: CreatedTopic) -> CreatedTopic:
+    def told(topic: api.CreatedTopic) -> api.CreatedTopic:
         if topic.error_code is not _NONE or access.may(AclOperation.DESCRIBE_CONFIGS, _TOPIC, topic.name):
             return topic
         return replace(topic, configs=None, num_partitions=-1, replication_factor=-1, topic_config_error_code=_REFUSED)
 
-    outcome = _by_name(request, proceed, why_not, CreatedTopic)
+    outcome = _by_name(request, proceed, why_not, api.CreatedTopic)
     return after(outcome, lambda response: replace(response, topics=tuple(map(told, sliced_rows(response.topics)))))
 
 
-def check_delete(access: Access, request: DeleteTopics, proceed: Proceed) -> Outcome:
+def check_delete(access: Access, request: api.DeleteTopics, proceed: Proceed) -> Outcome:
     """A client that may not describe a topic learns neither its name nor whether it exists."""
     if access.may(AclOperation.DELETE, AclResourceType.CLUSTER, CLUSTER_NAME):
         return proceed(request)
     named = Counter(request.topics)
 
-    def name_of(row: TopicToDelete) -> str | None:
+    def name_of(row: api.TopicToDelete) -> str | None:
         return row.name if row.topic_id is None else access.topic_name(row.topic_id)
 
-    def why_not(row: TopicToDelete) -> ErrorCode:
+    def why_not(row: api.TopicToDelete) -> ErrorCode:
         name = name_of(row)
         if name is None:
             return ErrorCode.UNKNOWN_TOPIC_ID
@@ -124,7 +117,7 @@ def check_delete(access: Access, request: DeleteTopics, proceed: Proceed) -> Out
                 return ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
         return access.why_not(AclOperation.DELETE, _TOPIC, name)
 
-    def refusal(row: TopicToDelete, code: ErrorCode) -> DeletedTopic:
+    def refusal(row: api.TopicToDelete, code: ErrorCode) -> api.DeletedTopic:
         name = name_of(row)
         shown = name if name is not None and access.may(AclOperation.DESCRIBE, _TOPIC, name) else row.name
         message = _WHY[code]
@@ -133,6 +126,8 @@ def check_delete(access: Access, request: DeleteTopics, proceed: Proceed) -> Out
             message = _WHY[code]
         elif named[row] > 1 or (row.name is None) == (row.topic_id is None):
             code, message = ErrorCode.INVALID_REQUEST, "Name each topic once, either by its name or by its id."
-        return DeletedTopic(name=shown, topic_id=row.topic_id or NO_TOPIC_ID, error_code=code, error_message=message)
+        return api.DeletedTopic(
+            name=shown, topic_id=row.topic_id or NO_TOPIC_ID, error_code=code, error_message=message
+        )
 
     return refuse_rows(request, proceed, _ROWS, why_not, refusal)

@@ -8,18 +8,7 @@ from typing import Final
 from raftkafka.broker.authorization.rules import Access, on_each
 from raftkafka.broker.requests.partial_refusals import Proceed, after
 from raftkafka.broker.requests.pending import Outcome
-from raftkafka.model.api.transactions import (
-    AddOffsetsToTxn,
-    AddOffsetsToTxnResponse,
-    AddPartitionsToTxn,
-    DescribedTransaction,
-    DescribeTransactions,
-    EndTxn,
-    EndTxnResponse,
-    ListTransactions,
-    ListTransactionsResponse,
-    WriteTxnMarkers,
-)
+from raftkafka.model.api import transactions as api
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.ids import PartitionIndex
 from raftkafka.model.refusals import added_partitions
@@ -34,7 +23,7 @@ def _why_not(access: Access, transactional_id: str) -> ErrorCode:
     return access.why_not(AclOperation.WRITE, AclResourceType.TRANSACTIONAL_ID, transactional_id)
 
 
-def check_add_partitions(access: Access, request: AddPartitionsToTxn, proceed: Proceed) -> Outcome:
+def check_add_partitions(access: Access, request: api.AddPartitionsToTxn, proceed: Proceed) -> Outcome:
     """One unauthorized topic fails the whole request."""
     code = _why_not(access, request.transactional_id)
     refused = {} if code else {each.name: _why_not_add(access, each.name) for each in sliced_rows(request.topics)}
@@ -58,17 +47,17 @@ def _why_not_add(access: Access, topic: str) -> ErrorCode:
     return ErrorCode.TOPIC_AUTHORIZATION_FAILED
 
 
-def check_add_offsets(access: Access, request: AddOffsetsToTxn, proceed: Proceed) -> Outcome:
+def check_add_offsets(access: Access, request: api.AddOffsetsToTxn, proceed: Proceed) -> Outcome:
     code = _why_not(access, request.transactional_id) or access.why_not(
         AclOperation.READ, AclResourceType.GROUP, request.group_id
     )
-    return proceed(request) if code is _NONE else AddOffsetsToTxnResponse(error_code=code)
+    return proceed(request) if code is _NONE else api.AddOffsetsToTxnResponse(error_code=code)
 
 
-def check_list(access: Access, request: ListTransactions, proceed: Proceed) -> Outcome:
+def check_list(access: Access, request: api.ListTransactions, proceed: Proceed) -> Outcome:
     """Ids that the client may not describe are left out."""
 
-    def visible(response: ListTransactionsResponse) -> ListTransactionsResponse:
+    def visible(response: api.ListTransactionsResponse) -> api.ListTransactionsResponse:
         seen = [
             each
             for each in sliced_rows(response.transactions)
@@ -83,14 +72,14 @@ _described_ids: Final = on_each(
     "transactional_ids",
     "transactions",
     lambda access, name: access.why_not(AclOperation.DESCRIBE, AclResourceType.TRANSACTIONAL_ID, name),
-    lambda name, code: DescribedTransaction(transactional_id=name, error_code=code),
+    lambda name, code: api.DescribedTransaction(transactional_id=name, error_code=code),
 )
 
 
-def check_describe(access: Access, request: DescribeTransactions, proceed: Proceed) -> Outcome:
+def check_describe(access: Access, request: api.DescribeTransactions, proceed: Proceed) -> Outcome:
     """Topics that the client may not describe are left out."""
 
-    def visible(found: DescribedTransaction) -> DescribedTransaction:
+    def visible(found: api.DescribedTransaction) -> api.DescribedTransaction:
         topics = [
             each
             for each in sliced_rows(found.topics)
@@ -104,12 +93,12 @@ def check_describe(access: Access, request: DescribeTransactions, proceed: Proce
     )
 
 
-def check_end(access: Access, request: EndTxn, proceed: Proceed) -> Outcome:
+def check_end(access: Access, request: api.EndTxn, proceed: Proceed) -> Outcome:
     code = _why_not(access, request.transactional_id)
-    return proceed(request) if code is _NONE else EndTxnResponse(error_code=code)
+    return proceed(request) if code is _NONE else api.EndTxnResponse(error_code=code)
 
 
-def check_markers(access: Access, request: WriteTxnMarkers, proceed: Proceed) -> Outcome:
+def check_markers(access: Access, request: api.WriteTxnMarkers, proceed: Proceed) -> Outcome:
     """For operators, and for callers that may act as a broker."""
     if not access.may(AclOperation.ALTER, AclResourceType.CLUSTER, CLUSTER_NAME):
         access.demand(AclOperation.CLUSTER_ACTION)

@@ -23,19 +23,7 @@ from raftkafka.metadata.image import Image
 from raftkafka.metadata.moves import Aim, Move, Sizes
 from raftkafka.metadata.upkeep import Upkeep
 from raftkafka.model.api import Response
-from raftkafka.model.api.upkeep import (
-    MOVES_LISTED_MAX,
-    AlterUpkeep,
-    AlterUpkeepResponse,
-    BrokerLoad,
-    BrokerMachine,
-    DescribeUpkeepResponse,
-    LeavingBroker,
-    PlannedBroker,
-    PlannedMove,
-    UnregisterBrokerResponse,
-    UpkeepAction,
-)
+from raftkafka.model.api import upkeep as api
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.features import UPKEEP
 from raftkafka.model.ids import NodeId, TopicIdPartition
@@ -52,7 +40,7 @@ class UpkeepRequests:
         self._disks = disks
         self.mover = mover
 
-    async def alter(self, request: AlterUpkeep, submit: Submit) -> AlterUpkeepResponse:
+    async def alter(self, request: api.AlterUpkeep, submit: Submit) -> api.AlterUpkeepResponse:
         """Plan first, so that the response shows the whole way. `submit` checks the caller's rights again.
 
         Raises:
@@ -73,8 +61,8 @@ class UpkeepRequests:
                 f"Upgrade all nodes, then run `rk cluster upgrade {UPKEEP}`.",
             )
         wanted = replace(image, upkeep=await in_slices(goals_at, image))
-        answer = AlterUpkeepResponse()
-        if request.action is not UpkeepAction.CANCEL:
+        answer = api.AlterUpkeepResponse()
+        if request.action is not api.UpkeepAction.CANCEL:
             aim = Aim.of(wanted, mover.absent)
             reading = await self._disks.measure(is_patient=True)
             if aim.balance and not aim.leaving:
@@ -83,7 +71,7 @@ class UpkeepRequests:
             answer = await in_slices(_planned, wanted, aim, reading, mover.voters(), rate)
         if request.validate_only:
             return answer
-        mover.has_balanced &= request.action is not UpkeepAction.BALANCE
+        mover.has_balanced &= request.action is not api.UpkeepAction.BALANCE
         if image.feature_level >= UPKEEP:
             await submit(decide)
             mover.guard.lift_bars()
@@ -97,27 +85,27 @@ class UpkeepRequests:
             await self.mover.take_vote(node_id)
             if node_id in self._store.image.members():
                 answer = await submit(partial(upkeep.decide_unregister, node_id=node_id, voters=self.mover.voters()))
-                assert isinstance(answer, UnregisterBrokerResponse)
+                assert isinstance(answer, api.UnregisterBrokerResponse)
                 if answer.error_code is not ErrorCode.NONE:
                     raise ApiError(answer.error_code, answer.error_message or "")
 
-    async def describe(self) -> DescribeUpkeepResponse:
+    async def describe(self) -> api.DescribeUpkeepResponse:
         return await in_slices(self._progress, self._store.image)
 
-    def _progress(self, image: Image) -> DescribeUpkeepResponse:
+    def _progress(self, image: Image) -> api.DescribeUpkeepResponse:
         mover, goals = self.mover, image.upkeep
         aim, queued, sizes = Aim.of(image, mover.absent), mover.queue.moves, mover.guard.sizes or mover.queue.sizes
         found = moves.survey(image, aim, sizes)
 
-        def listed(nodes: Iterable[NodeId]) -> tuple[LeavingBroker, ...]:
-            return tuple([LeavingBroker(node_id=each, replicas=found.held[each]) for each in sorted(nodes)])
+        def listed(nodes: Iterable[NodeId]) -> tuple[api.LeavingBroker, ...]:
+            return tuple([api.LeavingBroker(node_id=each, replicas=found.held[each]) for each in sorted(nodes)])
 
         down = f"broker {min(aim.down)}, which is down" if goals.balancing and aim.down else None
         failed = mover.failure and f"another attempt: {mover.failure}"
         stuck = mover.guard.notice.obstacle if found.moving else None
         blocked = mover.queue.notice.obstacle if aim.balance or found.replaceable else None
         reasons = [str(each) for each in (failed or down or found.obstacle, stuck, blocked) if each]
-        return DescribeUpkeepResponse(
+        return api.DescribeUpkeepResponse(
             error_message=None if goals.balancing else mover.queue.unevenness,
             automatic=self._settings.auto_balance_enable and image.feature_level >= UPKEEP,
             balancing=goals.balancing,
@@ -130,26 +118,30 @@ class UpkeepRequests:
             bytes_left=found.copying_bytes + _bytes_of(queued, sizes),
             throttled_rate=goals.throttled_rate,
             waiting_for="; and for ".join(reasons) or None,
-            machines=tuple([BrokerMachine(node_id=at, machine=each.machine) for at, each in image.members().items()]),
+            machines=tuple(
+                [api.BrokerMachine(node_id=at, machine=each.machine) for at, each in image.members().items()]
+            ),
         )
 
 
-def _removes_only_registrations(image: Image, request: AlterUpkeep) -> bool:
+def _removes_only_registrations(image: Image, request: api.AlterUpkeep) -> bool:
     named = set(request.node_ids)
-    if request.action is not UpkeepAction.REMOVE or not named.isdisjoint(image.active()):
+    if request.action is not api.UpkeepAction.REMOVE or not named.isdisjoint(image.active()):
         return False
     return all(named.isdisjoint(each.replicas) for _, each in sliced(image.partitions()))
 
 
-def _planned(image: Image, aim: Aim, reading: Reading, voters: AbstractSet[NodeId], rate: int) -> AlterUpkeepResponse:
+def _planned(
+    image: Image, aim: Aim, reading: Reading, voters: AbstractSet[NodeId], rate: int
+) -> api.AlterUpkeepResponse:
     forecast, sizes = Forecast(image, reading, ahead_s=PLAN_AHEAD_S), reading.sizes
     planned = moves.plan(image, aim, sizes, forecast.space())
     before = _loads(image, sizes, {})
     after = _loads(image, sizes, {each.key: each.after for each in sliced(planned)})
-    return AlterUpkeepResponse(
+    return api.AlterUpkeepResponse(
         brokers=tuple(
             [
-                PlannedBroker(
+                api.PlannedBroker(
                     node_id=node_id,
                     rack=broker.rack,
                     machine=broker.machine,
@@ -162,14 +154,14 @@ def _planned(image: Image, aim: Aim, reading: Reading, voters: AbstractSet[NodeI
         ),
         moves=tuple(
             [
-                PlannedMove(
+                api.PlannedMove(
                     topic=image.topics[each.key.topic_id].name,
                     partition=each.key.partition,
                     before=each.before,
                     after=each.after,
                     size_bytes=sizes.get(each.key, 0),
                 )
-                for each in sliced(planned[:MOVES_LISTED_MAX])
+                for each in sliced(planned[: api.MOVES_LISTED_MAX])
             ]
         ),
         move_count=len(planned),
@@ -200,7 +192,7 @@ def _bytes_of(planned: Sequence[Move], sizes: Sizes) -> int:
 
 def _loads(
     image: Image, sizes: Sizes, changed: Mapping[TopicIdPartition, tuple[NodeId, ...]]
-) -> dict[NodeId, BrokerLoad]:
+) -> dict[NodeId, api.BrokerLoad]:
     counts: Counter[NodeId] = Counter()
     leads: Counter[NodeId] = Counter()
     held: Counter[NodeId] = Counter()
@@ -211,5 +203,6 @@ def _loads(
             counts[node_id] += 1
             held[node_id] += sizes.get(key, 0)
     return {
-        each: BrokerLoad(replicas=counts[each], leaders=leads[each], size_bytes=held[each]) for each in image.brokers
+        each: api.BrokerLoad(replicas=counts[each], leaders=leads[each], size_bytes=held[each])
+        for each in image.brokers
     }

@@ -15,17 +15,7 @@ from raftkafka.broker.groups.share_groups import ShareGroups
 from raftkafka.group.consumer.values import FIRST_EPOCH
 from raftkafka.group.group import Group
 from raftkafka.group.share.membership import ShareMembership
-from raftkafka.model.api.share_groups import (
-    AlteredShareOffset,
-    AlteredShareOffsetsTopic,
-    AlterShareGroupOffsets,
-    AlterShareGroupOffsetsResponse,
-    DeletedShareOffsetsTopic,
-    DeleteShareGroupOffsets,
-    DeleteShareGroupOffsetsResponse,
-    NewStartOffsetsTopic,
-    ShareOffsetsTopic,
-)
+from raftkafka.model.api import share_groups as api
 from raftkafka.model.api.share_state import NO_CLAIM, ShareStateResult, ShareStateRow
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import NO_EPOCH, GroupId, LeaderEpoch, PartitionIndex, TopicId
@@ -83,7 +73,7 @@ class ShareStateKeeper:
 
     # Operators
 
-    def stored(self, group_id: GroupId, wanted: Sequence[ShareOffsetsTopic] | None) -> list[StoredTopic]:
+    def stored(self, group_id: GroupId, wanted: Sequence[api.ShareOffsetsTopic] | None) -> list[StoredTopic]:
         """The states of these partitions, or of all that the group knows. A missing group has none. May pause."""
         group = self._parts.groups.get(group_id)
         membership = None if group is None else group.membership
@@ -113,14 +103,14 @@ class ShareStateKeeper:
         return self._parts.journal.once_committed(0 if group is None else group.written, lambda code: code)
 
     def reset(
-        self, request: AlterShareGroupOffsets
-    ) -> AlterShareGroupOffsetsResponse | asyncio.Future[AlterShareGroupOffsetsResponse]:
+        self, request: api.AlterShareGroupOffsets
+    ) -> api.AlterShareGroupOffsetsResponse | asyncio.Future[api.AlterShareGroupOffsetsResponse]:
         """May pause. If a member joins during a pause, the rest of the partitions is refused."""
         names_a_topic = any(self._catalog.shape(each.topic_name) for each in sliced(request.topics))
         if not names_a_topic and self._parts.groups.get(request.group_id) is None:
             # As in Kafka, such a request creates no group.
             refused = [self._reset_topic(request.group_id, each) for each in sliced(request.topics)]
-            return AlterShareGroupOffsetsResponse(topics=tuple(refused))
+            return api.AlterShareGroupOffsetsResponse(topics=tuple(refused))
         group, membership = self._empty(request.group_id, creates=True)
         if membership.generation == FIRST_EPOCH:
             membership.raise_epoch("an operator sets its start offsets", self._parts.now())
@@ -128,11 +118,11 @@ class ShareStateKeeper:
         topics = tuple([self._reset_topic(request.group_id, each) for each in sliced(request.topics)])
         return self._groups.once_committed(
             self._groups.existing(request.group_id)[0],
-            AlterShareGroupOffsetsResponse(topics=topics),
-            lambda code: AlterShareGroupOffsetsResponse(error_code=code, error_message=_NOT_COMMITTED),
+            api.AlterShareGroupOffsetsResponse(topics=topics),
+            lambda code: api.AlterShareGroupOffsetsResponse(error_code=code, error_message=_NOT_COMMITTED),
         )
 
-    def _reset_topic(self, group_id: GroupId, topic: NewStartOffsetsTopic) -> AlteredShareOffsetsTopic:
+    def _reset_topic(self, group_id: GroupId, topic: api.NewStartOffsetsTopic) -> api.AlteredShareOffsetsTopic:
         shape, rows = self._catalog.shape(topic.topic_name), []
         for each in sliced_rows(topic.partitions):
             try:
@@ -141,7 +131,7 @@ class ShareStateKeeper:
                 group, membership = self._empty(group_id)
             except ApiError as error:
                 rows.append(
-                    AlteredShareOffset(partition=each.partition, error_code=error.code, error_message=error.message)
+                    api.AlteredShareOffset(partition=each.partition, error_code=error.code, error_message=error.message)
                 )
                 continue
             membership.states.know(*shape)
@@ -149,35 +139,37 @@ class ShareStateKeeper:
             start = snapshot.encode(each.start_offset) if each.start_offset >= 0 else b""
             membership.states.reset(shape.topic_id, each.partition, start)
             self._parts.changed(group)
-            rows.append(AlteredShareOffset(partition=each.partition))
+            rows.append(api.AlteredShareOffset(partition=each.partition))
         if shape is None:
-            return AlteredShareOffsetsTopic(topic_name=topic.topic_name, partitions=tuple(rows))
-        return AlteredShareOffsetsTopic(topic_name=topic.topic_name, topic_id=shape.topic_id, partitions=tuple(rows))
+            return api.AlteredShareOffsetsTopic(topic_name=topic.topic_name, partitions=tuple(rows))
+        return api.AlteredShareOffsetsTopic(
+            topic_name=topic.topic_name, topic_id=shape.topic_id, partitions=tuple(rows)
+        )
 
     def delete(
-        self, request: DeleteShareGroupOffsets
-    ) -> DeleteShareGroupOffsetsResponse | asyncio.Future[DeleteShareGroupOffsetsResponse]:
+        self, request: api.DeleteShareGroupOffsets
+    ) -> api.DeleteShareGroupOffsetsResponse | asyncio.Future[api.DeleteShareGroupOffsetsResponse]:
         """May pause, as `reset`."""
         self._empty(request.group_id)
         topics = tuple([self._delete_topic(request.group_id, each) for each in sliced(request.topic_names)])
         return self._groups.once_committed(
             self._groups.existing(request.group_id)[0],
-            DeleteShareGroupOffsetsResponse(topics=topics),
-            lambda code: DeleteShareGroupOffsetsResponse(error_code=code, error_message=_NOT_COMMITTED),
+            api.DeleteShareGroupOffsetsResponse(topics=topics),
+            lambda code: api.DeleteShareGroupOffsetsResponse(error_code=code, error_message=_NOT_COMMITTED),
         )
 
-    def _delete_topic(self, group_id: GroupId, name: str) -> DeletedShareOffsetsTopic:
+    def _delete_topic(self, group_id: GroupId, name: str) -> api.DeletedShareOffsetsTopic:
         shape = self._catalog.shape(name)
         try:
             group, membership = self._empty(group_id)
             if shape is None or shape.topic_id not in membership.states.first_counts:
                 raise ApiError(_E.UNKNOWN_TOPIC_OR_PARTITION, "The group has no offsets of this topic.")
         except ApiError as error:
-            return DeletedShareOffsetsTopic(topic_name=name, error_code=error.code, error_message=error.message)
+            return api.DeletedShareOffsetsTopic(topic_name=name, error_code=error.code, error_message=error.message)
         membership.states.forget(shape.topic_id)
         membership.former.names -= {name}
         self._parts.changed(group)
-        return DeletedShareOffsetsTopic(topic_name=name, topic_id=shape.topic_id)
+        return api.DeletedShareOffsetsTopic(topic_name=name, topic_id=shape.topic_id)
 
     def _empty(self, group_id: GroupId, *, creates: bool = False) -> tuple[Group, ShareMembership]:
         group, membership = self._groups.changeable(group_id, creates=creates)

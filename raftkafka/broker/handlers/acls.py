@@ -15,14 +15,7 @@ from raftkafka.broker.membership.metadata_store import MetadataStore
 from raftkafka.broker.requests.services import Routes, Services
 from raftkafka.broker.turns import in_slices
 from raftkafka.metadata.decide.acls import describe_acls
-from raftkafka.model.api.acls import (
-    CreateAcls,
-    CreateAclsResponse,
-    DeleteAcls,
-    DeleteAclsResponse,
-    DescribeAcls,
-    DescribeAclsResponse,
-)
+from raftkafka.model.api import acls as api
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.rights import AclBinding
@@ -39,13 +32,13 @@ class AclsHandler:
         if not self._enabled:
             raise ApiError(ErrorCode.SECURITY_DISABLED, "No Authorizer is configured: set authorizer.class.name")
 
-    def describe(self, context: RequestContext, request: DescribeAcls) -> DescribeAclsResponse:
+    def describe(self, context: RequestContext, request: api.DescribeAcls) -> api.DescribeAclsResponse:
         self._check_enabled()
         return describe_acls(self._store.image, request)
 
-    async def create(self, context: RequestContext, request: CreateAcls) -> CreateAclsResponse:
+    async def create(self, context: RequestContext, request: api.CreateAcls) -> api.CreateAclsResponse:
         self._check_enabled()
-        answer = await forward(self._channel, context, request, CreateAclsResponse, timeout_ms=request.timeout_ms)
+        answer = await forward(self._channel, context, request, api.CreateAclsResponse, timeout_ms=request.timeout_ms)
         made = [
             acl
             for acl, each in zip(request.creations, answer.results, strict=True)
@@ -55,9 +48,9 @@ class AclsHandler:
         await self._store.wait_for_each(made, lambda image, acl: acl in image.acls, timeout_s=APPLY_WAIT_S)
         return answer
 
-    async def delete(self, context: RequestContext, request: DeleteAcls) -> DeleteAclsResponse:
+    async def delete(self, context: RequestContext, request: api.DeleteAcls) -> api.DeleteAclsResponse:
         self._check_enabled()
-        answer = await forward(self._channel, context, request, DeleteAclsResponse, timeout_ms=request.timeout_ms)
+        answer = await forward(self._channel, context, request, api.DeleteAclsResponse, timeout_ms=request.timeout_ms)
         gone = [acl for each in answer.filter_results for acl in each.matching_acls]
         await _audit("ACLs deleted", context, gone)
         await self._store.wait_for_each(gone, lambda image, acl: acl not in image.acls, timeout_s=APPLY_WAIT_S)
@@ -71,4 +64,4 @@ async def _audit(event: str, context: RequestContext, acls: list[AclBinding]) ->
 
 def routes(services: Services) -> Routes:
     handler = AclsHandler(store=services.store, channel=services.channel, settings=services.settings.authorizer)
-    return {DescribeAcls: handler.describe, CreateAcls: handler.create, DeleteAcls: handler.delete}
+    return {api.DescribeAcls: handler.describe, api.CreateAcls: handler.create, api.DeleteAcls: handler.delete}

@@ -21,13 +21,7 @@ from raftkafka.broker.partitions.replicas import ReplicaTable
 from raftkafka.broker.requests.services import Routes, Services
 from raftkafka.broker.turns import in_slices
 from raftkafka.metadata.links import read_only
-from raftkafka.model.api.delete_records import (
-    TO_HIGH_WATERMARK,
-    DeleteRecords,
-    DeleteRecordsPartition,
-    DeleteRecordsPartitionResponse,
-    DeleteRecordsResponse,
-)
+from raftkafka.model.api import delete_records as api
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode, StorageError
 from raftkafka.model.ids import NO_EPOCH, Offset, TopicIdPartition
@@ -56,10 +50,10 @@ class DeleteRecordsHandler:
         self._save = save
         self._has_lease = has_lease
 
-    async def __call__(self, context: RequestContext, request: DeleteRecords) -> DeleteRecordsResponse:
+    async def __call__(self, context: RequestContext, request: api.DeleteRecords) -> api.DeleteRecordsResponse:
         loop = asyncio.get_running_loop()
         deadline = loop.time() + min(max(0, request.timeout_ms) / 1000, WAIT_MAX_S)
-        answers: list[DeleteRecordsPartitionResponse | None] = [None] * len(request.partitions)
+        answers: list[api.DeleteRecordsPartitionResponse | None] = [None] * len(request.partitions)
         raised: dict[int, tuple[Partition, Offset]] = {}
         tiered: list[int] = []
 
@@ -104,9 +98,9 @@ class DeleteRecordsHandler:
         while waiting is not None:
             await raised[waiting][0].follower_starts.moved(timeout_s=max(0.0, min(POLL_S, deadline - loop.time())))
             waiting = await in_slices(answer_from, waiting, None)
-        return DeleteRecordsResponse(partitions=tuple([answer for answer in answers if answer is not None]))
+        return api.DeleteRecordsResponse(partitions=tuple([answer for answer in answers if answer is not None]))
 
-    def _raise(self, wanted: DeleteRecordsPartition) -> tuple[Partition, Offset]:
+    def _raise(self, wanted: api.DeleteRecordsPartition) -> tuple[Partition, Offset]:
         """Raise the log start in memory.
 
         Raises:
@@ -122,12 +116,12 @@ class DeleteRecordsHandler:
         if partition.topic in INTERNAL_TOPICS:
             raise ApiError(ErrorCode.INVALID_TOPIC_EXCEPTION, f"{partition.topic} is an internal topic")
         return partition, delete_records_before(
-            partition, None if wanted.offset == TO_HIGH_WATERMARK else wanted.offset
+            partition, None if wanted.offset == api.TO_HIGH_WATERMARK else wanted.offset
         )
 
     def _answer(
-        self, wanted: DeleteRecordsPartition, partition: Partition, offset: Offset, deadline: float
-    ) -> DeleteRecordsPartitionResponse | None:
+        self, wanted: api.DeleteRecordsPartition, partition: Partition, offset: Offset, deadline: float
+    ) -> api.DeleteRecordsPartitionResponse | None:
         """None until every live or electable replica begins at `offset` or later, or the deadline has passed."""
         try:
             partition.check_leader(NO_EPOCH)
@@ -138,7 +132,7 @@ class DeleteRecordsHandler:
         electable = {*leader.isr, *leader.elr, *(leader.proposed_isr or ())}
         low_watermark = partition.low_watermark(lambda each: each in electable or is_active(each))
         if low_watermark >= offset:
-            return DeleteRecordsPartitionResponse(
+            return api.DeleteRecordsPartitionResponse(
                 topic_id=wanted.topic_id, partition=wanted.partition, low_watermark=low_watermark
             )
         if asyncio.get_running_loop().time() >= deadline:
@@ -165,8 +159,8 @@ async def _raise_head(partition: Partition, offset: Offset, deadline: float) -> 
     return None
 
 
-def _refusal(wanted: DeleteRecordsPartition, error: ApiError) -> DeleteRecordsPartitionResponse:
-    return DeleteRecordsPartitionResponse(
+def _refusal(wanted: api.DeleteRecordsPartition, error: ApiError) -> api.DeleteRecordsPartitionResponse:
+    return api.DeleteRecordsPartitionResponse(
         topic_id=wanted.topic_id, partition=wanted.partition, error_code=error.code, error_message=error.message
     )
 
@@ -178,7 +172,7 @@ def routes(services: Services) -> Routes:
         save=services.log_dirs.save_log_starts,
         has_lease=services.has_lease,
     )
-    return {DeleteRecords: handler}
+    return {api.DeleteRecords: handler}
 
 
 def delete_records_before(partition: Partition, offset: Offset | None) -> Offset:

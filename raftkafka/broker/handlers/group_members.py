@@ -9,16 +9,7 @@ from raftkafka.broker.groups.coordinator import GroupCoordinator
 from raftkafka.broker.groups.shard import MEMBER_SUFFIX_BYTES
 from raftkafka.broker.requests.services import Routes, Services
 from raftkafka.group.effects import Client
-from raftkafka.model.api.group_members import (
-    Heartbeat,
-    HeartbeatResponse,
-    JoinGroup,
-    JoinGroupResponse,
-    LeaveGroup,
-    LeaveGroupResponse,
-    SyncGroup,
-    SyncGroupResponse,
-)
+from raftkafka.model.api import group_members as api
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.hosts import as_java_writes
@@ -36,45 +27,45 @@ class MembershipHandler:
         self._coordinator = coordinator
 
     def join(
-        self, context: RequestContext, request: JoinGroup
-    ) -> JoinGroupResponse | asyncio.Future[JoinGroupResponse]:
+        self, context: RequestContext, request: api.JoinGroup
+    ) -> api.JoinGroupResponse | asyncio.Future[api.JoinGroupResponse]:
         try:
             check_group_id(request.group_id)
             _check_names(request)
             return self._coordinator.shard_of(request.group_id).join(request, client_of(context))
         except ApiError as error:
-            return JoinGroupResponse(error_code=error.code, member_id=request.member_id)
+            return api.JoinGroupResponse(error_code=error.code, member_id=request.member_id)
 
     def sync(
-        self, context: RequestContext, request: SyncGroup
-    ) -> SyncGroupResponse | asyncio.Future[SyncGroupResponse]:
+        self, context: RequestContext, request: api.SyncGroup
+    ) -> api.SyncGroupResponse | asyncio.Future[api.SyncGroupResponse]:
         if lacks_protocol(context, request):
-            return SyncGroupResponse(error_code=ErrorCode.INCONSISTENT_GROUP_PROTOCOL)
+            return api.SyncGroupResponse(error_code=ErrorCode.INCONSISTENT_GROUP_PROTOCOL)
         try:
             check_group_id(request.group_id)
             return self._coordinator.shard_of(request.group_id).sync(request)
         except ApiError as error:
             # A new coordinator knows of no rebalance in progress, so the members start one again.
             loading = error.code is ErrorCode.COORDINATOR_LOAD_IN_PROGRESS
-            return SyncGroupResponse(error_code=ErrorCode.REBALANCE_IN_PROGRESS if loading else error.code)
+            return api.SyncGroupResponse(error_code=ErrorCode.REBALANCE_IN_PROGRESS if loading else error.code)
 
-    def heartbeat(self, context: RequestContext, request: Heartbeat) -> HeartbeatResponse:
+    def heartbeat(self, context: RequestContext, request: api.Heartbeat) -> api.HeartbeatResponse:
         try:
             check_group_id(request.group_id)
-            return HeartbeatResponse(error_code=self._coordinator.shard_of(request.group_id).heartbeat(request))
+            return api.HeartbeatResponse(error_code=self._coordinator.shard_of(request.group_id).heartbeat(request))
         except ApiError as error:
             # As in Kafka, report no error: sessions restart once the group is loaded.
             loading = error.code is ErrorCode.COORDINATOR_LOAD_IN_PROGRESS
-            return HeartbeatResponse(error_code=ErrorCode.NONE if loading else error.code)
+            return api.HeartbeatResponse(error_code=ErrorCode.NONE if loading else error.code)
 
     def leave(
-        self, context: RequestContext, request: LeaveGroup
-    ) -> LeaveGroupResponse | asyncio.Future[LeaveGroupResponse]:
+        self, context: RequestContext, request: api.LeaveGroup
+    ) -> api.LeaveGroupResponse | asyncio.Future[api.LeaveGroupResponse]:
         try:
             check_group_id(request.group_id)
             return self._coordinator.shard_of(request.group_id).leave(request)
         except ApiError as error:
-            return LeaveGroupResponse(error_code=error.code)
+            return api.LeaveGroupResponse(error_code=error.code)
 
 
 def check_group_id(group_id: str, *, may_be_empty: bool = False) -> None:
@@ -86,7 +77,7 @@ def check_group_id(group_id: str, *, may_be_empty: bool = False) -> None:
         raise ApiError(ErrorCode.INVALID_GROUP_ID, "the group id is empty or too long")
 
 
-def _check_names(request: JoinGroup) -> None:
+def _check_names(request: api.JoinGroup) -> None:
     """Any name is legal that fits into a record."""
     if len((request.group_instance_id or "").encode()) > STRING_MAX_BYTES - MEMBER_SUFFIX_BYTES:
         raise ApiError(ErrorCode.INVALID_REQUEST, "group.instance.id is too long")
@@ -112,15 +103,15 @@ def _host(context: RequestContext) -> str:
     return f"/{as_java_writes(context.client_address.rpartition(':')[0] or context.client_address)}"
 
 
-def lacks_protocol(context: RequestContext, request: SyncGroup) -> bool:
+def lacks_protocol(context: RequestContext, request: api.SyncGroup) -> bool:
     return context.kafka_version >= SYNC_NAMES_PROTOCOL_FROM and None in (request.protocol_type, request.protocol_name)
 
 
 def routes(services: Services) -> Routes:
     handler = MembershipHandler(coordinator=services.groups)
     return {
-        JoinGroup: handler.join,
-        SyncGroup: handler.sync,
-        Heartbeat: handler.heartbeat,
-        LeaveGroup: handler.leave,
+        api.JoinGroup: handler.join,
+        api.SyncGroup: handler.sync,
+        api.Heartbeat: handler.heartbeat,
+        api.LeaveGroup: handler.leave,
     }

@@ -14,21 +14,7 @@ from raftkafka.broker.handlers.group_members import check_group_id
 from raftkafka.broker.membership.metadata_store import MetadataStore
 from raftkafka.broker.requests.services import Routes, Services
 from raftkafka.broker.turns import in_slices
-from raftkafka.model.api.groups import (
-    KEY_TYPE_GROUP,
-    KEY_TYPE_TRANSACTION,
-    Coordinator,
-    DeletedGroup,
-    DeleteGroups,
-    DeleteGroupsResponse,
-    DescribedGroup,
-    DescribeGroups,
-    DescribeGroupsResponse,
-    FindCoordinator,
-    FindCoordinatorResponse,
-    ListGroups,
-    ListGroupsResponse,
-)
+from raftkafka.model.api import groups as api
 from raftkafka.model.api.member_software import DescribeMemberSoftware, DescribeMemberSoftwareResponse
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
@@ -51,12 +37,14 @@ class GroupsHandler:
         self._transactions = transactions
         self._store = store
 
-    async def find_coordinator(self, context: RequestContext, request: FindCoordinator) -> FindCoordinatorResponse:
-        def find_all() -> FindCoordinatorResponse:
+    async def find_coordinator(
+        self, context: RequestContext, request: api.FindCoordinator
+    ) -> api.FindCoordinatorResponse:
+        def find_all() -> api.FindCoordinatorResponse:
             found = [self._find(request.key_type, key, context.listener) for key in sliced(request.coordinator_keys)]
-            return FindCoordinatorResponse(coordinators=tuple(found))
+            return api.FindCoordinatorResponse(coordinators=tuple(found))
 
-        topic = self._coordinator.topic if request.key_type == KEY_TYPE_GROUP else self._transactions
+        topic = self._coordinator.topic if request.key_type == api.KEY_TYPE_GROUP else self._transactions
         exists = topic.exists
         response = await in_slices(find_all)
         if exists or all(each.error_code is not ErrorCode.COORDINATOR_NOT_AVAILABLE for each in response.coordinators):
@@ -64,33 +52,33 @@ class GroupsHandler:
         await topic.create()
         return await in_slices(find_all)
 
-    def _find(self, key_type: int, key: str, listener: str) -> Coordinator:
+    def _find(self, key_type: int, key: str, listener: str) -> api.Coordinator:
         try:
             if key_type == _KEY_TYPE_SHARE:
                 raise ApiError(
                     ErrorCode.INVALID_REQUEST,
                     "there is no share coordinator: a share group's own coordinator (key_type 0) stores its state",
                 )
-            if key_type not in (KEY_TYPE_GROUP, KEY_TYPE_TRANSACTION):
+            if key_type not in (api.KEY_TYPE_GROUP, api.KEY_TYPE_TRANSACTION):
                 raise ApiError(ErrorCode.INVALID_REQUEST, f"key_type is 0 or 1, not {key_type}")
-            if key_type == KEY_TYPE_GROUP:
+            if key_type == api.KEY_TYPE_GROUP:
                 check_group_id(key, may_be_empty=True)
             elif self._store.image.cluster_id and self._store.feature_level < TRANSACTIONS:
                 raise ApiError(
                     ErrorCode.UNSUPPORTED_VERSION,
                     f"transactions need feature level {TRANSACTIONS}, the cluster has {self._store.feature_level}: run rk cluster upgrade",
                 )
-            topic = self._coordinator.topic if key_type == KEY_TYPE_GROUP else self._transactions
+            topic = self._coordinator.topic if key_type == api.KEY_TYPE_GROUP else self._transactions
             state = topic.state_of(key)
             broker = self._store.image.brokers.get(state.leader)
             if broker is None or broker.fenced:
                 raise ApiError(ErrorCode.COORDINATOR_NOT_AVAILABLE, f"the partition of {key!r} has no leader")
         except ApiError as error:
-            return Coordinator(key=key, error_code=error.code, error_message=error.message)
+            return api.Coordinator(key=key, error_code=error.code, error_message=error.message)
         advertised = broker.endpoint_for(listener)
-        return Coordinator(key=key, node_id=broker.node_id, host=advertised.host, port=advertised.port)
+        return api.Coordinator(key=key, node_id=broker.node_id, host=advertised.host, port=advertised.port)
 
-    def list_groups(self, context: RequestContext, request: ListGroups) -> ListGroupsResponse:
+    def list_groups(self, context: RequestContext, request: api.ListGroups) -> api.ListGroupsResponse:
         states = {each.lower() for each in request.states_filter}
         types = {each.lower() for each in request.types_filter}
         shards = list(self._coordinator)
@@ -103,31 +91,31 @@ class GroupsHandler:
             for each in (group.listed() for group in sliced(groups))
             if (not states or each.group_state.lower() in states) and (not types or each.group_type in types)
         }
-        return ListGroupsResponse(
+        return api.ListGroupsResponse(
             error_code=ErrorCode.NONE if was_complete else ErrorCode.COORDINATOR_LOAD_IN_PROGRESS,
             groups=tuple([listed[each] for each in sliced(sorted(listed))]),
         )
 
-    def describe(self, context: RequestContext, request: DescribeGroups) -> DescribeGroupsResponse:
-        groups: list[DescribedGroup] = []
+    def describe(self, context: RequestContext, request: api.DescribeGroups) -> api.DescribeGroupsResponse:
+        groups: list[api.DescribedGroup] = []
         left_bytes, is_native = ANSWER_MAX_BYTES, context.kafka_version < 0
         for group_id in sliced(request.groups):
             if left_bytes <= 0:
-                groups.append(DescribedGroup(group_id=group_id, error_code=ErrorCode.MESSAGE_TOO_LARGE))
+                groups.append(api.DescribedGroup(group_id=group_id, error_code=ErrorCode.MESSAGE_TOO_LARGE))
                 continue
             described = self._describe(group_id, request.include_history, is_native)
             groups.append(described)
             left_bytes -= _size_of(described)
-        return DescribeGroupsResponse(groups=tuple(groups))
+        return api.DescribeGroupsResponse(groups=tuple(groups))
 
-    def _describe(self, group_id: GroupId, include_history: bool, is_native: bool) -> DescribedGroup:
+    def _describe(self, group_id: GroupId, include_history: bool, is_native: bool) -> api.DescribedGroup:
         """Native clients of earlier releases know no other way to see a consumer group."""
         try:
             check_group_id(group_id, may_be_empty=True)
             shard = self._coordinator.shard_of(group_id)
             return shard.described(group_id, include_history=include_history, of_any_kind=is_native)
         except ApiError as error:
-            return DescribedGroup(group_id=group_id, error_code=error.code, error_message=error.message)
+            return api.DescribedGroup(group_id=group_id, error_code=error.code, error_message=error.message)
 
     def software(self, context: RequestContext, request: DescribeMemberSoftware) -> DescribeMemberSoftwareResponse:
         try:
@@ -137,12 +125,14 @@ class GroupsHandler:
             return DescribeMemberSoftwareResponse(error_code=error.code)
         return DescribeMemberSoftwareResponse(members=members)
 
-    async def delete(self, context: RequestContext, request: DeleteGroups) -> DeleteGroupsResponse:
+    async def delete(self, context: RequestContext, request: api.DeleteGroups) -> api.DeleteGroupsResponse:
         outcomes = await in_slices(lambda: [self._delete(each) for each in sliced(request.groups_names)])
         codes = [each if isinstance(each, ErrorCode) else await each for each in outcomes]
         rows = zip(request.groups_names, codes, strict=True)
-        results = await in_slices(lambda: [DeletedGroup(group_id=name, error_code=code) for name, code in sliced(rows)])
-        return DeleteGroupsResponse(results=tuple(results))
+        results = await in_slices(
+            lambda: [api.DeletedGroup(group_id=name, error_code=code) for name, code in sliced(rows)]
+        )
+        return api.DeleteGroupsResponse(results=tuple(results))
 
     def _delete(self, group_id: GroupId) -> ErrorCode | asyncio.Future[ErrorCode]:
         try:
@@ -152,7 +142,7 @@ class GroupsHandler:
             return error.code
 
 
-def _size_of(group: DescribedGroup) -> int:
+def _size_of(group: api.DescribedGroup) -> int:
     """The approximate size of the group in a response, in bytes."""
     members = sum(
         len(each.member_id)
@@ -174,9 +164,9 @@ def routes(services: Services) -> Routes:
         store=services.store,
     )
     return {
-        FindCoordinator: handler.find_coordinator,
-        ListGroups: handler.list_groups,
-        DescribeGroups: handler.describe,
+        api.FindCoordinator: handler.find_coordinator,
+        api.ListGroups: handler.list_groups,
+        api.DescribeGroups: handler.describe,
         DescribeMemberSoftware: handler.software,
-        DeleteGroups: handler.delete,
+        api.DeleteGroups: handler.delete,
     }

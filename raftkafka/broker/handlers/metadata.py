@@ -16,17 +16,7 @@ from raftkafka.broker.risks import own_quorum
 from raftkafka.broker.turns import in_slices
 from raftkafka.metadata.changes import Changes
 from raftkafka.metadata.image import Broker, Image
-from raftkafka.model.api.cluster import (
-    BrokerEndpoint,
-    DescribeCluster,
-    DescribeClusterResponse,
-    DescribedBroker,
-    DescribeQuorum,
-    DescribeQuorumResponse,
-    Metadata,
-    MetadataResponse,
-    TopicMetadata,
-)
+from raftkafka.model.api import cluster as api
 from raftkafka.model.api.history import DescribePartitionHistory, DescribePartitionHistoryResponse, PartitionEvent
 from raftkafka.model.api.topics import CreateTopics, CreateTopicsResponse, NewTopic
 from raftkafka.model.context import RequestContext
@@ -68,7 +58,7 @@ class MetadataHandler:
         self._descriptions = TopicDescriptions(lambda: store.image)
         store.subscribe(self._on_change)
 
-    async def metadata(self, context: RequestContext, request: Metadata) -> MetadataResponse:
+    async def metadata(self, context: RequestContext, request: api.Metadata) -> api.MetadataResponse:
         self._check_joined()
         refused: dict[str, ErrorCode] = {}
         if request.topics is not None and request.allow_auto_topic_creation and self._auto_create_topics:
@@ -80,9 +70,11 @@ class MetadataHandler:
                     await self._create_internal[name]()
         return await in_slices(self._response, context, request, refused)
 
-    def _response(self, context: RequestContext, request: Metadata, refused: dict[str, ErrorCode]) -> MetadataResponse:
+    def _response(
+        self, context: RequestContext, request: api.Metadata, refused: dict[str, ErrorCode]
+    ) -> api.MetadataResponse:
         image = self._store.image
-        return MetadataResponse(
+        return api.MetadataResponse(
             brokers=tuple(_endpoints(image, context.listener)),
             cluster_id=image.cluster_id,
             controller_id=self._controller_id(),
@@ -117,7 +109,7 @@ class MetadataHandler:
 
     def _topics(
         self, image: Image, names: tuple[str, ...] | None, refused: dict[str, ErrorCode]
-    ) -> tuple[TopicMetadata, ...]:
+    ) -> tuple[api.TopicMetadata, ...]:
         if names is None:
             return self._descriptions.of_all(image)
         online = online_in(image)
@@ -147,11 +139,13 @@ class MetadataHandler:
         leader = self._consensus.leader_id
         return NO_NODE if leader is None else leader
 
-    async def describe_cluster(self, context: RequestContext, request: DescribeCluster) -> DescribeClusterResponse:
+    async def describe_cluster(
+        self, context: RequestContext, request: api.DescribeCluster
+    ) -> api.DescribeClusterResponse:
         self._check_joined()
         image = self._store.image
         brokers = [each for each in image.members().values() if not each.is_controller_only]
-        return DescribeClusterResponse(
+        return api.DescribeClusterResponse(
             cluster_id=image.cluster_id,
             controller_id=self._controller_id(),
             feature_level=image.feature_level,
@@ -193,14 +187,14 @@ class MetadataHandler:
             ),
         )
 
-    async def describe_quorum(self, context: RequestContext, request: DescribeQuorum) -> DescribeQuorumResponse:
+    async def describe_quorum(self, context: RequestContext, request: api.DescribeQuorum) -> api.DescribeQuorumResponse:
         """Forward to the Raft leader, which alone knows each node's progress. Requests from nodes are not forwarded."""
         if not self._consensus.is_leader and not context.is_node:
             try:
                 answer = await self._channel.ask(request, timeout_s=self._timeout_s, purpose=FORWARD_PURPOSE)
             except ApiError:
                 return own_quorum(self._consensus)
-            assert isinstance(answer, DescribeQuorumResponse)
+            assert isinstance(answer, api.DescribeQuorumResponse)
             return answer
         return own_quorum(self._consensus)
 
@@ -209,26 +203,26 @@ def _missing(image: Image, names: tuple[str, ...]) -> list[str]:
     return [name for name in sliced(dict.fromkeys(names)) if name not in image.topic_ids and not why_illegal(name)]
 
 
-def _unknown(name: str, refused: dict[str, ErrorCode]) -> TopicMetadata:
+def _unknown(name: str, refused: dict[str, ErrorCode]) -> api.TopicMetadata:
     if why_illegal(name):
-        return TopicMetadata(name=name, error_code=ErrorCode.INVALID_TOPIC_EXCEPTION)
-    return TopicMetadata(name=name, error_code=refused.get(name, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION))
+        return api.TopicMetadata(name=name, error_code=ErrorCode.INVALID_TOPIC_EXCEPTION)
+    return api.TopicMetadata(name=name, error_code=refused.get(name, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION))
 
 
-def _described(broker: Broker, listener: str) -> DescribedBroker:
+def _described(broker: Broker, listener: str) -> api.DescribedBroker:
     advertised = broker.endpoint_for(listener)
-    return DescribedBroker(
+    return api.DescribedBroker(
         node_id=broker.node_id, host=advertised.host, port=advertised.port, rack=broker.rack, fenced=broker.fenced
     )
 
 
-def _endpoints(image: Image, listener: str) -> list[BrokerEndpoint]:
+def _endpoints(image: Image, listener: str) -> list[api.BrokerEndpoint]:
     return [_endpoint(broker, listener) for _, broker in sorted(image.brokers.items()) if broker.is_listed]
 
 
-def _endpoint(broker: Broker, listener: str) -> BrokerEndpoint:
+def _endpoint(broker: Broker, listener: str) -> api.BrokerEndpoint:
     advertised = broker.endpoint_for(listener)
-    return BrokerEndpoint(node_id=broker.node_id, host=advertised.host, port=advertised.port, rack=broker.rack)
+    return api.BrokerEndpoint(node_id=broker.node_id, host=advertised.host, port=advertised.port, rack=broker.rack)
 
 
 def _is_out(image: Image, node_id: NodeId) -> bool:
@@ -250,8 +244,8 @@ def routes(services: Services) -> Routes:
         timeout_s=services.timeout_s,
     )
     return {
-        Metadata: handler.metadata,
+        api.Metadata: handler.metadata,
         DescribePartitionHistory: handler.describe_history,
-        DescribeCluster: handler.describe_cluster,
-        DescribeQuorum: handler.describe_quorum,
+        api.DescribeCluster: handler.describe_cluster,
+        api.DescribeQuorum: handler.describe_quorum,
     }

@@ -16,23 +16,8 @@ from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.partitions.replicas import ReplicaTable
 from raftkafka.broker.requests.services import Routes, Services
 from raftkafka.broker.turns import in_slices
+from raftkafka.model.api import offsets as api
 from raftkafka.model.api.fetch import READ_COMMITTED
-from raftkafka.model.api.offsets import (
-    EARLIEST,
-    EARLIEST_LOCAL,
-    EARLIEST_NOT_TIERED,
-    LATEST,
-    LATEST_TIERED,
-    MAX_TIMESTAMP,
-    ListOffsets,
-    ListOffsetsPartition,
-    ListOffsetsPartitionResponse,
-    ListOffsetsResponse,
-    OffsetForLeaderEpoch,
-    OffsetForLeaderEpochPartition,
-    OffsetForLeaderEpochPartitionResponse,
-    OffsetForLeaderEpochResponse,
-)
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode, StorageError
 from raftkafka.model.ids import (
@@ -55,7 +40,7 @@ SEARCHES_AT_ONCE: Final = 32
 DOWNLOAD_S: Final = 0.25
 """The wait for leader epochs that only the store has. librdkafka repeats a refused request at once."""
 _TIMED_OUT: Final = ErrorCode.REQUEST_TIMED_OUT
-_PLACES: Final = frozenset({EARLIEST, EARLIEST_LOCAL, LATEST_TIERED, EARLIEST_NOT_TIERED})
+_PLACES: Final = frozenset({api.EARLIEST, api.EARLIEST_LOCAL, api.LATEST_TIERED, api.EARLIEST_NOT_TIERED})
 
 
 class _RemoteSearchError(Exception):
@@ -73,25 +58,25 @@ class OffsetsHandler:
         """One batch at a time, because each may take 64 MiB."""
 
     def list_offsets(
-        self, context: RequestContext, request: ListOffsets
-    ) -> ListOffsetsResponse | Awaitable[ListOffsetsResponse]:
+        self, context: RequestContext, request: api.ListOffsets
+    ) -> api.ListOffsetsResponse | Awaitable[api.ListOffsetsResponse]:
         replica = request.replica_id != NO_NODE and request.replica_id == context.node_id
         find = partial(self._list_one, replica=replica, committed=request.isolation_level == READ_COMMITTED)
-        rows: list[ListOffsetsPartitionResponse] = []
+        rows: list[api.ListOffsetsPartitionResponse] = []
         try:
             with only_light({}):
                 for wanted in sliced(request.partitions):
                     rows.append(find(wanted))  # noqa: PERF401 - the rows before an exception are needed
         except (HeavySearchError, _RemoteSearchError):
             return self._list_rest(request, find, rows)
-        return ListOffsetsResponse(partitions=tuple(rows))
+        return api.ListOffsetsResponse(partitions=tuple(rows))
 
     async def _list_rest(
         self,
-        request: ListOffsets,
-        find: Callable[[ListOffsetsPartition], ListOffsetsPartitionResponse],
-        rows: list[ListOffsetsPartitionResponse],
-    ) -> ListOffsetsResponse:
+        request: api.ListOffsets,
+        find: Callable[[api.ListOffsetsPartition], api.ListOffsetsPartitionResponse],
+        rows: list[api.ListOffsetsPartitionResponse],
+    ) -> api.ListOffsetsResponse:
         """Go on after `rows`, and decompress large batches in a thread. The searches in the object store run side by side."""
         finished: Finished = {}
         remote: dict[int, _RemoteSearchError] = {}
@@ -123,11 +108,11 @@ class OffsetsHandler:
                 await sleep(0)
 
         await asyncio.gather(*[search_on() for _ in range(min(len(remote), SEARCHES_AT_ONCE))])
-        return ListOffsetsResponse(partitions=tuple(rows))
+        return api.ListOffsetsResponse(partitions=tuple(rows))
 
     def _list_one(
-        self, wanted: ListOffsetsPartition, *, replica: bool, committed: bool
-    ) -> ListOffsetsPartitionResponse:
+        self, wanted: api.ListOffsetsPartition, *, replica: bool, committed: bool
+    ) -> api.ListOffsetsPartitionResponse:
         partition: Partition | None = None
         try:
             while True:
@@ -145,8 +130,8 @@ class OffsetsHandler:
         return _refusal(wanted, code)
 
     def _find(
-        self, partition: Partition, wanted: ListOffsetsPartition, *, replica: bool, committed: bool
-    ) -> ListOffsetsPartitionResponse:
+        self, partition: Partition, wanted: api.ListOffsetsPartition, *, replica: bool, committed: bool
+    ) -> api.ListOffsetsPartitionResponse:
         log = partition.log
         assert partition.leader is not None
         if wanted.timestamp in _PLACES:
@@ -155,9 +140,9 @@ class OffsetsHandler:
             raise ApiError(ErrorCode.OFFSET_NOT_AVAILABLE)
         readable = partition.last_stable_offset if committed else partition.high_watermark
         end = log.log_end_offset if replica else readable
-        if wanted.timestamp == LATEST:
+        if wanted.timestamp == api.LATEST:
             return _found(wanted, (NO_TIMESTAMP, end, partition.leader_epoch))
-        if wanted.timestamp == MAX_TIMESTAMP:
+        if wanted.timestamp == api.MAX_TIMESTAMP:
             found = log.reads.max_timestamp_offset(end)
         elif wanted.timestamp >= 0:
             found = log.reads.offset_for_timestamp(wanted.timestamp, end=end)
@@ -171,15 +156,15 @@ class OffsetsHandler:
         return _found(wanted, found)
 
     def offset_for_leader_epoch(
-        self, context: RequestContext, request: OffsetForLeaderEpoch
-    ) -> OffsetForLeaderEpochResponse | Awaitable[OffsetForLeaderEpochResponse]:
+        self, context: RequestContext, request: api.OffsetForLeaderEpoch
+    ) -> api.OffsetForLeaderEpochResponse | Awaitable[api.OffsetForLeaderEpochResponse]:
         downloading: set[Partition] = set()
 
-        def answer() -> OffsetForLeaderEpochResponse:
+        def answer() -> api.OffsetForLeaderEpochResponse:
             rows = [self._epoch_end(context, wanted, downloading) for wanted in sliced(request.partitions)]
-            return OffsetForLeaderEpochResponse(partitions=tuple(rows))
+            return api.OffsetForLeaderEpochResponse(partitions=tuple(rows))
 
-        async def answer_later() -> OffsetForLeaderEpochResponse:
+        async def answer_later() -> api.OffsetForLeaderEpochResponse:
             await sleep(DOWNLOAD_S)
             return await in_slices(answer)
 
@@ -187,17 +172,17 @@ class OffsetsHandler:
         return answer_later() if downloading else response
 
     def _epoch_end(
-        self, context: RequestContext, wanted: OffsetForLeaderEpochPartition, downloading: set[Partition]
-    ) -> OffsetForLeaderEpochPartitionResponse:
+        self, context: RequestContext, wanted: api.OffsetForLeaderEpochPartition, downloading: set[Partition]
+    ) -> api.OffsetForLeaderEpochPartitionResponse:
         try:
             partition = self._leading(wanted.topic_id, wanted.partition, wanted.current_leader_epoch)
         except ApiError as error:
-            return OffsetForLeaderEpochPartitionResponse(
+            return api.OffsetForLeaderEpochPartitionResponse(
                 topic_id=wanted.topic_id, partition=wanted.partition, error_code=error.code
             )
         if context.kafka_version >= 0 and wanted.leader_epoch > partition.leader_epoch:
             # Return no end offset for a future epoch: Kafka clients would interpret one as truncation.
-            return OffsetForLeaderEpochPartitionResponse(topic_id=wanted.topic_id, partition=wanted.partition)
+            return api.OffsetForLeaderEpochPartitionResponse(topic_id=wanted.topic_id, partition=wanted.partition)
         log = partition.log
         epoch, end_offset = log.epochs.end_offset_for(wanted.leader_epoch, log.log_end_offset)
         is_older = 0 <= wanted.leader_epoch < log.epochs.span_at(log.log_start_offset)[0]
@@ -207,10 +192,10 @@ class OffsetsHandler:
                 end_offset = end_offset if end_offset < 0 else max(end_offset, partition.earliest_offset)
             elif wanted.leader_epoch < partition.head.last_epoch and partition.is_remote(end_offset - 1):
                 downloading.add(partition)  # the local start would hide a truncation
-                return OffsetForLeaderEpochPartitionResponse(
+                return api.OffsetForLeaderEpochPartitionResponse(
                     topic_id=wanted.topic_id, partition=wanted.partition, error_code=ErrorCode.KAFKA_STORAGE_ERROR
                 )
-        return OffsetForLeaderEpochPartitionResponse(
+        return api.OffsetForLeaderEpochPartitionResponse(
             topic_id=wanted.topic_id, partition=wanted.partition, leader_epoch=epoch, end_offset=end_offset
         )
 
@@ -227,31 +212,33 @@ class OffsetsHandler:
 def _place(partition: Partition, which: int) -> tuple[Offset, LeaderEpoch]:
     """The offset and the epoch of one of `_PLACES`. None of them needs the object store."""
     head, log, offset = partition.head, partition.log, partition.earliest_offset
-    if which in (LATEST_TIERED, EARLIEST_NOT_TIERED) and not log.config.is_tiered:
+    if which in (api.LATEST_TIERED, api.EARLIEST_NOT_TIERED) and not log.config.is_tiered:
         return NO_OFFSET, NO_EPOCH
-    if which == LATEST_TIERED:
+    if which == api.LATEST_TIERED:
         return (Offset(head.end - 1), head.last_epoch) if offset < head.end else (NO_OFFSET, NO_EPOCH)
-    if which == EARLIEST_LOCAL:
+    if which == api.EARLIEST_LOCAL:
         offset = log.log_start_offset
-    elif which == EARLIEST_NOT_TIERED and (offset := max(offset, head.end)) >= log.log_end_offset:
+    elif which == api.EARLIEST_NOT_TIERED and (offset := max(offset, head.end)) >= log.log_end_offset:
         return NO_OFFSET, NO_EPOCH
     return offset, head.start_epoch if partition.is_remote(offset) else log.epochs.epoch_at(offset)
 
 
-def _found(wanted: ListOffsetsPartition, found: Found | None) -> ListOffsetsPartitionResponse:
+def _found(wanted: api.ListOffsetsPartition, found: Found | None) -> api.ListOffsetsPartitionResponse:
     timestamp, offset, epoch = found or (NO_TIMESTAMP, NO_OFFSET, NO_EPOCH)
-    return ListOffsetsPartitionResponse(
+    return api.ListOffsetsPartitionResponse(
         topic_id=wanted.topic_id, partition=wanted.partition, timestamp=timestamp, offset=offset, leader_epoch=epoch
     )
 
 
-def _refusal(wanted: ListOffsetsPartition, code: ErrorCode) -> ListOffsetsPartitionResponse:
-    return ListOffsetsPartitionResponse(topic_id=wanted.topic_id, partition=wanted.partition, error_code=code)
+def _refusal(wanted: api.ListOffsetsPartition, code: ErrorCode) -> api.ListOffsetsPartitionResponse:
+    return api.ListOffsetsPartitionResponse(topic_id=wanted.topic_id, partition=wanted.partition, error_code=code)
 
 
-async def _search_remote(wanted: ListOffsetsPartition, search: _RemoteSearchError) -> ListOffsetsPartitionResponse:
+async def _search_remote(
+    wanted: api.ListOffsetsPartition, search: _RemoteSearchError
+) -> api.ListOffsetsPartitionResponse:
     partition, local = search.partition, search.local
-    floor_ms = local[0] if local is not None and wanted.timestamp == MAX_TIMESTAMP else -1
+    floor_ms = local[0] if local is not None and wanted.timestamp == api.MAX_TIMESTAMP else -1
     try:
         found = await partition.remote_tier().find(partition, wanted.timestamp, end=search.end, floor_ms=floor_ms)
         partition.check_leader(wanted.current_leader_epoch)
@@ -264,4 +251,4 @@ async def _search_remote(wanted: ListOffsetsPartition, search: _RemoteSearchErro
 
 def routes(services: Services) -> Routes:
     handler = OffsetsHandler(replicas=services.replicas, store=services.store)
-    return {ListOffsets: handler.list_offsets, OffsetForLeaderEpoch: handler.offset_for_leader_epoch}
+    return {api.ListOffsets: handler.list_offsets, api.OffsetForLeaderEpoch: handler.offset_for_leader_epoch}

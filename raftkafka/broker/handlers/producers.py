@@ -7,15 +7,7 @@ from raftkafka.broker.partitions.replicas import ReplicaTable
 from raftkafka.broker.requests.services import Routes, Services
 from raftkafka.broker.transactions.coordinator import TransactionCoordinator
 from raftkafka.broker.transactions.producer_ids import ProducerIds
-from raftkafka.model.api.producers import (
-    ActiveProducer,
-    DescribeProducers,
-    DescribeProducersResponse,
-    InitProducerId,
-    InitProducerIdResponse,
-    PartitionProducers,
-    ProducersPartition,
-)
+from raftkafka.model.api import producers as api
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import NO_PRODUCER_ID, LeaderEpoch, Offset, ProducerId, TimestampMs, TopicIdPartition
@@ -32,18 +24,18 @@ class ProducersHandler:
         self._replicas = replicas
         self._transactions = transactions
 
-    async def init_producer_id(self, _: RequestContext, request: InitProducerId) -> InitProducerIdResponse:
+    async def init_producer_id(self, _: RequestContext, request: api.InitProducerId) -> api.InitProducerIdResponse:
         """Any broker answers an idempotent producer, with a new id each time; a transactional one asks its coordinator."""
         try:
             if (request.producer_id == NO_PRODUCER_ID) != (request.producer_epoch == -1):
                 raise ApiError(ErrorCode.INVALID_REQUEST, "give both the producer id and its epoch, or neither")
             if request.transactional_id is not None:
                 return await self._begin(request.transactional_id, request)
-            return InitProducerIdResponse(producer_id=await self._ids.take(), producer_epoch=0)
+            return api.InitProducerIdResponse(producer_id=await self._ids.take(), producer_epoch=0)
         except ApiError as error:
-            return InitProducerIdResponse(error_code=error.code, error_message=error.message)
+            return api.InitProducerIdResponse(error_code=error.code, error_message=error.message)
 
-    async def _begin(self, transactional_id: str, request: InitProducerId) -> InitProducerIdResponse:
+    async def _begin(self, transactional_id: str, request: api.InitProducerId) -> api.InitProducerIdResponse:
         if not transactional_id:
             raise ApiError(ErrorCode.INVALID_REQUEST, "the transactional id is empty")
         if len(transactional_id.encode()) > STRING_MAX_BYTES:
@@ -60,27 +52,29 @@ class ProducersHandler:
             asked=(request.producer_id, request.producer_epoch),
         )
         if code is not ErrorCode.NONE or transaction is None:
-            return InitProducerIdResponse(error_code=code)
-        return InitProducerIdResponse(producer_id=transaction.producer_id, producer_epoch=transaction.producer_epoch)
+            return api.InitProducerIdResponse(error_code=code)
+        return api.InitProducerIdResponse(
+            producer_id=transaction.producer_id, producer_epoch=transaction.producer_epoch
+        )
 
-    def describe(self, _: RequestContext, request: DescribeProducers) -> DescribeProducersResponse:
-        return DescribeProducersResponse(
+    def describe(self, _: RequestContext, request: api.DescribeProducers) -> api.DescribeProducersResponse:
+        return api.DescribeProducersResponse(
             partitions=tuple([self._describe(each) for each in sliced(request.partitions)])
         )
 
-    def _describe(self, wanted: ProducersPartition) -> PartitionProducers:
+    def _describe(self, wanted: api.ProducersPartition) -> api.PartitionProducers:
         try:
             partition = self._replicas.require(wanted.topic_id, wanted.partition)
         except ApiError as error:
             exists = self._store.image.partition(TopicIdPartition(wanted.topic_id, wanted.partition)) is not None
             code = error.code if exists else ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
-            return PartitionProducers(topic_id=wanted.topic_id, partition=wanted.partition, error_code=code)
-        return PartitionProducers(
+            return api.PartitionProducers(topic_id=wanted.topic_id, partition=wanted.partition, error_code=code)
+        return api.PartitionProducers(
             topic_id=wanted.topic_id,
             partition=wanted.partition,
             active_producers=tuple(
                 [
-                    ActiveProducer(
+                    api.ActiveProducer(
                         producer_id=ProducerId(producer_id),
                         producer_epoch=entry.epoch,
                         last_sequence=entry.last_sequence,
@@ -98,4 +92,4 @@ def routes(services: Services) -> Routes:
     handler = ProducersHandler(
         ids=services.producer_ids, transactions=services.transactions, replicas=services.replicas, store=services.store
     )
-    return {InitProducerId: handler.init_producer_id, DescribeProducers: handler.describe}
+    return {api.InitProducerId: handler.init_producer_id, api.DescribeProducers: handler.describe}

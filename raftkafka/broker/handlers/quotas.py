@@ -14,14 +14,7 @@ from raftkafka.broker.membership.metadata_store import MetadataStore
 from raftkafka.broker.requests.services import Routes, Services
 from raftkafka.metadata.decide.quotas import describe_quotas, entity_of
 from raftkafka.metadata.image import Image
-from raftkafka.model.api.quotas import (
-    IP,
-    AlterClientQuotas,
-    AlterClientQuotasResponse,
-    DescribeClientQuotas,
-    DescribeClientQuotasResponse,
-    QuotaAlteration,
-)
+from raftkafka.model.api import quotas as api
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
 
@@ -31,9 +24,9 @@ class QuotasHandler:
         self._store = store
         self._channel = channel
 
-    async def alter(self, context: RequestContext, request: AlterClientQuotas) -> AlterClientQuotasResponse:
+    async def alter(self, context: RequestContext, request: api.AlterClientQuotas) -> api.AlterClientQuotasResponse:
         answer = await forward(
-            self._channel, context, request, AlterClientQuotasResponse, timeout_ms=request.timeout_ms
+            self._channel, context, request, api.AlterClientQuotasResponse, timeout_ms=request.timeout_ms
         )
         if not request.validate_only:
             made = [
@@ -44,15 +37,15 @@ class QuotasHandler:
             await self._store.wait_for_each(made, _shows, timeout_s=APPLY_WAIT_S)
         return answer
 
-    def describe(self, context: RequestContext, request: DescribeClientQuotas) -> DescribeClientQuotasResponse:
+    def describe(self, context: RequestContext, request: api.DescribeClientQuotas) -> api.DescribeClientQuotasResponse:
         try:
             return describe_quotas(self._store.image, request)
         except ApiError as refusal:
-            return DescribeClientQuotasResponse(error_code=refusal.code, error_message=refusal.message)
+            return api.DescribeClientQuotasResponse(error_code=refusal.code, error_message=refusal.message)
 
 
-def _shows(image: Image, entry: QuotaAlteration) -> bool:
-    if entry.entity[0].entity_type == IP:
+def _shows(image: Image, entry: api.QuotaAlteration) -> bool:
+    if entry.entity[0].entity_type == api.IP:
         rate = image.ip_rates.get(entry.entity[0].entity_name or "")
         return all(rate == (None if each.remove else each.value) for each in entry.operations)
     quotas = image.client_quotas.get(entity_of(entry.entity), {})
@@ -61,4 +54,4 @@ def _shows(image: Image, entry: QuotaAlteration) -> bool:
 
 def routes(services: Services) -> Routes:
     handler = QuotasHandler(store=services.store, channel=services.channel)
-    return {DescribeClientQuotas: handler.describe, AlterClientQuotas: handler.alter}
+    return {api.DescribeClientQuotas: handler.describe, api.AlterClientQuotas: handler.alter}

@@ -20,24 +20,7 @@ from raftkafka.broker.requests.services import Routes, Services
 from raftkafka.broker.shares.descriptions import ShareDescriptions
 from raftkafka.broker.turns import in_slices
 from raftkafka.metadata.image import Image
-from raftkafka.model.api.share_groups import (
-    UNKNOWN_TOPIC,
-    AlterShareGroupOffsets,
-    AlterShareGroupOffsetsResponse,
-    DeleteShareGroupOffsets,
-    DeleteShareGroupOffsetsResponse,
-    DescribedShareGroup,
-    DescribedShareOffset,
-    DescribedShareOffsetsGroup,
-    DescribedShareOffsetsTopic,
-    DescribeShareGroupOffsets,
-    DescribeShareGroupOffsetsResponse,
-    ShareGroupDescribe,
-    ShareGroupDescribeResponse,
-    ShareGroupHeartbeat,
-    ShareGroupHeartbeatResponse,
-    ShareOffsetsGroup,
-)
+from raftkafka.model.api import share_groups as api
 from raftkafka.model.api.share_state import DescribedSharePartition, ExchangeShareState, ExchangeShareStateResponse
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
@@ -75,27 +58,29 @@ class ShareGroupsHandler:
         return self._coordinator.shard_of(group_id)
 
     def heartbeat(
-        self, context: RequestContext, request: ShareGroupHeartbeat
-    ) -> ShareGroupHeartbeatResponse | asyncio.Future[ShareGroupHeartbeatResponse]:
+        self, context: RequestContext, request: api.ShareGroupHeartbeat
+    ) -> api.ShareGroupHeartbeatResponse | asyncio.Future[api.ShareGroupHeartbeatResponse]:
         try:
             check_supported(self._coordinator.parts.catalog.image)
             check_fields(request)
             return self._coordinator.shard_of(request.group_id).shares.heartbeat(request, client_of(context))
         except ApiError as error:
-            return ShareGroupHeartbeatResponse(error_code=error.code, error_message=error.message)
+            return api.ShareGroupHeartbeatResponse(error_code=error.code, error_message=error.message)
 
     async def exchange(self, context: RequestContext, request: ExchangeShareState) -> ExchangeShareStateResponse:
         self._nodes.demand(context, request, request.broker_id)
         return await self._coordinator.exchange_share_state(request)
 
-    async def describe(self, context: RequestContext, request: ShareGroupDescribe) -> ShareGroupDescribeResponse:
+    async def describe(
+        self, context: RequestContext, request: api.ShareGroupDescribe
+    ) -> api.ShareGroupDescribeResponse:
         found = await in_slices(self._describe_all, request)
-        return ShareGroupDescribeResponse(groups=tuple([await _ready(each) for each in found]))
+        return api.ShareGroupDescribeResponse(groups=tuple([await _ready(each) for each in found]))
 
     def _describe_all(
-        self, request: ShareGroupDescribe
-    ) -> list[DescribedShareGroup | asyncio.Future[DescribedShareGroup]]:
-        found: list[DescribedShareGroup | asyncio.Future[DescribedShareGroup]] = []
+        self, request: api.ShareGroupDescribe
+    ) -> list[api.DescribedShareGroup | asyncio.Future[api.DescribedShareGroup]]:
+        found: list[api.DescribedShareGroup | asyncio.Future[api.DescribedShareGroup]] = []
         left_bytes = ANSWER_MAX_BYTES
         for group_id in sliced(request.group_ids):
             try:
@@ -113,8 +98,8 @@ class ShareGroupsHandler:
     # Offsets
 
     async def describe_offsets(
-        self, context: RequestContext, request: DescribeShareGroupOffsets
-    ) -> DescribeShareGroupOffsetsResponse:
+        self, context: RequestContext, request: api.DescribeShareGroupOffsets
+    ) -> api.DescribeShareGroupOffsetsResponse:
         groups, rows = [], 0
         for wanted in request.groups:
             try:
@@ -123,11 +108,11 @@ class ShareGroupsHandler:
                 groups.append(await self._offsets_of(wanted))
                 rows += sum([len(each.partitions) for each in groups[-1].topics])
             except ApiError as error:
-                refusal = partial(DescribedShareOffsetsGroup, error_code=error.code, error_message=error.message)
+                refusal = partial(api.DescribedShareOffsetsGroup, error_code=error.code, error_message=error.message)
                 groups.append(await in_slices(refusal, group_id=wanted.group_id))  # so that many refusals can pause
-        return DescribeShareGroupOffsetsResponse(groups=tuple(groups))
+        return api.DescribeShareGroupOffsetsResponse(groups=tuple(groups))
 
-    async def _offsets_of(self, wanted: ShareOffsetsGroup) -> DescribedShareOffsetsGroup:
+    async def _offsets_of(self, wanted: api.ShareOffsetsGroup) -> api.DescribedShareOffsetsGroup:
         keeper = self._shard_of(wanted.group_id).share_states
         topics = await in_slices(keeper.stored, wanted.group_id, wanted.topics)
         if code := await _ready(keeper.committed(wanted.group_id)):
@@ -135,15 +120,15 @@ class ShareGroupsHandler:
         keys = await in_slices(_started, topics)
         ends = await self._leaders.ask_leaders(wanted.group_id, keys, include_records=False) if keys else {}
         described = await in_slices(lambda: tuple([_described(each, ends) for each in sliced(topics)]))
-        return DescribedShareOffsetsGroup(group_id=wanted.group_id, topics=described)
+        return api.DescribedShareOffsetsGroup(group_id=wanted.group_id, topics=described)
 
     async def alter_offsets(
-        self, context: RequestContext, request: AlterShareGroupOffsets
-    ) -> AlterShareGroupOffsetsResponse:
+        self, context: RequestContext, request: api.AlterShareGroupOffsets
+    ) -> api.AlterShareGroupOffsetsResponse:
         try:
             response = await _ready(await in_slices(self._shard_of(request.group_id).share_states.reset, request))
         except ApiError as error:
-            return AlterShareGroupOffsetsResponse(error_code=error.code, error_message=error.message)
+            return api.AlterShareGroupOffsetsResponse(error_code=error.code, error_message=error.message)
         keys = [
             TopicIdPartition(topic.topic_id, each.partition)
             for topic in response.topics
@@ -155,23 +140,23 @@ class ShareGroupsHandler:
         return response
 
     def delete_offsets(
-        self, context: RequestContext, request: DeleteShareGroupOffsets
-    ) -> DeleteShareGroupOffsetsResponse | asyncio.Future[DeleteShareGroupOffsetsResponse]:
+        self, context: RequestContext, request: api.DeleteShareGroupOffsets
+    ) -> api.DeleteShareGroupOffsetsResponse | asyncio.Future[api.DeleteShareGroupOffsetsResponse]:
         try:
             return self._shard_of(request.group_id).share_states.delete(request)
         except ApiError as error:
-            return DeleteShareGroupOffsetsResponse(error_code=error.code, error_message=error.message)
+            return api.DeleteShareGroupOffsetsResponse(error_code=error.code, error_message=error.message)
 
 
 async def _ready(outcome: _T | asyncio.Future[_T]) -> _T:
     return await outcome if isinstance(outcome, asyncio.Future) else outcome
 
 
-def _refused(group_id: GroupId, code: ErrorCode, message: str | None = None) -> DescribedShareGroup:
-    return DescribedShareGroup(group_id=group_id, error_code=code, error_message=message)
+def _refused(group_id: GroupId, code: ErrorCode, message: str | None = None) -> api.DescribedShareGroup:
+    return api.DescribedShareGroup(group_id=group_id, error_code=code, error_message=message)
 
 
-def _size_of(group: DescribedShareGroup) -> int:
+def _size_of(group: api.DescribedShareGroup) -> int:
     """The approximate size of the group in a response, in bytes."""
     size = len(group.group_id) + sum([len(each.reason) + 32 for each in group.history])
     for member in sliced(group.members):
@@ -191,22 +176,22 @@ def _started(topics: list[StoredTopic]) -> list[TopicIdPartition]:
 
 def _described(
     topic: StoredTopic, ends: Mapping[TopicIdPartition, DescribedSharePartition]
-) -> DescribedShareOffsetsTopic:
-    topic_id = topic.topic_id or UNKNOWN_TOPIC
+) -> api.DescribedShareOffsetsTopic:
+    topic_id = topic.topic_id or api.UNKNOWN_TOPIC
     rows = [
         _offset(each, ends.get(TopicIdPartition(topic_id, each.partition))) for each in sliced_rows(topic.partitions)
     ]
-    return DescribedShareOffsetsTopic(topic_name=topic.name, topic_id=topic_id, partitions=tuple(rows))
+    return api.DescribedShareOffsetsTopic(topic_name=topic.name, topic_id=topic_id, partitions=tuple(rows))
 
 
-def _offset(stored: StoredPartition, log: DescribedSharePartition | None) -> DescribedShareOffset:
+def _offset(stored: StoredPartition, log: DescribedSharePartition | None) -> api.DescribedShareOffset:
     """The lag is unknown while the partition has no leader that responds."""
     if not snapshot.is_readable(stored.snapshot):
-        return DescribedShareOffset(partition=stored.partition, leader_epoch=stored.leader_epoch)
+        return api.DescribedShareOffset(partition=stored.partition, leader_epoch=stored.leader_epoch)
     start, lag = snapshot.summary(stored.snapshot).start_offset, -1
     if log is not None and log.error_code is ErrorCode.NONE:
         lag = snapshot.lag(stored.snapshot, log.log_start_offset, log.end_offset)
-    return DescribedShareOffset(
+    return api.DescribedShareOffset(
         partition=stored.partition, start_offset=start, leader_epoch=stored.leader_epoch, lag=lag
     )
 
@@ -214,10 +199,10 @@ def _offset(stored: StoredPartition, log: DescribedSharePartition | None) -> Des
 def routes(services: Services) -> Routes:
     handler = ShareGroupsHandler(coordinator=services.groups, leaders=services.shares.descriptions)
     return {
-        ShareGroupHeartbeat: handler.heartbeat,
-        ShareGroupDescribe: handler.describe,
-        DescribeShareGroupOffsets: handler.describe_offsets,
-        AlterShareGroupOffsets: handler.alter_offsets,
-        DeleteShareGroupOffsets: handler.delete_offsets,
+        api.ShareGroupHeartbeat: handler.heartbeat,
+        api.ShareGroupDescribe: handler.describe,
+        api.DescribeShareGroupOffsets: handler.describe_offsets,
+        api.AlterShareGroupOffsets: handler.alter_offsets,
+        api.DeleteShareGroupOffsets: handler.delete_offsets,
         ExchangeShareState: handler.exchange,
     }

@@ -6,15 +6,7 @@ from typing import Final
 
 from raftkafka.broker.requests.services import Routes, Services
 from raftkafka.broker.transactions.coordinator import TransactionCoordinator
-from raftkafka.model.api.transactions import (
-    DescribedTransaction,
-    DescribeTransactions,
-    DescribeTransactionsResponse,
-    ListedTransaction,
-    ListTransactions,
-    ListTransactionsResponse,
-    TxnTopic,
-)
+from raftkafka.model.api import transactions as api
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import NodeId
@@ -34,11 +26,11 @@ class TransactionReports:
         self._node_id = node_id
         self._clock = clock
 
-    def list_transactions(self, _: RequestContext, request: ListTransactions) -> ListTransactionsResponse:
+    def list_transactions(self, _: RequestContext, request: api.ListTransactions) -> api.ListTransactionsResponse:
         shards = list(self._transactions)
         unopened = len(shards) < self._transactions.topic.count_led_by(self._node_id)
         if unopened or any(not shard.is_loaded for shard in shards):
-            return ListTransactionsResponse(error_code=ErrorCode.COORDINATOR_LOAD_IN_PROGRESS)
+            return api.ListTransactionsResponse(error_code=ErrorCode.COORDINATOR_LOAD_IN_PROGRESS)
         unknown = tuple([each for each in request.state_filters if each not in _STATES])
         states = {_STATES[each] for each in request.state_filters if each in _STATES}
         producer_ids = set(request.producer_id_filters)
@@ -53,11 +45,11 @@ class TransactionReports:
             )
 
         known = [each for shard in shards if shard.log.is_led for each in shard]
-        return ListTransactionsResponse(
+        return api.ListTransactionsResponse(
             unknown_state_filters=unknown,
             transactions=tuple(
                 [
-                    ListedTransaction(
+                    api.ListedTransaction(
                         transactional_id=each.transactional_id,
                         producer_id=each.producer_id,
                         transaction_state=each.state.told,
@@ -68,28 +60,30 @@ class TransactionReports:
             ),
         )
 
-    def describe(self, _: RequestContext, request: DescribeTransactions) -> DescribeTransactionsResponse:
-        transactions: list[DescribedTransaction] = []
+    def describe(self, _: RequestContext, request: api.DescribeTransactions) -> api.DescribeTransactionsResponse:
+        transactions: list[api.DescribedTransaction] = []
         left_bytes = ANSWER_MAX_BYTES
         for name in sliced(request.transactional_ids):
             if left_bytes <= 0:
-                transactions.append(DescribedTransaction(transactional_id=name, error_code=ErrorCode.MESSAGE_TOO_LARGE))
+                transactions.append(
+                    api.DescribedTransaction(transactional_id=name, error_code=ErrorCode.MESSAGE_TOO_LARGE)
+                )
                 continue
             transactions.append(described := self._describe(name))
             left_bytes -= sum([len(each.name) + 4 * len(each.partitions) for each in described.topics])
-        return DescribeTransactionsResponse(transactions=tuple(transactions))
+        return api.DescribeTransactionsResponse(transactions=tuple(transactions))
 
-    def _describe(self, transactional_id: str) -> DescribedTransaction:
+    def _describe(self, transactional_id: str) -> api.DescribedTransaction:
         try:
             known = self._transactions.shard_of(transactional_id).get(transactional_id)
         except ApiError as error:
-            return DescribedTransaction(transactional_id=transactional_id, error_code=error.code)
+            return api.DescribedTransaction(transactional_id=transactional_id, error_code=error.code)
         if known is None:
-            return DescribedTransaction(
+            return api.DescribedTransaction(
                 transactional_id=transactional_id, error_code=ErrorCode.TRANSACTIONAL_ID_NOT_FOUND
             )
-        topics = [TxnTopic(name=name, partitions=rows) for name, rows in sliced(by_topic(known.partitions))]
-        return DescribedTransaction(
+        topics = [api.TxnTopic(name=name, partitions=rows) for name, rows in sliced(by_topic(known.partitions))]
+        return api.DescribedTransaction(
             transactional_id=transactional_id,
             transaction_state=known.state.told,
             transaction_timeout_ms=known.timeout_ms,
@@ -104,4 +98,4 @@ def routes(services: Services) -> Routes:
     handler = TransactionReports(
         node_id=services.settings.node_id, transactions=services.transactions, clock=services.clock
     )
-    return {ListTransactions: handler.list_transactions, DescribeTransactions: handler.describe}
+    return {api.ListTransactions: handler.list_transactions, api.DescribeTransactions: handler.describe}

@@ -7,18 +7,7 @@ from raftkafka.broker.membership.metadata_store import MetadataStore
 from raftkafka.broker.requests.services import Routes, Services
 from raftkafka.broker.transactions.coordinator import TransactionCoordinator
 from raftkafka.broker.turns import in_slices
-from raftkafka.model.api.transactions import (
-    AddOffsetsToTxn,
-    AddOffsetsToTxnResponse,
-    AddPartitionsToTxn,
-    AddPartitionsToTxnResponse,
-    EndTxn,
-    EndTxnResponse,
-    MarkedPartition,
-    TxnMarkerResult,
-    WriteTxnMarkers,
-    WriteTxnMarkersResponse,
-)
+from raftkafka.model.api import transactions as api
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.features import EPOCH_PER_TRANSACTION
@@ -38,7 +27,9 @@ class TransactionsHandler:
         self._groups = groups
         self._store = store
 
-    async def add_partitions(self, _: RequestContext, request: AddPartitionsToTxn) -> AddPartitionsToTxnResponse:
+    async def add_partitions(
+        self, _: RequestContext, request: api.AddPartitionsToTxn
+    ) -> api.AddPartitionsToTxnResponse:
         """All partitions are added, or none."""
         wanted, unknown = await in_slices(self._places, request)
         code = ErrorCode.OPERATION_NOT_ATTEMPTED if unknown else _NONE
@@ -51,7 +42,7 @@ class TransactionsHandler:
         missing = ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
         return await in_slices(added_partitions, request, lambda *place: missing if place in unknown else code)
 
-    def _places(self, request: AddPartitionsToTxn) -> tuple[frozenset[Place], set[Place]]:
+    def _places(self, request: api.AddPartitionsToTxn) -> tuple[frozenset[Place], set[Place]]:
         """The partitions of the request, and those among them that do not exist."""
         image = self._store.image
         wanted: set[Place] = set()
@@ -64,7 +55,7 @@ class TransactionsHandler:
                     unknown.add((topic.name, each))
         return frozenset(wanted), unknown
 
-    async def add_offsets(self, _: RequestContext, request: AddOffsetsToTxn) -> AddOffsetsToTxnResponse:
+    async def add_offsets(self, _: RequestContext, request: api.AddOffsetsToTxn) -> api.AddOffsetsToTxnResponse:
         """Add the group's `__consumer_offsets` partition to the transaction."""
         try:
             # A producer looks up the group coordinator only after this request, so the topic may not exist yet.
@@ -72,7 +63,7 @@ class TransactionsHandler:
             place = self._groups.topic.partition_of(request.group_id)
             assert place is not None
             code = await self._transactions.shard_of(request.transactional_id).add(
-                AddPartitionsToTxn(
+                api.AddPartitionsToTxn(
                     transactional_id=request.transactional_id,
                     producer_id=request.producer_id,
                     producer_epoch=request.producer_epoch,
@@ -82,46 +73,46 @@ class TransactionsHandler:
             )
         except ApiError as error:
             code = error.code
-        return AddOffsetsToTxnResponse(error_code=code)
+        return api.AddOffsetsToTxnResponse(error_code=code)
 
-    async def end(self, context: RequestContext, request: EndTxn) -> EndTxnResponse:
+    async def end(self, context: RequestContext, request: api.EndTxn) -> api.EndTxnResponse:
         try:
             code, transaction = await self._transactions.shard_of(request.transactional_id).end(request)
         except ApiError as error:
-            return EndTxnResponse(error_code=error.code)
+            return api.EndTxnResponse(error_code=error.code)
         is_stale = transaction is not None and transaction.producer_epoch != request.producer_epoch
         if code is ErrorCode.INVALID_TXN_STATE and is_stale and context.kafka_version < 0:
             # The commit comes after a timeout. Programs expect the Python client to raise ProducerFencedError then.
             code = ErrorCode.PRODUCER_FENCED
         if code is not _NONE or transaction is None or request.transaction_version < EPOCH_PER_TRANSACTION:
-            return EndTxnResponse(error_code=code)
+            return api.EndTxnResponse(error_code=code)
         producer_id, epoch = next_producer(transaction)
-        return EndTxnResponse(producer_id=producer_id, producer_epoch=epoch)
+        return api.EndTxnResponse(producer_id=producer_id, producer_epoch=epoch)
 
-    async def write_markers(self, context: RequestContext, request: WriteTxnMarkers) -> WriteTxnMarkersResponse:
+    async def write_markers(self, context: RequestContext, request: api.WriteTxnMarkers) -> api.WriteTxnMarkersResponse:
         response = await self._transactions.writer.write(request)
         if context.kafka_version < 0:
             return response
 
-        def told(wanted: MarkedPartition, code: ErrorCode) -> ErrorCode:
+        def told(wanted: api.MarkedPartition, code: ErrorCode) -> ErrorCode:
             """An operator's tool would keep looking for the leader of a partition that does not exist."""
             exists = self._store.image.partition(TopicIdPartition(wanted.topic_id, wanted.partition)) is not None
             return code if exists or code is _NONE else ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
 
-        def results() -> list[TxnMarkerResult]:
+        def results() -> list[api.TxnMarkerResult]:
             return [
-                TxnMarkerResult(error_codes=tuple(map(told, sliced(marker.partitions), result.error_codes)))
+                api.TxnMarkerResult(error_codes=tuple(map(told, sliced(marker.partitions), result.error_codes)))
                 for marker, result in sliced(zip(request.markers, response.markers, strict=True))
             ]
 
-        return WriteTxnMarkersResponse(markers=tuple(await in_slices(results)))
+        return api.WriteTxnMarkersResponse(markers=tuple(await in_slices(results)))
 
 
 def routes(services: Services) -> Routes:
     handler = TransactionsHandler(transactions=services.transactions, groups=services.groups, store=services.store)
     return {
-        AddPartitionsToTxn: handler.add_partitions,
-        AddOffsetsToTxn: handler.add_offsets,
-        EndTxn: handler.end,
-        WriteTxnMarkers: handler.write_markers,
+        api.AddPartitionsToTxn: handler.add_partitions,
+        api.AddOffsetsToTxn: handler.add_offsets,
+        api.EndTxn: handler.end,
+        api.WriteTxnMarkers: handler.write_markers,
     }

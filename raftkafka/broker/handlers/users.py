@@ -13,14 +13,7 @@ from raftkafka.broker.membership.metadata_store import MetadataStore
 from raftkafka.broker.requests.services import Routes, Services
 from raftkafka.metadata.decide.users import describe_users
 from raftkafka.metadata.image import Image
-from raftkafka.model.api.scram import (
-    AlterUserScramCredentials,
-    AlterUserScramCredentialsResponse,
-    DescribeUserScramCredentials,
-    DescribeUserScramCredentialsResponse,
-    ScramDeletion,
-    ScramUpsertion,
-)
+from raftkafka.model.api import scram as api
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.rights import CredentialKey
@@ -32,30 +25,30 @@ class UsersHandler:
         self._channel = channel
 
     def describe(
-        self, context: RequestContext, request: DescribeUserScramCredentials
-    ) -> DescribeUserScramCredentialsResponse:
+        self, context: RequestContext, request: api.DescribeUserScramCredentials
+    ) -> api.DescribeUserScramCredentialsResponse:
         return describe_users(self._store.image, request)
 
     async def alter(
-        self, context: RequestContext, request: AlterUserScramCredentials
-    ) -> AlterUserScramCredentialsResponse:
+        self, context: RequestContext, request: api.AlterUserScramCredentials
+    ) -> api.AlterUserScramCredentialsResponse:
         answer = await forward(
-            self._channel, context, request, AlterUserScramCredentialsResponse, timeout_ms=request.timeout_ms
+            self._channel, context, request, api.AlterUserScramCredentialsResponse, timeout_ms=request.timeout_ms
         )
         made = {each.user for each in answer.results if each.error_code is ErrorCode.NONE}
         if made:
             changed = {each.name for each in request.upsertions}
             audit("credentials changed", context, set=sorted(made & changed), deleted=sorted(made - changed))
-        changes: list[ScramDeletion | ScramUpsertion] = [*request.deletions, *request.upsertions]
+        changes: list[api.ScramDeletion | api.ScramUpsertion] = [*request.deletions, *request.upsertions]
         await self._store.wait_for_each((each for each in changes if each.name in made), _shows, timeout_s=APPLY_WAIT_S)
         return answer
 
 
-def _shows(image: Image, change: ScramDeletion | ScramUpsertion) -> bool:
+def _shows(image: Image, change: api.ScramDeletion | api.ScramUpsertion) -> bool:
     known = image.credentials.get(CredentialKey(change.name, change.mechanism))
-    return known is None if isinstance(change, ScramDeletion) else known is not None and known.salt == change.salt
+    return known is None if isinstance(change, api.ScramDeletion) else known is not None and known.salt == change.salt
 
 
 def routes(services: Services) -> Routes:
     handler = UsersHandler(store=services.store, channel=services.channel)
-    return {DescribeUserScramCredentials: handler.describe, AlterUserScramCredentials: handler.alter}
+    return {api.DescribeUserScramCredentials: handler.describe, api.AlterUserScramCredentials: handler.alter}

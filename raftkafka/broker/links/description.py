@@ -13,14 +13,7 @@ from raftkafka.broker.links.progress import CURRENT_S
 from raftkafka.metadata.decide.links import is_copying, topics_of
 from raftkafka.metadata.image import PartitionState, Topic
 from raftkafka.metadata.links import MISSES_TOMBSTONES, NOTHING_COPIED
-from raftkafka.model.api.links import (
-    DescribedLink,
-    DescribeLinks,
-    LinkState,
-    MirroredPartition,
-    MirroredTopic,
-    MirrorState,
-)
+from raftkafka.model.api import links as api
 from raftkafka.model.ids import NO_NODE, NO_OFFSET, Offset
 from raftkafka.model.slices import sliced, sliced_rows
 
@@ -33,14 +26,14 @@ UNLISTED: Final = (
 )
 
 
-def described(follower: Follower, request: DescribeLinks) -> DescribedLink:
+def described(follower: Follower, request: api.DescribeLinks) -> api.DescribedLink:
     """May pause."""
     link, image = follower.link, follower.site.store.image
     topics = [_topic(follower, each, request) for each in sliced(topics_of(image, link.name))]
     copied = image.copied_rights.get(link.name, NOTHING_COPIED)
-    silent_s = 0.0 if link.state is LinkState.PROMOTED else follower.remote.silent_s
-    lags = [each.lag for each in topics if each.state is not MirrorState.STOPPED]
-    return DescribedLink(
+    silent_s = 0.0 if link.state is api.LinkState.PROMOTED else follower.remote.silent_s
+    lags = [each.lag for each in topics if each.state is not api.MirrorState.STOPPED]
+    return api.DescribedLink(
         name=link.name,
         state=link.state,
         settings=link.settings,
@@ -63,39 +56,39 @@ def _handed_over(names: list[str]) -> list[str]:
     return [f"these topics were promoted and then deleted, and are not copied again: {shown}{more}"] if names else []
 
 
-def _topic(follower: Follower, topic: Topic, request: DescribeLinks) -> MirroredTopic:
+def _topic(follower: Follower, topic: Topic, request: api.DescribeLinks) -> api.MirroredTopic:
     mirror, progress = topic.mirror, follower.progress
     assert mirror is not None
     if mirror.is_promoted:
-        return MirroredTopic(name=topic.name, state=mirror.state, partition_count=len(topic.partitions), lag=0)
+        return api.MirroredTopic(name=topic.name, state=mirror.state, partition_count=len(topic.partitions), lag=0)
     rows, troubles = [], []
     for state in sliced_rows(topic.partitions):
         key = topic.topic_id, state.index
         led = progress.led.get(key)
-        why = None if mirror.state is MirrorState.STOPPED else _why_not_advancing(follower, topic, state)
+        why = None if mirror.state is api.MirrorState.STOPPED else _why_not_advancing(follower, topic, state)
         if why:
             troubles.append(f"partition {state.index}: {why}")
         lag = progress.lag(key)
         is_doubted = lag == 0 and (topic.name, state.index) in progress.failures
         rows.append(
-            MirroredPartition(
+            api.MirroredPartition(
                 partition=state.index,
                 end_offset=NO_OFFSET if led is None else led.high_watermark,
                 source_end_offset=Offset(progress.source_end(key)),
-                lag=-1 if mirror.state is MirrorState.STOPPED or is_doubted else lag,
+                lag=-1 if mirror.state is api.MirrorState.STOPPED or is_doubted else lag,
                 problem=why[:PROBLEM_CHARS] if why and request.include_notes else None,
             )
         )
-    is_interrupted = mirror.state is MirrorState.FORCING and not follower.promoting.locked()
+    is_interrupted = mirror.state is api.MirrorState.FORCING and not follower.promoting.locked()
     suspicion = follower.stops.suspicions.get(topic.topic_id, ("",))[0]
     problems = [
         mirror.reason or (suspicion and (UNLISTED if topic.name in follower.topics.unlisted else suspicion)),
         is_interrupted and "its promotion by force is not finished; repeat it",
         troubles and troubles[0] + (f" (one of {len(troubles)} partitions with a problem)" * (len(troubles) > 1)),
         mirror.misses_tombstones and MISSES_TOMBSTONES,
-        mirror.state is MirrorState.COPYING and follower.topics.config_problems.get(topic.name),
+        mirror.state is api.MirrorState.COPYING and follower.topics.config_problems.get(topic.name),
     ]
-    return MirroredTopic(
+    return api.MirroredTopic(
         name=topic.name,
         state=mirror.state,
         partition_count=len(rows),
@@ -108,7 +101,7 @@ def _topic(follower: Follower, topic: Topic, request: DescribeLinks) -> Mirrored
 def standstills(follower: Follower) -> dict[str, str]:
     """By topic, why one of its partitions has a lag that its leader cannot copy, or has long not copied. May pause."""
     found, progress = {}, follower.progress
-    for topic in sliced(topics_of(follower.site.store.image, follower.link.name, MirrorState.COPYING)):
+    for topic in sliced(topics_of(follower.site.store.image, follower.link.name, api.MirrorState.COPYING)):
         for state in sliced_rows(topic.partitions):
             key = topic.topic_id, state.index
             is_failing = key in progress.led and progress.led[key].problem and progress.lag(key) > 0
@@ -130,7 +123,7 @@ def _why_not_advancing(follower: Follower, topic: Topic, state: PartitionState) 
         return None
     if progress.lag(key) < 0:
         return "the source does not tell its end offset, so the lag is unknown" if is_copying(topic) else None
-    if link.state is LinkState.PAUSED:
+    if link.state is api.LinkState.PAUSED:
         return "the link is paused; resume it"
     if still_s == inf:
         return "the controller has changed, and has not seen the copy advance yet"

@@ -25,23 +25,7 @@ from raftkafka.metadata.decide import links as decide
 from raftkafka.metadata.image import Image
 from raftkafka.metadata.links import Link
 from raftkafka.model.api import Response, response_of
-from raftkafka.model.api.links import (
-    AlterLink,
-    AlterLinkResponse,
-    CheckLink,
-    CreateLink,
-    CreateLinkResponse,
-    DeleteLink,
-    DeleteLinkResponse,
-    DescribedLink,
-    DescribeLinks,
-    DescribeLinksResponse,
-    LinkRequest,
-    LinkSettings,
-    LinkState,
-    PromoteLink,
-    SourceAccess,
-)
+from raftkafka.model.api import links as api
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.features import LINKS
 
@@ -71,9 +55,9 @@ class Links:
         while self._followers:
             self._followers.popitem()[1].stop()
 
-    def described(self) -> tuple[DescribedLink, ...]:
+    def described(self) -> tuple[api.DescribedLink, ...]:
         """From memory; empty unless this node is the controller. May pause."""
-        return tuple([described(each, DescribeLinks()) for _, each in sorted(self._followers.items())])
+        return tuple([described(each, api.DescribeLinks()) for _, each in sorted(self._followers.items())])
 
     def _on_change(self, image: Image, changes: Changes) -> None:
         if changes.links and self._is_active:
@@ -92,7 +76,7 @@ class Links:
                         follower.succeed(before[name])
                     follower.start()
 
-    async def handle(self, request: LinkRequest, *, submit: Callable[[Decide], Awaitable[Response]]) -> Response:
+    async def handle(self, request: api.LinkRequest, *, submit: Callable[[Decide], Awaitable[Response]]) -> Response:
         """`submit` checks the caller's rights when a change is decided.
 
         Raises:
@@ -100,7 +84,7 @@ class Links:
         """
         site = replace(self._site, submit=submit)
         try:
-            if (level := site.store.image.feature_level) < LINKS and not isinstance(request, DescribeLinks):
+            if (level := site.store.image.feature_level) < LINKS and not isinstance(request, api.DescribeLinks):
                 text = f"Links need feature level {LINKS}, and the cluster has {level}: run rk cluster upgrade."
                 raise ApiError(ErrorCode.UNSUPPORTED_VERSION, text)
             return await self._serve(site, request)
@@ -111,26 +95,26 @@ class Links:
             refusal: Response = kind(error_code=error.code, error_message=error.message[:30_000])
             return refusal
 
-    async def _serve(self, site: Site, request: LinkRequest) -> Response:
+    async def _serve(self, site: Site, request: api.LinkRequest) -> Response:
         match request:
-            case CheckLink(settings=None):
+            case api.CheckLink(settings=None):
                 running = self._running(request.name)
                 return await self._examined(running.link, lambda survey: survey.run(running=running))
-            case CheckLink(settings=LinkSettings() as settings):
+            case api.CheckLink(settings=api.LinkSettings() as settings):
                 return await self._examined(self._new_link(request.name, settings, request.access), Survey.run)
-            case CreateLink():
+            case api.CreateLink():
                 return await self._create(site, request)
-            case AlterLink():
+            case api.AlterLink():
                 return await self._alter(site, request)
-            case DeleteLink():
+            case api.DeleteLink():
                 may_delete = site.live.file.delete_topic_enable
                 await site.commit(lambda image: decide.delete_link(image, request, delete_topic_enable=may_delete))
                 self._confirm(request.name not in site.store.image.links)
-                return DeleteLinkResponse()
-            case DescribeLinks():
+                return api.DeleteLinkResponse()
+            case api.DescribeLinks():
                 return await self._describe(request)
             case _:
-                assert isinstance(request, PromoteLink)
+                assert isinstance(request, api.PromoteLink)
                 promotion = Takeover if request.force else Switch
                 return await promotion(self._follower(request.name), request, site.commit).run()
 
@@ -141,11 +125,11 @@ class Links:
 
     def _running(self, name: str) -> Follower:
         follower = self._follower(name)
-        if follower.link.state is LinkState.PROMOTED:
+        if follower.link.state is api.LinkState.PROMOTED:
             raise ApiError(ErrorCode.POLICY_VIOLATION, f"link {name!r} is promoted, and follows its source no more")
         return follower
 
-    def _new_link(self, name: str, settings: LinkSettings, access: SourceAccess) -> Link:
+    def _new_link(self, name: str, settings: api.LinkSettings, access: api.SourceAccess) -> Link:
         decide.check_settings(settings)
         protocol = ("SASL_" if access.sasl_mechanism else "") + ("SSL" if access.tls else "PLAINTEXT")
         sealed = self._site.sources.seal(access)
@@ -167,12 +151,12 @@ class Links:
         finally:
             follower.stop()
 
-    async def _create(self, site: Site, request: CreateLink) -> CreateLinkResponse:
+    async def _create(self, site: Site, request: api.CreateLink) -> api.CreateLinkResponse:
         link = self._new_link(request.name, request.settings, request.access)
         decide.create_link(site.store.image, link)  # refuses a bad name before the source is asked
         existing: list[str] = []
         found = await self._examined(link, lambda survey: survey.run(existing))
-        response = CreateLinkResponse(
+        response = api.CreateLinkResponse(
             source_cluster_id=found.source_cluster_id,
             topic_count=found.topic_count,
             partition_count=found.partition_count,
@@ -197,7 +181,7 @@ class Links:
                 raise ApiError(ErrorCode.REQUEST_TIMED_OUT, f"topic {name!r} is not taken over yet; repeat the command")
         return response
 
-    async def _alter(self, site: Site, request: AlterLink) -> AlterLinkResponse:
+    async def _alter(self, site: Site, request: api.AlterLink) -> api.AlterLinkResponse:
         before = link = self._running(request.name).link
         if request.settings is not None:
             decide.check_settings(request.settings)
@@ -213,19 +197,19 @@ class Links:
         if has_moved or request.access is not None:
             await self._examined(link, Survey.reach)
         if request.is_paused is not None:
-            link = replace(link, state=LinkState.PAUSED if request.is_paused else LinkState.ACTIVE)
+            link = replace(link, state=api.LinkState.PAUSED if request.is_paused else api.LinkState.ACTIVE)
         await site.commit(lambda image: decide.alter_link(image, link, retries=request.is_paused is False))
         after = site.store.image.links.get(link.name)
         self._confirm(after is not None and replace(after, epoch=link.epoch) == link)
-        return AlterLinkResponse()
+        return api.AlterLinkResponse()
 
-    async def _describe(self, request: DescribeLinks) -> DescribeLinksResponse:
+    async def _describe(self, request: api.DescribeLinks) -> api.DescribeLinksResponse:
         names = sorted(self._followers) if request.name is None else [request.name]
         followers = [self._follower(each) for each in names]
         await asyncio.gather(*[each.measure() for each in followers])
         links = await in_slices(lambda: [described(each, request) for each in followers])
         self._confirm(self._is_active)
-        return DescribeLinksResponse(links=tuple(links))
+        return api.DescribeLinksResponse(links=tuple(links))
 
     @staticmethod
     def _confirm(is_done: bool) -> None:

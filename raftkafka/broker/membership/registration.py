@@ -22,15 +22,7 @@ from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.metadata.changes import Changes
 from raftkafka.metadata.decide.brokers import exceeded_limit
 from raftkafka.metadata.image import Image
-from raftkafka.model.api.broker_lifecycle import (
-    BrokerHeartbeat,
-    BrokerHeartbeatResponse,
-    BrokerRegistration,
-    BrokerRegistrationResponse,
-    HeldLogs,
-    ListenerEndpoint,
-    OfflineReplica,
-)
+from raftkafka.model.api import broker_lifecycle as api
 from raftkafka.model.api.upkeep import SetMachine
 from raftkafka.model.errors import ApiError, ErrorCode, StartupError, UnfitSettingsError
 from raftkafka.model.features import SUPPORTED, UPKEEP, FeatureRange
@@ -68,7 +60,7 @@ class Disks(Protocol):
 
     def admit_losses(self, image: Image) -> bool: ...
 
-    def held(self) -> tuple[HeldLogs, ...]: ...
+    def held(self) -> tuple[api.HeldLogs, ...]: ...
 
 
 class Registration:
@@ -85,7 +77,7 @@ class Registration:
         channel: ControllerChannel,
         store: MetadataStore,
         settings: ControllerSettings,
-        offline_replicas: Callable[[], tuple[OfflineReplica, ...]],
+        offline_replicas: Callable[[], tuple[api.OfflineReplica, ...]],
         on_registered: Callable[[str, BrokerEpoch], None],
         on_fatal: Callable[[StartupError], None],
         features: FeatureRange = SUPPORTED,
@@ -123,7 +115,7 @@ class Registration:
         self.last_error = "not registered yet"
         store.subscribe(self._on_change)
 
-    def start(self, listeners: tuple[ListenerEndpoint, ...]) -> None:
+    def start(self, listeners: tuple[api.ListenerEndpoint, ...]) -> None:
         self._task = background.start(TaskKind.MEMBERSHIP, partial(self._run, listeners))
 
     def has_lease(self) -> bool:
@@ -172,7 +164,7 @@ class Registration:
             self._task.cancel()
             await asyncio.wait([self._task])
 
-    async def _run(self, listeners: tuple[ListenerEndpoint, ...]) -> None:
+    async def _run(self, listeners: tuple[api.ListenerEndpoint, ...]) -> None:
         while True:
             self._wake.clear()
             if self.removed:
@@ -214,10 +206,10 @@ class Registration:
         except TimeoutError:
             return
 
-    async def _register(self, listeners: tuple[ListenerEndpoint, ...]) -> bool:
+    async def _register(self, listeners: tuple[api.ListenerEndpoint, ...]) -> bool:
         # First, because it may change the ids of the log directories.
         names_held = self._disks.admit_losses(self._store.image) or self._names_held
-        request = BrokerRegistration(
+        request = api.BrokerRegistration(
             broker_id=self._node_id,
             cluster_id=self._cluster_id,
             incarnation_id=self._incarnation_id,
@@ -236,7 +228,7 @@ class Registration:
         except ApiError as error:
             self._note(str(error))
             return False
-        assert isinstance(answer, BrokerRegistrationResponse)
+        assert isinstance(answer, api.BrokerRegistrationResponse)
         if answer.error_code in _FATAL:
             foreign = answer.error_code is ErrorCode.INCONSISTENT_CLUSTER_ID
             kind = UnfitSettingsError if foreign or exceeded_limit(request) else StartupError
@@ -256,7 +248,7 @@ class Registration:
 
     async def _heartbeat(self) -> bool:
         await self._name_machine()
-        request = BrokerHeartbeat(
+        request = api.BrokerHeartbeat(
             broker_id=self._node_id,
             broker_epoch=self.broker_epoch,
             applied_index=self._store.applied_index,
@@ -270,7 +262,7 @@ class Registration:
         except ApiError as error:
             self._note(str(error))
             return False
-        assert isinstance(answer, BrokerHeartbeatResponse)
+        assert isinstance(answer, api.BrokerHeartbeatResponse)
         if answer.error_code is ErrorCode.BROKER_ID_NOT_REGISTERED and self._store.image.feature_level >= UPKEEP:
             self.last_error = "this node was removed from the cluster: stop it, or restart it to join again"
             _log.warning("%s", self.last_error)

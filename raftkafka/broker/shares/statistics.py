@@ -16,18 +16,11 @@ from raftkafka.broker.shares.waits import age_ms
 from raftkafka.model.errors import CorruptionError
 from raftkafka.model.ids import GroupId, PartitionIndex, TopicIdPartition
 from raftkafka.model.slices import sliced, sliced_rows
-from raftkafka.ports.probe import (
-    GROUP_ID_MAX_CHARS,
-    GROUP_OFFSETS_MAX,
-    SHARE_GROUPS_MAX,
-    ShareGroupStatistics,
-    ShareOffsetStatistics,
-    ShareStatistics,
-)
+from raftkafka.ports import probe
 from raftkafka.share import snapshot
 
 
-def share_statistics(shares: Shares, replicas: ReplicaTable) -> ShareStatistics:
+def share_statistics(shares: Shares, replicas: ReplicaTable) -> probe.ShareStatistics:
     """May pause."""
     counts = shares.table.surroundings.counts.by_group
     blocked: Counter[GroupId] = Counter()
@@ -38,27 +31,27 @@ def share_statistics(shares: Shares, replicas: ReplicaTable) -> ShareStatistics:
             loaded += 1
             if share.obstacle is not None:
                 blocked[share.group_id if share.group_id in counts else OTHERS] += deliveries.letters_due
-            name = share.group_id if len(share.group_id) <= GROUP_ID_MAX_CHARS else OTHERS
+            name = share.group_id if len(share.group_id) <= probe.GROUP_ID_MAX_CHARS else OTHERS
             ages_ms[name] = max(ages_ms[name], age_ms(share, now_ms))
-    offsets: list[ShareOffsetStatistics] = []
+    offsets: list[probe.ShareOffsetStatistics] = []
     omitted = 0
     for group_id, topic in _stored(shares):
         started = [each for each in sliced_rows(topic.partitions) if each.snapshot]
-        room = GROUP_OFFSETS_MAX - len(offsets) if len(group_id) <= GROUP_ID_MAX_CHARS else 0
+        room = probe.GROUP_OFFSETS_MAX - len(offsets) if len(group_id) <= probe.GROUP_ID_MAX_CHARS else 0
         rows = [_offset(replicas, group_id, topic, each.partition, each.snapshot) for each in sliced(started[:room])]
         offsets += filter(None, rows)
         omitted += max(0, len(started) - room)
     groups = [
-        ShareGroupStatistics(group=group_id, outcomes=dict(outcomes), blocked_letters=blocked[group_id])
+        probe.ShareGroupStatistics(group=group_id, outcomes=dict(outcomes), blocked_letters=blocked[group_id])
         for group_id, outcomes in counts.items()
     ]
-    return ShareStatistics(
+    return probe.ShareStatistics(
         sessions=len(shares.sessions),
         loaded_partitions=loaded,
         groups=tuple(groups),
         offsets=tuple(offsets),
         omitted_offsets=omitted,
-        oldest_waiting_s=tuple([(name, each / 1000) for name, each in ages_ms.most_common(SHARE_GROUPS_MAX)]),
+        oldest_waiting_s=tuple([(name, each / 1000) for name, each in ages_ms.most_common(probe.SHARE_GROUPS_MAX)]),
     )
 
 
@@ -80,7 +73,7 @@ def _stored(shares: Shares) -> Iterator[tuple[GroupId, StoredTopic]]:
 
 def _offset(
     replicas: ReplicaTable, group_id: GroupId, topic: StoredTopic, partition: PartitionIndex, stored: bytes
-) -> ShareOffsetStatistics | None:
+) -> probe.ShareOffsetStatistics | None:
     try:
         summary = snapshot.summary(stored)
     except CorruptionError:
@@ -90,7 +83,7 @@ def _offset(
     if replica is not None and replica.offline is None and replica.state is not None:
         # A follower's high watermark lags by one fetch, so it may be below records that were delivered.
         lag = snapshot.lag(stored, replica.earliest_offset, max(replica.high_watermark, summary.next_offset))
-    return ShareOffsetStatistics(
+    return probe.ShareOffsetStatistics(
         group=group_id,
         topic=topic.name,
         partition=partition,

@@ -11,17 +11,8 @@ import click
 from raftkafka.cli.conflicts import one_value_each
 from raftkafka.cli.options import warn_of_principal
 from raftkafka.client.admin.configs import ConfigResource
+from raftkafka.model.api import quotas as api
 from raftkafka.model.api.configs import AlterableConfig, AlterOperation, ResourceType
-from raftkafka.model.api.quotas import (
-    CLIENT_ID,
-    IP,
-    USER,
-    QuotaAlteration,
-    QuotaEntityPart,
-    QuotaFilter,
-    QuotaMatch,
-    QuotaOperation,
-)
 from raftkafka.model.frozen import frozen
 
 _HINT: Final = "--topic, --group, --broker, --all-brokers, --broker-logger, --user, --client-id or --ip"
@@ -33,7 +24,7 @@ class Target:
 
     type: ResourceType = ResourceType.UNKNOWN
     name: str = ""
-    parts: tuple[QuotaEntityPart, ...] = ()
+    parts: tuple[api.QuotaEntityPart, ...] = ()
 
     def __str__(self) -> str:
         if self.is_client:
@@ -63,33 +54,33 @@ class Target:
         return {"broker": int(self.name) if self.name else None}
 
     @property
-    def filters(self) -> list[QuotaFilter]:
+    def filters(self) -> list[api.QuotaFilter]:
         return [
-            QuotaFilter(
+            api.QuotaFilter(
                 entity_type=part.entity_type,
-                match_type=QuotaMatch.DEFAULT if part.entity_name is None else QuotaMatch.EXACT,
+                match_type=api.QuotaMatch.DEFAULT if part.entity_name is None else api.QuotaMatch.EXACT,
                 match=part.entity_name,
             )
             for part in self.parts
         ]
 
-    def settings(self, pairs: Sequence[str]) -> list[AlterableConfig] | list[QuotaOperation]:
+    def settings(self, pairs: Sequence[str]) -> list[AlterableConfig] | list[api.QuotaOperation]:
         """Parse KEY=VALUE, KEY+=VALUE and KEY-=VALUE."""
         configs = [_config(pair) for pair in pairs]
         one_value_each([(each.name, each) for each in configs], "KEY=VALUE")
         if not self.is_client:
             return configs
-        quotas: list[QuotaOperation] = []
+        quotas: list[api.QuotaOperation] = []
         for pair, config in zip(pairs, configs, strict=True):
             value = _number(config.value)
             if value is None or config.operation != AlterOperation.SET:
                 raise click.BadParameter(f"{pair!r}: a quota must be set to a number", param_hint="KEY=VALUE")
             if not math.isfinite(value):
                 raise click.BadParameter(f"{pair!r}: a quota must be a finite number", param_hint="KEY=VALUE")
-            quotas.append(QuotaOperation(key=config.name, value=value))
+            quotas.append(api.QuotaOperation(key=config.name, value=value))
         return quotas
 
-    def remarks(self, changed: Sequence[AlterableConfig | QuotaOperation]) -> list[str]:
+    def remarks(self, changed: Sequence[AlterableConfig | api.QuotaOperation]) -> list[str]:
         """A sentence for each changed config that is accepted but has no effect."""
         names = [each.name for each in changed if isinstance(each, AlterableConfig)]
         if self.type is ResourceType.TOPIC:
@@ -104,16 +95,16 @@ class Target:
             return [f"{name} is stored for compatibility with Kafka and changes nothing" for name in idle]
         return []
 
-    def deletions(self, keys: Sequence[str]) -> list[AlterableConfig] | list[QuotaOperation]:
+    def deletions(self, keys: Sequence[str]) -> list[AlterableConfig] | list[api.QuotaOperation]:
         for key in keys:
             if "=" in key:
                 raise click.BadParameter(f"{key!r}: a key to delete takes no value", param_hint="KEY")
         if self.is_client:
-            return [QuotaOperation(key=key, remove=True) for key in keys]
+            return [api.QuotaOperation(key=key, remove=True) for key in keys]
         return [AlterableConfig(name=key, operation=AlterOperation.DELETE) for key in keys]
 
-    def alteration(self, operations: Sequence[QuotaOperation]) -> QuotaAlteration:
-        return QuotaAlteration(entity=self.parts, operations=tuple(operations))
+    def alteration(self, operations: Sequence[api.QuotaOperation]) -> api.QuotaAlteration:
+        return api.QuotaAlteration(entity=self.parts, operations=tuple(operations))
 
 
 def target_of(
@@ -140,13 +131,13 @@ def target_of(
         if given is not None and default:
             raise click.BadParameter(f"choose one of --{name} and --default-{name}", param_hint=f"--{name}")
     warn_of_principal(user or "")
-    parts: list[QuotaEntityPart] = []
+    parts: list[api.QuotaEntityPart] = []
     if user is not None or default_user:
-        parts.append(QuotaEntityPart(entity_type=USER, entity_name=user))
+        parts.append(api.QuotaEntityPart(entity_type=api.USER, entity_name=user))
     if client_id is not None or default_client_id:
-        parts.append(QuotaEntityPart(entity_type=CLIENT_ID, entity_name=client_id))
+        parts.append(api.QuotaEntityPart(entity_type=api.CLIENT_ID, entity_name=client_id))
     if (ip is not None or default_ip) and not parts:
-        parts.append(QuotaEntityPart(entity_type=IP, entity_name=ip))
+        parts.append(api.QuotaEntityPart(entity_type=api.IP, entity_name=ip))
     elif ip is not None or default_ip:
         raise click.BadParameter("name one target", param_hint=_HINT)
     chosen = [

@@ -15,17 +15,9 @@ from raftkafka.cli.output import say
 from raftkafka.cli.pod.release import RAFT_PORT, Release, secret_files, write_whole
 from raftkafka.client.admin.admin import Admin
 from raftkafka.client.admin.passwords import SALT_BYTES, upsertion
+from raftkafka.model import rights
 from raftkafka.model.api.scram import ScramUpsertion
 from raftkafka.model.errors import ApiError, ErrorCode
-from raftkafka.model.rights import (
-    CLUSTER_NAME,
-    ITERATIONS_MIN,
-    USER_PREFIX,
-    AclBinding,
-    AclOperation,
-    AclResourceType,
-    ScramMechanism,
-)
 from raftkafka.node.main import load_settings
 
 _TIMEOUT_MS: Final = 30_000
@@ -84,22 +76,22 @@ async def _store_users(admin: Admin, release: Release, key: bytes) -> None:
 
 
 def credentials(user: str, password: str, key: bytes) -> list[ScramUpsertion]:
-    def salt(mechanism: ScramMechanism) -> bytes:
+    def salt(mechanism: rights.ScramMechanism) -> bytes:
         return hmac.digest(key, f"salt:{mechanism.name}:{user}:{password}".encode(), "sha256")[:SALT_BYTES]
 
-    return [upsertion(user, password, each, ITERATIONS_MIN, salt(each)) for each in ScramMechanism]
+    return [upsertion(user, password, each, rights.ITERATIONS_MIN, salt(each)) for each in rights.ScramMechanism]
 
 
 def _recorded(record: Path) -> dict[str, str]:
     return dict(json.loads(record.read_bytes())) if record.exists() else {}
 
 
-def _right_to_metrics(user: str) -> AclBinding:
-    return AclBinding(
-        resource_type=AclResourceType.CLUSTER,
-        resource_name=CLUSTER_NAME,
-        principal=f"{USER_PREFIX}{user}",
-        operation=AclOperation.DESCRIBE,
+def _right_to_metrics(user: str) -> rights.AclBinding:
+    return rights.AclBinding(
+        resource_type=rights.AclResourceType.CLUSTER,
+        resource_name=rights.CLUSTER_NAME,
+        principal=f"{rights.USER_PREFIX}{user}",
+        operation=rights.AclOperation.DESCRIBE,
     )
 
 

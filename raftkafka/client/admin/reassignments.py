@@ -6,30 +6,21 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 
 from raftkafka.client.admin.refusals import check
 from raftkafka.client.types import TopicPartition
+from raftkafka.model.api import reassignments as api
 from raftkafka.model.api.elections import ElectedPartition, ElectLeaders, ElectLeadersResponse, TopicToElect
-from raftkafka.model.api.reassignments import (
-    AlterPartitionReassignments,
-    AlterPartitionReassignmentsResponse,
-    ListedTopic,
-    ListPartitionReassignments,
-    ListPartitionReassignmentsResponse,
-    OngoingReassignment,
-    ReassignablePartition,
-    ReassignableTopic,
-)
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import NodeId, PartitionIndex
 
 
 def alter_request(
     targets: Mapping[TopicPartition, Sequence[int] | None], *, timeout_ms: int, allow_replication_factor_change: bool
-) -> AlterPartitionReassignments:
-    return AlterPartitionReassignments(
+) -> api.AlterPartitionReassignments:
+    return api.AlterPartitionReassignments(
         topics=tuple(
-            ReassignableTopic(
+            api.ReassignableTopic(
                 name=name,
                 partitions=tuple(
-                    ReassignablePartition(partition=index, replicas=_nodes(targets[TopicPartition(name, index)]))
+                    api.ReassignablePartition(partition=index, replicas=_nodes(targets[TopicPartition(name, index)]))
                     for index in indexes
                 ),
             )
@@ -40,7 +31,7 @@ def alter_request(
     )
 
 
-def check_altered(response: AlterPartitionReassignmentsResponse) -> None:
+def check_altered(response: api.AlterPartitionReassignmentsResponse) -> None:
     """Raises ApiError if the whole request failed, or for the first refused partition."""
     check(response.error_code, response.error_message)
     for topic in response.topics:
@@ -50,14 +41,14 @@ def check_altered(response: AlterPartitionReassignmentsResponse) -> None:
                 raise ApiError(each.error_code, f"{topic.name}-{each.partition}: {reason}")
 
 
-def list_request(partitions: Iterable[TopicPartition] | None, *, timeout_ms: int) -> ListPartitionReassignments:
+def list_request(partitions: Iterable[TopicPartition] | None, *, timeout_ms: int) -> api.ListPartitionReassignments:
     topics = None
     if partitions is not None:
-        topics = tuple(ListedTopic(name=name, partitions=tuple(indexes)) for name, indexes in _by_topic(partitions))
-    return ListPartitionReassignments(topics=topics, timeout_ms=timeout_ms)
+        topics = tuple(api.ListedTopic(name=name, partitions=tuple(indexes)) for name, indexes in _by_topic(partitions))
+    return api.ListPartitionReassignments(topics=topics, timeout_ms=timeout_ms)
 
 
-def listed(response: ListPartitionReassignmentsResponse) -> dict[TopicPartition, OngoingReassignment]:
+def listed(response: api.ListPartitionReassignmentsResponse) -> dict[TopicPartition, api.OngoingReassignment]:
     """Raises ApiError if the whole request failed."""
     check(response.error_code, response.error_message)
     return {TopicPartition(topic.name, each.partition): each for topic in response.topics for each in topic.partitions}

@@ -15,22 +15,8 @@ from raftkafka.client.consumer.group.commits import fetched_topics
 from raftkafka.client.offsets import ROWS_MAX, Row, ask_leaders
 from raftkafka.client.types import TopicPartition
 from raftkafka.model.api import Request
+from raftkafka.model.api import share_groups as api
 from raftkafka.model.api.cluster import DescribeCluster, DescribeClusterResponse
-from raftkafka.model.api.share_groups import (
-    AlterShareGroupOffsets,
-    AlterShareGroupOffsetsResponse,
-    DeleteShareGroupOffsets,
-    DeleteShareGroupOffsetsResponse,
-    DescribedShareGroup,
-    DescribeShareGroupOffsets,
-    DescribeShareGroupOffsetsResponse,
-    NewStartOffset,
-    NewStartOffsetsTopic,
-    ShareGroupDescribe,
-    ShareGroupDescribeResponse,
-    ShareOffsetsGroup,
-    ShareOffsetsTopic,
-)
 from raftkafka.model.api.share_state import (
     DescribedSharePartition,
     DescribeSharePartitions,
@@ -58,11 +44,13 @@ class ShareGroups(CoordinatorCalls):
 
     async def describe(self, group_id: str, include_history: bool) -> GroupDescription:
         coordinator = self._coordinator(group_id)
-        request = ShareGroupDescribe(group_ids=(GroupId(group_id),), include_history=include_history)
-        response = await self._ask(coordinator, request, ShareGroupDescribeResponse, lambda it: it.groups[0].error_code)
+        request = api.ShareGroupDescribe(group_ids=(GroupId(group_id),), include_history=include_history)
+        response = await self._ask(
+            coordinator, request, api.ShareGroupDescribeResponse, lambda it: it.groups[0].error_code
+        )
         (group,) = response.groups
         if group.error_code is ErrorCode.GROUP_ID_NOT_FOUND:
-            group = DescribedShareGroup(group_id=group.group_id, group_state="Dead")
+            group = api.DescribedShareGroup(group_id=group.group_id, group_state="Dead")
         check(group.error_code, group.error_message or f"group {group_id!r}")
         software = await self._software(coordinator, group.group_id) if group.members else {}
         return await described_consumers(group, node_of(coordinator), software)
@@ -73,10 +61,17 @@ class ShareGroups(CoordinatorCalls):
         topics = None
         if partitions is not None:
             by_topic = fetched_topics(partitions)
-            topics = tuple([ShareOffsetsTopic(topic_name=each.name, partitions=each.partitions) for each in by_topic])
-        request = DescribeShareGroupOffsets(groups=(ShareOffsetsGroup(group_id=GroupId(group_id), topics=topics),))
+            topics = tuple(
+                [api.ShareOffsetsTopic(topic_name=each.name, partitions=each.partitions) for each in by_topic]
+            )
+        request = api.DescribeShareGroupOffsets(
+            groups=(api.ShareOffsetsGroup(group_id=GroupId(group_id), topics=topics),)
+        )
         response = await self._ask(
-            self._coordinator(group_id), request, DescribeShareGroupOffsetsResponse, lambda it: it.groups[0].error_code
+            self._coordinator(group_id),
+            request,
+            api.DescribeShareGroupOffsetsResponse,
+            lambda it: it.groups[0].error_code,
         )
         (group,) = response.groups
         check(group.error_code, group.error_message or f"group {group_id!r}")
@@ -123,18 +118,18 @@ class ShareGroups(CoordinatorCalls):
         return cluster.feature_level
 
     async def alter(self, group_id: str, offsets: Mapping[TopicPartition, int]) -> None:
-        by_topic: dict[str, list[NewStartOffset]] = {}
+        by_topic: dict[str, list[api.NewStartOffset]] = {}
         for (name, partition), offset in offsets.items():
             if offset < 0:
                 raise ValueError(f"offset {offset} is negative")
-            row = NewStartOffset(partition=PartitionIndex(partition), start_offset=offset)
+            row = api.NewStartOffset(partition=PartitionIndex(partition), start_offset=offset)
             by_topic.setdefault(name, []).append(row)
         if not by_topic:
             return
-        topics = [NewStartOffsetsTopic(topic_name=name, partitions=tuple(rows)) for name, rows in by_topic.items()]
-        request = AlterShareGroupOffsets(group_id=GroupId(group_id), topics=tuple(topics))
+        topics = [api.NewStartOffsetsTopic(topic_name=name, partitions=tuple(rows)) for name, rows in by_topic.items()]
+        request = api.AlterShareGroupOffsets(group_id=GroupId(group_id), topics=tuple(topics))
         response = await self._ask(
-            self._coordinator(group_id), request, AlterShareGroupOffsetsResponse, lambda it: it.error_code
+            self._coordinator(group_id), request, api.AlterShareGroupOffsetsResponse, lambda it: it.error_code
         )
         check(response.error_code, _about(f"group {group_id!r}", response.error_message))
         for topic in response.topics:
@@ -142,9 +137,9 @@ class ShareGroups(CoordinatorCalls):
                 check(each.error_code, _about(f"{topic.topic_name}-{each.partition}", each.error_message))
 
     async def delete_offsets(self, group_id: str, topics: Iterable[str]) -> None:
-        request = DeleteShareGroupOffsets(group_id=GroupId(group_id), topic_names=tuple(dict.fromkeys(topics)))
+        request = api.DeleteShareGroupOffsets(group_id=GroupId(group_id), topic_names=tuple(dict.fromkeys(topics)))
         response = await self._ask(
-            self._coordinator(group_id), request, DeleteShareGroupOffsetsResponse, lambda it: it.error_code
+            self._coordinator(group_id), request, api.DeleteShareGroupOffsetsResponse, lambda it: it.error_code
         )
         check(response.error_code, _about(f"group {group_id!r}", response.error_message))
         for each in response.topics:

@@ -23,27 +23,8 @@ from raftkafka.client.connection.backoff import Backoff
 from raftkafka.client.connection.router import Router
 from raftkafka.client.offsets import ROWS_MAX, Row, ask_leaders
 from raftkafka.client.types import TopicPartition
-from raftkafka.model.api import Request
+from raftkafka.model.api import Request, producers, transactions
 from raftkafka.model.api.groups import KEY_TYPE_TRANSACTION, FindCoordinator, FindCoordinatorResponse
-from raftkafka.model.api.producers import (
-    ActiveProducer,
-    DescribeProducers,
-    DescribeProducersResponse,
-    InitProducerId,
-    InitProducerIdResponse,
-    PartitionProducers,
-    ProducersPartition,
-)
-from raftkafka.model.api.transactions import (
-    DescribeTransactions,
-    DescribeTransactionsResponse,
-    ListTransactions,
-    ListTransactionsResponse,
-    MarkedPartition,
-    TxnMarker,
-    WriteTxnMarkers,
-    WriteTxnMarkersResponse,
-)
 from raftkafka.model.errors import ApiError, ErrorCode, ProtocolError, RaftKafkaError
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import LeaderEpoch, NodeId, ProducerId
@@ -74,7 +55,7 @@ class Transactions:
             wanted = None if pattern is None else re.compile(pattern)
         except re.error as error:
             raise ValueError(f"{pattern!r} is not a valid regular expression: {error}") from error
-        request = ListTransactions(
+        request = transactions.ListTransactions(
             state_filters=tuple(states),
             producer_id_filters=tuple([ProducerId(each) for each in producer_ids]),
             duration_filter_ms=max(-1, duration_ms),
@@ -82,7 +63,7 @@ class Transactions:
         answers = await ask_every_broker(
             self._router,
             request,
-            ListTransactionsResponse,
+            transactions.ListTransactionsResponse,
             what="transactions",
             random=self._random,
             timeout_s=self._timeout_s,
@@ -115,8 +96,8 @@ class Transactions:
     async def _describe(self, transactional_id: str) -> TransactionDescription:
         node, response = await self._ask_coordinator(
             transactional_id,
-            DescribeTransactions(transactional_ids=(transactional_id,)),
-            DescribeTransactionsResponse,
+            transactions.DescribeTransactions(transactional_ids=(transactional_id,)),
+            transactions.DescribeTransactionsResponse,
             lambda answer: answer.transactions[0].error_code,
         )
         (found,) = response.transactions
@@ -139,9 +120,9 @@ class Transactions:
 
     async def _fence(self, transactional_id: str) -> FencedProducer:
         """The coordinator returns CONCURRENT_TRANSACTIONS until the transaction is aborted in all partitions."""
-        request = InitProducerId(transactional_id=transactional_id, transaction_timeout_ms=_FENCE_TIMEOUT_MS)
+        request = producers.InitProducerId(transactional_id=transactional_id, transaction_timeout_ms=_FENCE_TIMEOUT_MS)
         _, response = await self._ask_coordinator(
-            transactional_id, request, InitProducerIdResponse, lambda answer: answer.error_code
+            transactional_id, request, producers.InitProducerIdResponse, lambda answer: answer.error_code
         )
         return FencedProducer(producer_id=response.producer_id, producer_epoch=response.producer_epoch)
 
@@ -149,14 +130,14 @@ class Transactions:
 
     async def describe_producers(
         self, partitions: Iterable[TopicPartition], broker_id: int | None
-    ) -> dict[TopicPartition, tuple[ActiveProducer, ...]]:
+    ) -> dict[TopicPartition, tuple[producers.ActiveProducer, ...]]:
         def request(rows: Sequence[Row[int]]) -> Request:
-            return DescribeProducers(
-                partitions=tuple([ProducersPartition(topic_id=row[0], partition=row[1]) for row in rows])
+            return producers.DescribeProducers(
+                partitions=tuple([producers.ProducersPartition(topic_id=row[0], partition=row[1]) for row in rows])
             )
 
-        def answers(response: object) -> tuple[PartitionProducers, ...]:
-            assert isinstance(response, DescribeProducersResponse)
+        def answers(response: object) -> tuple[producers.PartitionProducers, ...]:
+            assert isinstance(response, producers.DescribeProducersResponse)
             for each in response.partitions:
                 if broker_id is not None and each.error_code is ErrorCode.NOT_LEADER_OR_FOLLOWER:
                     raise ApiError(each.error_code, f"broker {broker_id} has no replica of the partition")
@@ -181,19 +162,22 @@ class Transactions:
         """Never retried: a second marker could end the producer's next transaction."""
 
         def request(rows: Sequence[Row[int]]) -> Request:
-            marker = TxnMarker(
+            marker = transactions.TxnMarker(
                 producer_id=ProducerId(spec.producer_id),
                 producer_epoch=spec.producer_epoch,
                 committed=commits,
                 coordinator_epoch=LeaderEpoch(max(0, spec.coordinator_epoch)),
                 partitions=tuple(
-                    [MarkedPartition(topic_id=row[0], partition=row[1], leader_epoch=row[2]) for row in rows]
+                    [
+                        transactions.MarkedPartition(topic_id=row[0], partition=row[1], leader_epoch=row[2])
+                        for row in rows
+                    ]
                 ),
             )
-            return WriteTxnMarkers(markers=(marker,))
+            return transactions.WriteTxnMarkers(markers=(marker,))
 
         def answers(response: object) -> tuple[_Marked, ...]:
-            assert isinstance(response, WriteTxnMarkersResponse)
+            assert isinstance(response, transactions.WriteTxnMarkersResponse)
             return tuple([_Marked(error_code=code) for code in response.markers[0].error_codes])
 
         await ask_leaders(

@@ -10,13 +10,7 @@ from raftkafka.group.consumer.membership import ConsumerMembership
 from raftkafka.group.consumer.partitions import AnyPartitions, Topics, union
 from raftkafka.group.consumer_protocol import Subscription
 from raftkafka.group.effects import Now
-from raftkafka.model.api.consumer_groups import (
-    CLASSIC_MEMBER,
-    CONSUMER_MEMBER,
-    DescribedConsumer,
-    DescribedConsumerGroup,
-    NamedPartitions,
-)
+from raftkafka.model.api import consumer_groups as api
 from raftkafka.model.api.groups import DescribedGroup, DescribedMember
 from raftkafka.model.ids import NO_TIMESTAMP, TimestampMs, TopicId
 from raftkafka.model.slices import sliced, sliced_sort, sliced_sparsely
@@ -24,13 +18,13 @@ from raftkafka.model.slices import sliced, sliced_sort, sliced_sparsely
 
 def described(
     group: ConsumerMembership, topics: Topics, assignors: tuple[str, ...], *, include_history: bool, now: Now
-) -> DescribedConsumerGroup:
+) -> api.DescribedConsumerGroup:
     rows = [(each.member_id, each.profile, each.target, each.holding, each.step_ends_s) for each in group.members]
     state, epoch, target_epoch = group.state, group.generation, group.target_epoch.epoch
     assignor, history = group.members.assignor(assignors), tuple(group.history) if include_history else ()
     names = {each: tuple(sliced_sort(list(each))) for each in sliced(list(group.members.name_sets))}
     members = [
-        DescribedConsumer(
+        api.DescribedConsumer(
             member_id=member_id,
             instance_id=profile.instance_id,
             rack_id=profile.rack_id,
@@ -41,7 +35,7 @@ def described(
             subscribed_topic_regex=profile.regex,
             assignment=_named(union(holding.assigned, holding.revoking), topics),
             target_assignment=_named(target, topics),
-            member_type=CLASSIC_MEMBER if profile.protocols else CONSUMER_MEMBER,
+            member_type=api.CLASSIC_MEMBER if profile.protocols else api.CONSUMER_MEMBER,
             revoking=_named(holding.revoking, topics),
             unreported=_named(holding.unreported, topics),
             removal_time_ms=NO_TIMESTAMP
@@ -50,7 +44,7 @@ def described(
         )
         for member_id, profile, target, holding, ends_s in sliced(rows)
     ]
-    return DescribedConsumerGroup(
+    return api.DescribedConsumerGroup(
         group_id=group.group_id,
         group_state=state.value,
         group_epoch=epoch,
@@ -61,12 +55,12 @@ def described(
     )
 
 
-def _named(partitions: AnyPartitions, topics: Topics) -> tuple[NamedPartitions, ...]:
+def _named(partitions: AnyPartitions, topics: Topics) -> tuple[api.NamedPartitions, ...]:
     """Without the topics that are deleted."""
     found = [(name, topic) for topic in sliced_sparsely(list(partitions)) if (name := topics.name_of(topic))]
     return tuple(
         [
-            NamedPartitions(topic_id=topic, topic_name=name, partitions=tuple(sorted(partitions[topic])))
+            api.NamedPartitions(topic_id=topic, topic_name=name, partitions=tuple(sorted(partitions[topic])))
             for name, topic in sliced_sparsely(sliced_sort(found))
         ]
     )

@@ -15,16 +15,7 @@ from raftkafka.metadata.links import cluster_of
 from raftkafka.metadata.origins import copies_of, founded_ms, inheritances, inherited_acls
 from raftkafka.metadata.rights import ACLS_MAX, why_not_acl
 from raftkafka.model.acl_table import AclTable
-from raftkafka.model.api.acls import (
-    AclCreation,
-    AclDeletion,
-    CreateAcls,
-    CreateAclsResponse,
-    DeleteAcls,
-    DeleteAclsResponse,
-    DescribeAcls,
-    DescribeAclsResponse,
-)
+from raftkafka.model.api import acls as api
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.features import LINK_MEMORY
 from raftkafka.model.rights import AclBinding, AclFilter, AclOperation, AclPermission, AclResourceType, PatternType
@@ -34,54 +25,54 @@ CREATIONS_MAX: Final = 10_000
 """Maximum number of ACL creations per request."""
 
 
-def decide_create_acls(image: Image, request: CreateAcls) -> Decision:
-    results: list[AclCreation] = []
+def decide_create_acls(image: Image, request: api.CreateAcls) -> Decision:
+    results: list[api.AclCreation] = []
     created: dict[AclBinding, None] = {}
     for acl in sliced(request.creations):
         wrong = why_not_acl(acl) or why_idle(acl)
         if len(request.creations) > CREATIONS_MAX:
             wrong = f"One request may create at most {CREATIONS_MAX} ACLs."
         if wrong is not None:
-            results.append(AclCreation(error_code=ErrorCode.INVALID_REQUEST, error_message=wrong))
+            results.append(api.AclCreation(error_code=ErrorCode.INVALID_REQUEST, error_message=wrong))
         elif acl not in image.acls and acl not in created and len(image.acls) + len(created) >= ACLS_MAX:
             text = f"There are {ACLS_MAX} ACLs already."
-            results.append(AclCreation(error_code=ErrorCode.POLICY_VIOLATION, error_message=text))
+            results.append(api.AclCreation(error_code=ErrorCode.POLICY_VIOLATION, error_message=text))
         else:
-            results.append(AclCreation())
+            results.append(api.AclCreation())
             if acl not in image.acls:
                 created[acl] = None
     return Decision(
         commands=tuple([AddAcl(acl=acl) for acl in sliced(created)]),
-        respond=lambda _: CreateAclsResponse(results=tuple(results)),
+        respond=lambda _: api.CreateAclsResponse(results=tuple(results)),
     )
 
 
-def decide_delete_acls(image: Image, request: DeleteAcls) -> Decision:
-    results: list[AclDeletion] = []
+def decide_delete_acls(image: Image, request: api.DeleteAcls) -> Decision:
+    results: list[api.AclDeletion] = []
     wrongs = {wanted: why_not_filter(wanted) for wanted in sliced(request.filters)}
     found = AclTable.of(image.acls).matching([wanted for wanted, wrong in wrongs.items() if wrong is None])
     for wanted in sliced(request.filters):
         wrong = wrongs[wanted]
         if wrong is not None:
-            results.append(AclDeletion(error_code=ErrorCode.INVALID_REQUEST, error_message=wrong))
+            results.append(api.AclDeletion(error_code=ErrorCode.INVALID_REQUEST, error_message=wrong))
             continue
-        results.append(AclDeletion(matching_acls=found[wanted]))
+        results.append(api.AclDeletion(matching_acls=found[wanted]))
     deleted = {acl: None for acls in found.values() for acl in sliced(acls)}
     return Decision(
         commands=tuple([RemoveAcl(acl=acl) for acl in sliced(deleted)]),
-        respond=lambda _: DeleteAclsResponse(filter_results=tuple(results)),
+        respond=lambda _: api.DeleteAclsResponse(filter_results=tuple(results)),
     )
 
 
-def describe_acls(image: Image, request: DescribeAcls) -> DescribeAclsResponse:
+def describe_acls(image: Image, request: api.DescribeAcls) -> api.DescribeAclsResponse:
     wrong = why_not_filter(request.filter)
     if wrong is not None:
-        return DescribeAclsResponse(error_code=ErrorCode.INVALID_REQUEST, error_message=wrong)
+        return api.DescribeAclsResponse(error_code=ErrorCode.INVALID_REQUEST, error_message=wrong)
     acls = AclTable.of(image.acls).matching([request.filter])[request.filter]
     if not request.follower or image.feature_level < LINK_MEMORY:
-        return DescribeAclsResponse(acls=acls)
+        return api.DescribeAclsResponse(acls=acls)
     copies = [each for each in copies_of(image, request.follower) if isinstance(each, AclBinding)]
-    return DescribeAclsResponse(
+    return api.DescribeAclsResponse(
         acls=acls,
         copies=tuple(copies),
         inherited=tuple(inherited_acls(image, cluster_of(request.follower))),

@@ -13,19 +13,13 @@ from raftkafka.metadata.commands import ChangePartition, ElectUncleanLeader
 from raftkafka.metadata.decide import Decision
 from raftkafka.metadata.decide.topics import PARTITIONS_PER_REQUEST_MAX
 from raftkafka.metadata.image import Image, PartitionState
-from raftkafka.model.api.elections import (
-    ElectedPartition,
-    ElectedTopic,
-    ElectionType,
-    ElectLeaders,
-    ElectLeadersResponse,
-)
+from raftkafka.model.api import elections as api
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import NO_NODE, NodeId, PartitionIndex, TopicIdPartition
 from raftkafka.model.slices import sliced
 
 
-def decide_elect_leaders(image: Image, request: ElectLeaders) -> Decision:
+def decide_elect_leaders(image: Image, request: api.ElectLeaders) -> Decision:
     """Elect the leaders that an operator asks for.
 
     INVALID_REQUEST for an unknown type, POLICY_VIOLATION for more than PARTITIONS_PER_REQUEST_MAX named partitions. Per
@@ -33,35 +27,35 @@ def decide_elect_leaders(image: Image, request: ElectLeaders) -> Decision:
     election, any replica does), PREFERRED_LEADER_NOT_AVAILABLE (not in the ISR, or not active),
     ELIGIBLE_LEADERS_NOT_AVAILABLE (no replica is active).
     """
-    if request.election_type not in tuple(ElectionType):
+    if request.election_type not in tuple(api.ElectionType):
         message = f"Unknown election type {request.election_type}."
         return Decision(
-            respond=lambda _: ElectLeadersResponse(error_code=ErrorCode.INVALID_REQUEST, error_message=message)
+            respond=lambda _: api.ElectLeadersResponse(error_code=ErrorCode.INVALID_REQUEST, error_message=message)
         )
     if sum(len(topic.partitions) for topic in request.topics or ()) > PARTITIONS_PER_REQUEST_MAX:
         limit = f"One request may name at most {PARTITIONS_PER_REQUEST_MAX} partitions."
         return Decision(
-            respond=lambda _: ElectLeadersResponse(error_code=ErrorCode.POLICY_VIOLATION, error_message=limit)
+            respond=lambda _: api.ElectLeadersResponse(error_code=ErrorCode.POLICY_VIOLATION, error_message=limit)
         )
-    kind = ElectionType(request.election_type)
+    kind = api.ElectionType(request.election_type)
     commands: list[ChangePartition | ElectUncleanLeader] = []
-    decided: dict[str, list[tuple[ElectedPartition, ChangePartition | ElectUncleanLeader | None]]] = {}
+    decided: dict[str, list[tuple[api.ElectedPartition, ChangePartition | ElectUncleanLeader | None]]] = {}
     for name, index in sliced(_asked(image, request, kind)):
         command = None
-        answer = ElectedPartition(partition=index)
+        answer = api.ElectedPartition(partition=index)
         try:
             command = _command(image, name, index, kind)
         except ApiError as refusal:
-            answer = ElectedPartition(partition=index, error_code=refusal.code, error_message=refusal.message)
+            answer = api.ElectedPartition(partition=index, error_code=refusal.code, error_message=refusal.message)
         else:
             commands.append(command)
         decided.setdefault(name, []).append((answer, command))
 
-    def respond(after: Image) -> ElectLeadersResponse:
-        return ElectLeadersResponse(
+    def respond(after: Image) -> api.ElectLeadersResponse:
+        return api.ElectLeadersResponse(
             topics=tuple(
                 [
-                    ElectedTopic(name=name, partitions=tuple([_answer(after, *each) for each in sliced(outcomes)]))
+                    api.ElectedTopic(name=name, partitions=tuple([_answer(after, *each) for each in sliced(outcomes)]))
                     for name, outcomes in decided.items()
                 ]
             )
@@ -97,12 +91,12 @@ def returned(image: Image, key: TopicIdPartition) -> Iterator[ChangePartition]:
         yield _to_preferred(key, partition)
 
 
-def _asked(image: Image, request: ElectLeaders, kind: ElectionType) -> Iterator[tuple[str, PartitionIndex]]:
+def _asked(image: Image, request: api.ElectLeaders, kind: api.ElectionType) -> Iterator[tuple[str, PartitionIndex]]:
     """The requested partitions, or all that need an election if the request names none."""
     if request.topics is None:
         for name in sorted(image.topic_ids):
             for partition in sliced(image.topics[image.topic_ids[name]].partitions):
-                well_led = partition.preferred_leader if kind is ElectionType.PREFERRED else partition.leader
+                well_led = partition.preferred_leader if kind is api.ElectionType.PREFERRED else partition.leader
                 if partition.leader == NO_NODE or partition.leader != well_led:
                     yield name, partition.index
         return
@@ -111,7 +105,7 @@ def _asked(image: Image, request: ElectLeaders, kind: ElectionType) -> Iterator[
 
 
 def _command(
-    image: Image, name: str, index: PartitionIndex, kind: ElectionType
+    image: Image, name: str, index: PartitionIndex, kind: api.ElectionType
 ) -> ChangePartition | ElectUncleanLeader:
     topic = image.topic_by_name(name)
     if topic is None:
@@ -120,7 +114,7 @@ def _command(
     if partition is None:
         raise ApiError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, f"No such partition as {name}-{index}")
     key = TopicIdPartition(topic.topic_id, partition.index)
-    if kind is ElectionType.PREFERRED:
+    if kind is api.ElectionType.PREFERRED:
         if partition.leader == partition.preferred_leader:
             raise ApiError(ErrorCode.ELECTION_NOT_NEEDED, "The preferred replica is already the leader.")
         if not _preferred_may_lead(image, partition):
@@ -151,14 +145,14 @@ def _to_preferred(key: TopicIdPartition, partition: PartitionState) -> ChangePar
 
 
 def _answer(
-    image: Image, answer: ElectedPartition, command: ChangePartition | ElectUncleanLeader | None
-) -> ElectedPartition:
+    image: Image, answer: api.ElectedPartition, command: ChangePartition | ElectUncleanLeader | None
+) -> api.ElectedPartition:
     """Return the response, or an error if a conflicting change was committed first."""
     if command is None:
         return answer
     partition = image.partition(TopicIdPartition(command.topic_id, command.partition))
     if partition is None:
-        return ElectedPartition(
+        return api.ElectedPartition(
             partition=answer.partition,
             error_code=ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
             error_message="The topic was deleted.",
@@ -166,7 +160,7 @@ def _answer(
     wanted = command.leader if isinstance(command, ChangePartition) else None
     if partition.leader == NO_NODE or wanted not in (None, partition.leader):
         code = ErrorCode.ELIGIBLE_LEADERS_NOT_AVAILABLE if wanted is None else ErrorCode.PREFERRED_LEADER_NOT_AVAILABLE
-        return ElectedPartition(
+        return api.ElectedPartition(
             partition=answer.partition, error_code=code, error_message="The partition has changed in the meantime."
         )
     return answer

@@ -11,18 +11,8 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping
 from typing import Final
 
-from raftkafka.metadata import reassignment
+from raftkafka.metadata import commands, reassignment
 from raftkafka.metadata.applying.configs import why_not_for_topic
-from raftkafka.metadata.commands import (
-    AlterBrokerConfigs,
-    AlterClientQuotas,
-    AlterTopicConfigs,
-    ChangeKafkaNodes,
-    Command,
-    DeleteTopic,
-    LeaveOffice,
-    ReassignPartition,
-)
 from raftkafka.metadata.decide.configs import why_followed, why_not_changed, why_not_on_broker
 from raftkafka.metadata.decide.elections import decide_elect_leaders
 from raftkafka.metadata.decide.new_partitions import decide_create_partitions
@@ -70,15 +60,15 @@ class Rules:
 class _Meaning:
     """As in `ChangeKafkaNodes`."""
 
-    effects: tuple[Command, ...] = ()
+    effects: tuple[commands.Command, ...] = ()
     stored: bool = False
 
 
-def command_for(image: Image, change: ChangeZnodes, rules: Rules) -> ChangeZnodes | ChangeKafkaNodes:
+def command_for(image: Image, change: ChangeZnodes, rules: Rules) -> ChangeZnodes | commands.ChangeKafkaNodes:
     """The command for a client's write: the operation itself, unless it concerns Kafka's znodes."""
     operation = change.operation
     singles = operation.operations if isinstance(operation, Multi) else (operation,)
-    effects: list[Command] = []
+    effects: list[commands.Command] = []
     rendered_at = NOWHERE
     for at, single in enumerate(singles):
         try:
@@ -87,17 +77,17 @@ def command_for(image: Image, change: ChangeZnodes, rules: Rules) -> ChangeZnode
                 continue
             if not meaning.stored:
                 if not isinstance(operation, Multi):
-                    return ChangeKafkaNodes(change=change, effects=meaning.effects)
+                    return commands.ChangeKafkaNodes(change=change, effects=meaning.effects)
                 if isinstance(single, Check):
                     continue  # checked again when it is applied
                 _check_alone(operation, at)
                 rendered_at = at
             effects += meaning.effects
         except ZkError as refusal:
-            return ChangeKafkaNodes(change=change, refused=refusal.code, refused_at=at)
+            return commands.ChangeKafkaNodes(change=change, refused=refusal.code, refused_at=at)
     if rendered_at != NOWHERE:
-        return ChangeKafkaNodes(change=change, effects=tuple(effects), rendered_at=rendered_at)
-    return ChangeKafkaNodes(change=change, effects=tuple(effects), stored=True) if effects else change
+        return commands.ChangeKafkaNodes(change=change, effects=tuple(effects), rendered_at=rendered_at)
+    return commands.ChangeKafkaNodes(change=change, effects=tuple(effects), stored=True) if effects else change
 
 
 def _check_alone(operation: Multi, at: int) -> None:
@@ -127,7 +117,7 @@ def _meaning(image: Image, operation: SingleOp, rules: Rules, who: tuple[Identit
             # Old runbooks delete it to force a controller election, which the same node may win.
             _check_permission(image, directory, permission.DELETE, who)
             _check_version(image, path, operation.version)
-            return _Meaning(effects=(LeaveOffice(epoch=image.controller_epoch),))
+            return _Meaning(effects=(commands.LeaveOffice(epoch=image.controller_epoch),))
         raise _read_only_error(image, operation)
     if directory == view.TOPIC_CONFIGS:
         return _topic_configs(image, operation, name, rules, who)
@@ -142,7 +132,7 @@ def _meaning(image: Image, operation: SingleOp, rules: Rules, who: tuple[Identit
     if directory == DELETE_TOPICS and isinstance(operation, Create) and image.znodes.get(path) is None:
         topic = image.topic_by_name(name)
         if topic is not None and rules.delete_topic_enable:
-            return _Meaning(effects=(DeleteTopic(topic_id=topic.topic_id),), stored=True)
+            return _Meaning(effects=(commands.DeleteTopic(topic_id=topic.topic_id),), stored=True)
     return None
 
 
@@ -198,7 +188,7 @@ def _topic(
     return _Meaning(effects=decision.commands)
 
 
-def _new_topic(image: Image, name: str, data: bytes | None, rules: Rules) -> tuple[Command, ...]:
+def _new_topic(image: Image, name: str, data: bytes | None, rules: Rules) -> tuple[commands.Command, ...]:
     """Create the topic with any configs that the tool wrote beforehand, as kafka-topics and CMAK do."""
     held = image.znodes.get(f"{view.TOPIC_CONFIGS}/{name}")
     configs = {} if held is None else formats.parsed_configs(held.data)
@@ -236,7 +226,7 @@ def _topic_configs(
     _check_configs(why_not_changed(image, rules.settings, topic, dict.fromkeys(topic.configs) | wanted))
     changes = _changes(topic.configs, spelled(wanted, image.feature_level))
     _check_configs(why_followed(topic, changes))
-    return _Meaning(effects=(AlterTopicConfigs(topic_id=topic.topic_id, configs=changes),) if changes else ())
+    return _Meaning(effects=(commands.AlterTopicConfigs(topic_id=topic.topic_id, configs=changes),) if changes else ())
 
 
 def _broker_configs(
@@ -262,7 +252,7 @@ def _broker_configs(
     wanted = formats.parsed_configs(operation.data)
     _check_configs(why_not_on_broker(image, rules.settings, node_id, wanted))
     before = image.broker_configs.get(node_id, {})
-    return _Meaning(effects=(AlterBrokerConfigs(node_id=node_id, configs=_changes(before, wanted)),))
+    return _Meaning(effects=(commands.AlterBrokerConfigs(node_id=node_id, configs=_changes(before, wanted)),))
 
 
 def _quotas(image: Image, operation: Create | Delete | SetData) -> _Meaning | None:
@@ -284,7 +274,7 @@ def _quotas(image: Image, operation: Create | Delete | SetData) -> _Meaning | No
         return None
     _check_configs(why_not_entity(entity))
     return _Meaning(
-        effects=(AlterClientQuotas(user=entity.user, client_id=entity.client_id, quotas=changes),), stored=True
+        effects=(commands.AlterClientQuotas(user=entity.user, client_id=entity.client_id, quotas=changes),), stored=True
     )
 
 
@@ -327,11 +317,11 @@ def _reassignment(image: Image, operation: Create | Delete | SetData) -> _Meanin
     return _Meaning(effects=decide_reassign(image, request).commands, stored=True)
 
 
-def _cancellations(image: Image, data: bytes | None) -> Iterable[ReassignPartition]:
+def _cancellations(image: Image, data: bytes | None) -> Iterable[commands.ReassignPartition]:
     for name, partition in unfinished(image, data):
         topic = image.topic_by_name(name)
         if topic is not None:
-            yield ReassignPartition(
+            yield commands.ReassignPartition(
                 topic_id=topic.topic_id,
                 partition=partition.index,
                 partition_epoch=partition.partition_epoch,
@@ -354,7 +344,7 @@ def unfinished(image: Image, data: bytes | None) -> list[tuple[str, PartitionSta
     return found
 
 
-def _elections(image: Image, wanted: Iterable[tuple[str, int]]) -> tuple[Command, ...]:
+def _elections(image: Image, wanted: Iterable[tuple[str, int]]) -> tuple[commands.Command, ...]:
     topics: dict[str, list[PartitionIndex]] = {}
     for name, index in wanted:
         topics.setdefault(name, []).append(PartitionIndex(index))

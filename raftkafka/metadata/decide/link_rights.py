@@ -19,15 +19,8 @@ from raftkafka.metadata.ip_rates import EVERY_ADDRESS, KEY
 from raftkafka.metadata.links import NOTHING_COPIED, Right, address_subject, client_subject
 from raftkafka.metadata.origins import inheritances, is_handed_over
 from raftkafka.metadata.rights import ACLS_MAX, why_not_acl
+from raftkafka.model.api import quotas as api
 from raftkafka.model.api.links import LinkState
-from raftkafka.model.api.quotas import (
-    IP,
-    AlterClientQuotas,
-    AlterClientQuotasResponse,
-    QuotaAlteration,
-    QuotaOperation,
-    QuotaSubject,
-)
 from raftkafka.model.errors import ApiError
 from raftkafka.model.features import LINK_MEMORY
 from raftkafka.model.rights import AclBinding, AclPermission
@@ -37,7 +30,7 @@ from raftkafka.model.source_rights import SourceAcls, SourceQuotas
 NOTED_PER_COMMAND: Final = 50
 """With the longest names, these fit in a Raft entry."""
 
-_R = TypeVar("_R", AclBinding, QuotaSubject)
+_R = TypeVar("_R", AclBinding, api.QuotaSubject)
 _Theirs = SourceAcls | SourceQuotas
 
 
@@ -130,23 +123,25 @@ def _is_revoked(image: Image, absent: AclBinding) -> bool:
     return remembers and absent.permission_type == AclPermission.ALLOW and absent not in image.origins
 
 
-def follow_quotas(image: Image, link: str, theirs: SourceQuotas, told: Differences[QuotaSubject]) -> Iterator[Command]:
+def follow_quotas(
+    image: Image, link: str, theirs: SourceQuotas, told: Differences[api.QuotaSubject]
+) -> Iterator[Command]:
     """The source's quotas of an entity replace those that it has here, unless the source has copied them from here."""
     noted = image.copied_rights.get(link, NOTHING_COPIED).quotas
     wanted = {each.entity: {one.key: one.value for one in each.values} for each in sliced(theirs.quotas)}
     gone = [each for each in sliced(noted) if each not in wanted]
     dropped = dict.fromkeys([*gone, *[each for each in sliced(theirs.inherited) if each not in wanted]])
     commands: list[Command] = []
-    held, copied = list[QuotaSubject](), list[QuotaSubject]()
+    held, copied = list[api.QuotaSubject](), list[api.QuotaSubject]()
     for subject, values in sliced([*wanted.items(), *[(each, {}) for each in dropped]]):
         before, count = _quotas_of(image, subject), len(commands)
         if is_withheld := bool(values) and subject in theirs.copies and before != values:
             told.withheld.append(subject)
         else:
             changes = [
-                QuotaOperation(key=key, value=value) for key, value in values.items() if before.get(key) != value
+                api.QuotaOperation(key=key, value=value) for key, value in values.items() if before.get(key) != value
             ]
-            changes += [QuotaOperation(key=key, remove=True) for key in before if key not in values]
+            changes += [api.QuotaOperation(key=key, remove=True) for key in before if key not in values]
             for change in changes:  # one by one, so that a quota that this cluster lacks does not hold back the others
                 commands += _altered(image, subject, change, told)
         if not values:
@@ -156,7 +151,7 @@ def follow_quotas(image: Image, link: str, theirs: SourceQuotas, told: Differenc
             copied += [subject] * (len(commands) > count or (_lacks_origin(image, subject, theirs) and not is_withheld))
     here = [*[client_subject(*each) for each in sliced(image.client_quotas)], *map(address_subject, image.ip_rates)]
     running = [name for name, each in image.links.items() if each.state is not LinkState.PROMOTED]
-    others: list[Collection[QuotaSubject]] = [wanted, dropped]
+    others: list[Collection[api.QuotaSubject]] = [wanted, dropped]
     others += [image.copied_rights.get(name, NOTHING_COPIED).quotas for name in running]
     told.extra += [each for each in sliced(here) if not any(each in one for one in others)]
     yield from _noted(link, "quotas", _unnoted(held, [noted], theirs), are_copied=True)
@@ -181,8 +176,8 @@ def count_as_copies(image: Image, link: str) -> Iterator[Command]:
         yield from _commands(partial(NoteOrigin, link=link), "quotas", quotas)
 
 
-def _quotas_of(image: Image, subject: QuotaSubject) -> Mapping[str, float]:
-    if len(subject) == 1 and subject[0].entity_type == IP:
+def _quotas_of(image: Image, subject: api.QuotaSubject) -> Mapping[str, float]:
+    if len(subject) == 1 and subject[0].entity_type == api.IP:
         rate = image.ip_rates.get(subject[0].entity_name or EVERY_ADDRESS)
         return {} if rate is None else {KEY: rate}
     try:
@@ -192,12 +187,12 @@ def _quotas_of(image: Image, subject: QuotaSubject) -> Mapping[str, float]:
 
 
 def _altered(
-    image: Image, subject: QuotaSubject, change: QuotaOperation, told: Differences[QuotaSubject]
+    image: Image, subject: api.QuotaSubject, change: api.QuotaOperation, told: Differences[api.QuotaSubject]
 ) -> tuple[Command, ...]:
-    entry = QuotaAlteration(entity=subject, operations=(change,))
-    decision = decide_alter_quotas(image, AlterClientQuotas(entries=(entry,)))
+    entry = api.QuotaAlteration(entity=subject, operations=(change,))
+    decision = decide_alter_quotas(image, api.AlterClientQuotas(entries=(entry,)))
     response = decision.respond(image)
-    assert isinstance(response, AlterClientQuotasResponse)
+    assert isinstance(response, api.AlterClientQuotasResponse)
     if response.entries[0].error_code:
         told.refused.append((subject, response.entries[0].error_message or ""))
     return decision.commands

@@ -13,20 +13,13 @@ from raftkafka.metadata.decide import Decision
 from raftkafka.metadata.decide.brokers import heartbeat_response
 from raftkafka.metadata.election import Rules, out_of_reach, replica_lost
 from raftkafka.metadata.image import Broker, Image, PartitionState
-from raftkafka.model.api.broker_lifecycle import (
-    AlteredPartition,
-    AlterPartition,
-    AlterPartitionItem,
-    AlterPartitionResponse,
-    BrokerHeartbeat,
-    OfflineReplica,
-)
+from raftkafka.model.api import broker_lifecycle as api
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.ids import NO_BROKER_EPOCH, NodeId, TopicIdPartition
 from raftkafka.model.slices import sliced
 
 
-def decide_alter_partition(image: Image, request: AlterPartition) -> Decision:
+def decide_alter_partition(image: Image, request: api.AlterPartition) -> Decision:
     """Answer a leader's proposals of new ISRs, each independently.
 
     STALE_BROKER_EPOCH (whole request): the asking broker has registered again or is fenced. Per partition:
@@ -36,7 +29,7 @@ def decide_alter_partition(image: Image, request: AlterPartition) -> Decision:
     """
     asking = image.brokers.get(request.broker_id)
     if asking is None or asking.epoch != request.broker_epoch:
-        return Decision(respond=lambda _: AlterPartitionResponse(error_code=ErrorCode.STALE_BROKER_EPOCH))
+        return Decision(respond=lambda _: api.AlterPartitionResponse(error_code=ErrorCode.STALE_BROKER_EPOCH))
     refusals = [_why_not(image, request, item) for item in sliced(request.partitions)]
     commands = tuple(
         [
@@ -48,16 +41,16 @@ def decide_alter_partition(image: Image, request: AlterPartition) -> Decision:
         ]
     )
 
-    def respond(after: Image) -> AlterPartitionResponse:
+    def respond(after: Image) -> api.AlterPartitionResponse:
         outcomes = zip(request.partitions, refusals, strict=True)
-        return AlterPartitionResponse(
+        return api.AlterPartitionResponse(
             partitions=tuple([_altered(after, request.broker_id, item, refusal) for item, refusal in sliced(outcomes)])
         )
 
     return Decision(commands=commands, respond=respond)
 
 
-def decide_lose_replicas(image: Image, request: BrokerHeartbeat) -> Decision:
+def decide_lose_replicas(image: Image, request: api.BrokerHeartbeat) -> Decision:
     """A broker cannot serve some of its replicas: they leave their ISRs, and damaged ones lose their eligibility."""
     broker = image.brokers.get(request.broker_id)
     commands: tuple[LoseReplica, ...] = ()
@@ -79,7 +72,7 @@ def decide_lose_replicas(image: Image, request: BrokerHeartbeat) -> Decision:
     )
 
 
-def losses(image: Image, request: BrokerHeartbeat) -> Iterator[OfflineReplica]:
+def losses(image: Image, request: api.BrokerHeartbeat) -> Iterator[api.OfflineReplica]:
     """The offline replicas in `request` whose loss would change the image."""
     if not request.offline_replicas:
         return
@@ -95,7 +88,7 @@ def losses(image: Image, request: BrokerHeartbeat) -> Iterator[OfflineReplica]:
             yield lost
 
 
-def _why_not(image: Image, request: AlterPartition, item: AlterPartitionItem) -> ErrorCode:
+def _why_not(image: Image, request: api.AlterPartition, item: api.AlterPartitionItem) -> ErrorCode:
     partition = image.partition(TopicIdPartition(item.topic_id, item.partition))
     if partition is None:
         return ErrorCode.UNKNOWN_TOPIC_ID
@@ -120,10 +113,12 @@ def _eligible(broker: Broker | None, epoch: int, partition: PartitionState) -> b
     return epoch == broker.epoch or (epoch == NO_BROKER_EPOCH and broker.node_id in partition.isr)
 
 
-def _altered(image: Image, broker_id: NodeId, item: AlterPartitionItem, refusal: ErrorCode) -> AlteredPartition:
+def _altered(image: Image, broker_id: NodeId, item: api.AlterPartitionItem, refusal: ErrorCode) -> api.AlteredPartition:
     partition = image.partition(TopicIdPartition(item.topic_id, item.partition))
     if partition is None:
-        return AlteredPartition(topic_id=item.topic_id, partition=item.partition, error_code=ErrorCode.UNKNOWN_TOPIC_ID)
+        return api.AlteredPartition(
+            topic_id=item.topic_id, partition=item.partition, error_code=ErrorCode.UNKNOWN_TOPIC_ID
+        )
     error = refusal
     # If this change completed a reassignment, the removed replicas have also left the ISR.
     wanted = {member.node_id for member in item.new_isr}.intersection(partition.replicas)
@@ -132,7 +127,7 @@ def _altered(image: Image, broker_id: NodeId, item: AlterPartitionItem, refusal:
         error = ErrorCode.INVALID_UPDATE_VERSION
     elif error is ErrorCode.NONE and partition.leader != broker_id:
         error = ErrorCode.NEW_LEADER_ELECTED
-    return AlteredPartition(
+    return api.AlteredPartition(
         topic_id=item.topic_id,
         partition=item.partition,
         error_code=error,

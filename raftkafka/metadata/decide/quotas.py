@@ -17,22 +17,7 @@ from raftkafka.metadata.ip_rates import ADDRESSES_MAX, EVERY_ADDRESS, KEY, why_n
 from raftkafka.metadata.links import cluster_of
 from raftkafka.metadata.origins import copies_of, founded_ms, inherited_quotas
 from raftkafka.metadata.quotas import ENTITIES_MAX, KEYS, NAME_CHARS_MAX, why_not_entity, why_not_value
-from raftkafka.model.api.quotas import (
-    CLIENT_ID,
-    IP,
-    USER,
-    AlterClientQuotas,
-    AlterClientQuotasResponse,
-    AlteredQuota,
-    DescribeClientQuotas,
-    DescribeClientQuotasResponse,
-    DescribedQuota,
-    QuotaAlteration,
-    QuotaEntityPart,
-    QuotaFilter,
-    QuotaMatch,
-    QuotaValue,
-)
+from raftkafka.model.api import quotas as api
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.features import LINK_MEMORY
 from raftkafka.model.shape import STRING_MAX_CHARS
@@ -41,10 +26,10 @@ from raftkafka.model.slices import sliced
 ENTRIES_PER_REQUEST_MAX: Final = 1_000
 
 
-def decide_alter_quotas(image: Image, request: AlterClientQuotas) -> Decision:
+def decide_alter_quotas(image: Image, request: api.AlterClientQuotas) -> Decision:
     """Set and remove quotas, or with `validate_only` say whether that is possible."""
     commands: list[Alter | SetIpRate] = []
-    answers: list[AlteredQuota] = []
+    answers: list[api.AlteredQuota] = []
     seen: set[QuotaEntity | str] = set()
     addresses, known = len(image.ip_rates), len(image.client_quotas)
     for entry in sliced(request.entries):
@@ -55,7 +40,7 @@ def decide_alter_quotas(image: Image, request: AlterClientQuotas) -> Decision:
                     ErrorCode.INVALID_REQUEST,
                     f"One request may alter the quotas of at most {ENTRIES_PER_REQUEST_MAX} entities.",
                 )
-            if any(part.entity_type == IP for part in entry.entity):
+            if any(part.entity_type == api.IP for part in entry.entity):
                 rate = _ip_rate(entry)
                 if rate is None:
                     continue
@@ -83,14 +68,14 @@ def decide_alter_quotas(image: Image, request: AlterClientQuotas) -> Decision:
         except ApiError as refusal:
             code, message = refusal.code, refusal.message
         finally:
-            answers.append(AlteredQuota(entity=entry.entity, error_code=code, error_message=message))
+            answers.append(api.AlteredQuota(entity=entry.entity, error_code=code, error_message=message))
     return Decision(
         commands=() if request.validate_only else tuple(commands),
-        respond=lambda _: AlterClientQuotasResponse(entries=tuple(answers)),
+        respond=lambda _: api.AlterClientQuotasResponse(entries=tuple(answers)),
     )
 
 
-def _ip_rate(entry: QuotaAlteration) -> SetIpRate | None:
+def _ip_rate(entry: api.QuotaAlteration) -> SetIpRate | None:
     """None where the entry changes nothing."""
     if len(entry.entity) > 1:
         raise ApiError(ErrorCode.INVALID_REQUEST, "Invalid client quota entity: ip cannot be combined with other types")
@@ -114,7 +99,7 @@ def _ip_rate(entry: QuotaAlteration) -> SetIpRate | None:
     return SetIpRate(address=address, rate=None if operation.remove else operation.value)
 
 
-def _command(entry: QuotaAlteration) -> Alter:
+def _command(entry: api.QuotaAlteration) -> Alter:
     entity = entity_of(entry.entity)
     quotas: dict[str, float | None] = {}
     for each in entry.operations:
@@ -129,11 +114,11 @@ def _command(entry: QuotaAlteration) -> Alter:
     return Alter(user=entity.user, client_id=entity.client_id, quotas=known)
 
 
-def entity_of(parts: Iterable[QuotaEntityPart]) -> QuotaEntity:
+def entity_of(parts: Iterable[api.QuotaEntityPart]) -> QuotaEntity:
     """The entity that these components name; raises ApiError if they are invalid."""
     names: dict[str, str] = {}
     for part in parts:
-        if part.entity_type not in (USER, CLIENT_ID):
+        if part.entity_type not in (api.USER, api.CLIENT_ID):
             raise ApiError(
                 ErrorCode.INVALID_REQUEST,
                 f"Unhandled client quota entity type: {part.entity_type}; supported types are user, client-id and ip",
@@ -145,57 +130,56 @@ def entity_of(parts: Iterable[QuotaEntityPart]) -> QuotaEntity:
         if part.entity_name == "":
             raise ApiError(ErrorCode.INVALID_REQUEST, f"Empty {part.entity_type} not supported")
         names[part.entity_type] = ANY_NAME if part.entity_name is None else part.entity_name
-    entity = QuotaEntity(names.get(USER, NO_NAME), names.get(CLIENT_ID, NO_NAME))
+    entity = QuotaEntity(names.get(api.USER, NO_NAME), names.get(api.CLIENT_ID, NO_NAME))
     wrong = why_not_entity(entity)
     if wrong is not None:
         raise ApiError(ErrorCode.INVALID_REQUEST, f"Invalid client quota entity: {wrong}")
     return entity
 
 
-def parts_of(entity: QuotaEntity) -> tuple[QuotaEntityPart, ...]:
+def parts_of(entity: QuotaEntity) -> tuple[api.QuotaEntityPart, ...]:
     """The components of an entity as they are written in answers."""
-    named = ((USER, entity.user), (CLIENT_ID, entity.client_id))
+    named = ((api.USER, entity.user), (api.CLIENT_ID, entity.client_id))
     return tuple(
-        [QuotaEntityPart(entity_type=kind, entity_name=name or None) for kind, name in named if name is not NO_NAME]
+        [api.QuotaEntityPart(entity_type=kind, entity_name=name or None) for kind, name in named if name is not NO_NAME]
     )
 
 
-def describe_quotas(image: Image, request: DescribeClientQuotas) -> DescribeClientQuotasResponse:
+def describe_quotas(image: Image, request: api.DescribeClientQuotas) -> api.DescribeClientQuotasResponse:
     """The quotas that the request asks for, in the order of their entities; raises ApiError for an invalid filter."""
-    filters: dict[str, QuotaFilter] = {}
+    filters: dict[str, api.QuotaFilter] = {}
     for each in request.components:
-        if each.entity_type not in (USER, CLIENT_ID, IP):
+        if each.entity_type not in (api.USER, api.CLIENT_ID, api.IP):
             raise ApiError(ErrorCode.INVALID_REQUEST, f"Custom entity type '{each.entity_type}' not supported")
         if each.entity_type in filters:
             raise ApiError(ErrorCode.INVALID_REQUEST, f"Duplicate filter component: {each.entity_type}")
-        if each.match_type not in tuple(QuotaMatch) or (each.match_type == QuotaMatch.EXACT) != (
-            each.match is not None
-        ):
+        is_exact = each.match_type == api.QuotaMatch.EXACT
+        if each.match_type not in tuple(api.QuotaMatch) or is_exact != (each.match is not None):
             raise ApiError(
                 ErrorCode.INVALID_REQUEST,
                 f"{each.entity_type}: an exact match requires a name, and other match types take none",
             )
         filters[each.entity_type] = each
-    if IP in filters and len(filters) > 1:
+    if api.IP in filters and len(filters) > 1:
         raise ApiError(
             ErrorCode.INVALID_REQUEST,
             "Invalid entity filter component combination, IP filter component should not be used with user or clientId filter component.",
         )
-    rates = _rates(image, filters.get(IP)) if IP in filters or not filters else ()
-    if IP in filters:
-        return DescribeClientQuotasResponse(entries=rates)
+    rates = _rates(image, filters.get(api.IP)) if api.IP in filters or not filters else ()
+    if api.IP in filters:
+        return api.DescribeClientQuotasResponse(entries=rates)
     found = {
         (entity.user or "", entity.client_id or "", entity.user is None, entity.client_id is None): entity
         for entity in sliced(_candidates(image, filters, strict=request.strict))
         if _meets(entity, filters, strict=request.strict)
     }
     entries = [
-        DescribedQuota(entity=parts_of(found[each]), values=_values(image.client_quotas[found[each]]))
+        api.DescribedQuota(entity=parts_of(found[each]), values=_values(image.client_quotas[found[each]]))
         for each in sliced(sorted(found))
     ]
     if not request.follower or image.feature_level < LINK_MEMORY:
-        return DescribeClientQuotasResponse(entries=(*entries, *rates))
-    return DescribeClientQuotasResponse(
+        return api.DescribeClientQuotasResponse(entries=(*entries, *rates))
+    return api.DescribeClientQuotasResponse(
         entries=(*entries, *rates),
         copies=tuple([each for each in copies_of(image, request.follower) if isinstance(each, tuple)]),
         inherited=tuple(inherited_quotas(image, cluster_of(request.follower))),
@@ -203,24 +187,24 @@ def describe_quotas(image: Image, request: DescribeClientQuotas) -> DescribeClie
     )
 
 
-def _candidates(image: Image, filters: Mapping[str, QuotaFilter], *, strict: bool) -> Iterable[QuotaEntity]:
+def _candidates(image: Image, filters: Mapping[str, api.QuotaFilter], *, strict: bool) -> Iterable[QuotaEntity]:
     """Filters that name one entity need no scan."""
-    if any(each.match_type == QuotaMatch.ANY for each in filters.values()) or not (strict or len(filters) == 2):
+    if any(each.match_type == api.QuotaMatch.ANY for each in filters.values()) or not (strict or len(filters) == 2):
         return image.client_quotas
     entity = QuotaEntity(
-        *[filters[kind].match or ANY_NAME if kind in filters else NO_NAME for kind in (USER, CLIENT_ID)]
+        *[filters[kind].match or ANY_NAME if kind in filters else NO_NAME for kind in (api.USER, api.CLIENT_ID)]
     )
     return [entity] if entity in image.client_quotas else []
 
 
-def _rates(image: Image, wanted: QuotaFilter | None) -> tuple[DescribedQuota, ...]:
-    any_ = wanted is None or wanted.match_type == QuotaMatch.ANY
+def _rates(image: Image, wanted: api.QuotaFilter | None) -> tuple[api.DescribedQuota, ...]:
+    any_ = wanted is None or wanted.match_type == api.QuotaMatch.ANY
     name = EVERY_ADDRESS if wanted is None or wanted.match is None else wanted.match
     return tuple(
         [
-            DescribedQuota(
-                entity=(QuotaEntityPart(entity_type=IP, entity_name=address or None),),
-                values=(QuotaValue(key=KEY, value=rate),),
+            api.DescribedQuota(
+                entity=(api.QuotaEntityPart(entity_type=api.IP, entity_name=address or None),),
+                values=(api.QuotaValue(key=KEY, value=rate),),
             )
             for address in sliced(sorted(image.ip_rates) if any_ else [name])
             if (rate := image.ip_rates.get(address)) is not None
@@ -228,20 +212,20 @@ def _rates(image: Image, wanted: QuotaFilter | None) -> tuple[DescribedQuota, ..
     )
 
 
-def _meets(entity: QuotaEntity, filters: Mapping[str, QuotaFilter], *, strict: bool) -> bool:
-    for kind, name in ((USER, entity.user), (CLIENT_ID, entity.client_id)):
+def _meets(entity: QuotaEntity, filters: Mapping[str, api.QuotaFilter], *, strict: bool) -> bool:
+    for kind, name in ((api.USER, entity.user), (api.CLIENT_ID, entity.client_id)):
         wanted = filters.get(kind)
         if wanted is None:
             if strict and name is not NO_NAME:
                 return False
         elif (
             name is NO_NAME
-            or (wanted.match_type == QuotaMatch.EXACT and name != wanted.match)
-            or (wanted.match_type == QuotaMatch.DEFAULT and name != ANY_NAME)
+            or (wanted.match_type == api.QuotaMatch.EXACT and name != wanted.match)
+            or (wanted.match_type == api.QuotaMatch.DEFAULT and name != ANY_NAME)
         ):
             return False
     return True
 
 
-def _values(quotas: Mapping[str, float]) -> tuple[QuotaValue, ...]:
-    return tuple([QuotaValue(key=key, value=value) for key, value in sorted(quotas.items())])
+def _values(quotas: Mapping[str, float]) -> tuple[api.QuotaValue, ...]:
+    return tuple([api.QuotaValue(key=key, value=value) for key, value in sorted(quotas.items())])

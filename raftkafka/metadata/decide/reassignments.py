@@ -14,23 +14,12 @@ from raftkafka.metadata.decide import Decision
 from raftkafka.metadata.decide.replica_lists import check_replicas
 from raftkafka.metadata.decide.topics import PARTITIONS_PER_REQUEST_MAX
 from raftkafka.metadata.image import Image, PartitionState, Topic
-from raftkafka.model.api.reassignments import (
-    AlterPartitionReassignments,
-    AlterPartitionReassignmentsResponse,
-    ListedTopic,
-    ListPartitionReassignments,
-    ListPartitionReassignmentsResponse,
-    OngoingReassignment,
-    OngoingTopic,
-    ReassignablePartition,
-    ReassignedPartition,
-    ReassignedTopic,
-)
+from raftkafka.model.api import reassignments as api
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.slices import sliced
 
 
-def decide_reassign(image: Image, request: AlterPartitionReassignments) -> Decision:
+def decide_reassign(image: Image, request: api.AlterPartitionReassignments) -> Decision:
     """Begin, replace and cancel reassignments.
 
     POLICY_VIOLATION for more than PARTITIONS_PER_REQUEST_MAX partitions. Per partition: UNKNOWN_TOPIC_OR_PARTITION,
@@ -40,7 +29,7 @@ def decide_reassign(image: Image, request: AlterPartitionReassignments) -> Decis
     if sum(len(topic.partitions) for topic in sliced(request.topics)) > PARTITIONS_PER_REQUEST_MAX:
         message = f"One request may reassign at most {PARTITIONS_PER_REQUEST_MAX} partitions."
         return Decision(
-            respond=lambda _: AlterPartitionReassignmentsResponse(
+            respond=lambda _: api.AlterPartitionReassignmentsResponse(
                 error_code=ErrorCode.POLICY_VIOLATION, error_message=message
             )
         )
@@ -48,18 +37,18 @@ def decide_reassign(image: Image, request: AlterPartitionReassignments) -> Decis
         (topic.name, each.partition) for topic in sliced(request.topics) for each in sliced(topic.partitions)
     )
     commands: list[ReassignPartition] = []
-    decided: list[tuple[str, list[tuple[ReassignedPartition, ReassignPartition | None]]]] = []
+    decided: list[tuple[str, list[tuple[api.ReassignedPartition, ReassignPartition | None]]]] = []
     for wanted in sliced(request.topics):
-        outcomes: list[tuple[ReassignedPartition, ReassignPartition | None]] = []
+        outcomes: list[tuple[api.ReassignedPartition, ReassignPartition | None]] = []
         for each in sliced(wanted.partitions):
             command = None
-            answer = ReassignedPartition(partition=each.partition)
+            answer = api.ReassignedPartition(partition=each.partition)
             try:
                 if named[wanted.name, each.partition] > 1:
                     raise ApiError(ErrorCode.INVALID_REQUEST, "The partition is named more than once.")
                 command = _command(image, wanted.name, each, request)
             except ApiError as refusal:
-                answer = ReassignedPartition(
+                answer = api.ReassignedPartition(
                     partition=each.partition, error_code=refusal.code, error_message=refusal.message
                 )
             else:
@@ -67,11 +56,13 @@ def decide_reassign(image: Image, request: AlterPartitionReassignments) -> Decis
             outcomes.append((answer, command))
         decided.append((wanted.name, outcomes))
 
-    def respond(after: Image) -> AlterPartitionReassignmentsResponse:
-        return AlterPartitionReassignmentsResponse(
+    def respond(after: Image) -> api.AlterPartitionReassignmentsResponse:
+        return api.AlterPartitionReassignmentsResponse(
             topics=tuple(
                 [
-                    ReassignedTopic(name=name, partitions=tuple([_answer(after, *each) for each in sliced(outcomes)]))
+                    api.ReassignedTopic(
+                        name=name, partitions=tuple([_answer(after, *each) for each in sliced(outcomes)])
+                    )
                     for name, outcomes in sliced(decided)
                 ]
             )
@@ -80,22 +71,22 @@ def decide_reassign(image: Image, request: AlterPartitionReassignments) -> Decis
     return Decision(commands=tuple(commands), respond=respond)
 
 
-def decide_list_reassignments(request: ListPartitionReassignments) -> Decision:
+def decide_list_reassignments(request: api.ListPartitionReassignments) -> Decision:
     """The reassignments in progress, in request order, or by topic name if all are requested."""
 
-    def respond(image: Image) -> ListPartitionReassignmentsResponse:
+    def respond(image: Image) -> api.ListPartitionReassignmentsResponse:
         if request.topics is None:
             every = (image.topics[image.topic_ids[name]] for name in sorted(image.topic_ids))
             found = [_ongoing(topic, topic.partitions) for topic in every]
         else:
             found = [_listed(image, wanted) for wanted in sliced(request.topics)]
-        return ListPartitionReassignmentsResponse(topics=tuple([topic for topic in found if topic.partitions]))
+        return api.ListPartitionReassignmentsResponse(topics=tuple([topic for topic in found if topic.partitions]))
 
     return Decision(respond=respond)
 
 
 def _command(
-    image: Image, name: str, wanted: ReassignablePartition, request: AlterPartitionReassignments
+    image: Image, name: str, wanted: api.ReassignablePartition, request: api.AlterPartitionReassignments
 ) -> ReassignPartition:
     topic = image.topic_by_name(name)
     if topic is None:
@@ -122,20 +113,22 @@ def _command(
     )
 
 
-def _answer(image: Image, answer: ReassignedPartition, command: ReassignPartition | None) -> ReassignedPartition:
+def _answer(
+    image: Image, answer: api.ReassignedPartition, command: ReassignPartition | None
+) -> api.ReassignedPartition:
     """Return `answer`, or an error if a conflicting change was committed first."""
     if command is None:
         return answer
     topic = image.topics.get(command.topic_id)
     partition = None if topic is None else topic.partition(command.partition)
     if partition is None:
-        return ReassignedPartition(
+        return api.ReassignedPartition(
             partition=answer.partition,
             error_code=ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
             error_message="The topic was deleted.",
         )
     if command.replicas not in (None, reassignment.target(partition)):
-        return ReassignedPartition(
+        return api.ReassignedPartition(
             partition=answer.partition,
             error_code=ErrorCode.INVALID_UPDATE_VERSION,
             error_message="The partition has changed in the meantime, please try again.",
@@ -143,20 +136,20 @@ def _answer(image: Image, answer: ReassignedPartition, command: ReassignPartitio
     return answer
 
 
-def _listed(image: Image, wanted: ListedTopic) -> OngoingTopic:
+def _listed(image: Image, wanted: api.ListedTopic) -> api.OngoingTopic:
     topic = image.topic_by_name(wanted.name)
     if topic is None:
-        return OngoingTopic(name=wanted.name, partitions=())
+        return api.OngoingTopic(name=wanted.name, partitions=())
     named = [topic.partition(index) for index in sliced(dict.fromkeys(wanted.partitions))]
     return _ongoing(topic, tuple([partition for partition in named if partition is not None]))
 
 
-def _ongoing(topic: Topic, partitions: tuple[PartitionState, ...]) -> OngoingTopic:
-    return OngoingTopic(
+def _ongoing(topic: Topic, partitions: tuple[PartitionState, ...]) -> api.OngoingTopic:
+    return api.OngoingTopic(
         name=topic.name,
         partitions=tuple(
             [
-                OngoingReassignment(
+                api.OngoingReassignment(
                     partition=each.index,
                     replicas=each.replicas,
                     adding_replicas=each.adding,

@@ -19,16 +19,7 @@ from raftkafka.metadata.decide.tiered_configs import why_not_tiered
 from raftkafka.metadata.image import Image, Topic
 from raftkafka.metadata.placement import EQUAL_SHARES, RandomSource, Shares, place
 from raftkafka.metadata.topic_configs import spelled, why_invalid, why_not_together, why_not_yet
-from raftkafka.model.api.topics import (
-    CreatedTopic,
-    CreateTopics,
-    CreateTopicsResponse,
-    DeletedTopic,
-    DeleteTopics,
-    DeleteTopicsResponse,
-    NewTopic,
-    TopicToDelete,
-)
+from raftkafka.model.api import topics as api
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import NO_TOPIC_ID, NodeId, TopicId
 from raftkafka.model.settings.values import Settings
@@ -47,7 +38,7 @@ PARTITIONS_MAX: Final = 100_000
 
 def decide_create_topics(
     image: Image,
-    request: CreateTopics,
+    request: api.CreateTopics,
     *,
     default_partitions: int,
     default_replication_factor: int,
@@ -74,18 +65,18 @@ def decide_create_topics(
     )
     names = Counter(topic.name for topic in sliced(request.topics))
     commands: list[CreateTopic] = []
-    answers: list[CreatedTopic] = []
+    answers: list[api.CreatedTopic] = []
     for topic in sliced(request.topics):
         try:
             if names[topic.name] > 1:
                 raise ApiError(ErrorCode.INVALID_REQUEST, "Duplicate topic name.")
             command = new.command(topic)
         except ApiError as refusal:
-            answers.append(CreatedTopic(name=topic.name, error_code=refusal.code, error_message=refusal.message))
+            answers.append(api.CreatedTopic(name=topic.name, error_code=refusal.code, error_message=refusal.message))
             continue
         commands.append(command)
         answers.append(
-            CreatedTopic(
+            api.CreatedTopic(
                 name=topic.name,
                 topic_id=NO_TOPIC_ID if request.validate_only else command.topic_id,
                 num_partitions=len(command.partitions),
@@ -93,19 +84,19 @@ def decide_create_topics(
             )
         )
     if request.validate_only:
-        return Decision(respond=lambda _: CreateTopicsResponse(topics=tuple(answers)))
+        return Decision(respond=lambda _: api.CreateTopicsResponse(topics=tuple(answers)))
     return Decision(
         commands=tuple(commands),
-        respond=lambda after: CreateTopicsResponse(
+        respond=lambda after: api.CreateTopicsResponse(
             topics=tuple([_created(after, answer) for answer in sliced(answers)])
         ),
     )
 
 
-def decide_delete_topics(image: Image, request: DeleteTopics, *, delete_topic_enable: bool) -> Decision:
+def decide_delete_topics(image: Image, request: api.DeleteTopics, *, delete_topic_enable: bool) -> Decision:
     """Delete topics by name or by id. A topic that is named twice is refused the second time."""
     commands: list[DeleteTopic] = []
-    answers: list[DeletedTopic] = []
+    answers: list[api.DeletedTopic] = []
     gone: set[TopicId] = set()
     for wanted in sliced(request.topics):
         try:
@@ -114,7 +105,7 @@ def decide_delete_topics(image: Image, request: DeleteTopics, *, delete_topic_en
                 raise ApiError(ErrorCode.INVALID_REQUEST, "Duplicate topic in the request.")
         except ApiError as refusal:
             answers.append(
-                DeletedTopic(
+                api.DeletedTopic(
                     name=wanted.name,
                     topic_id=wanted.topic_id or NO_TOPIC_ID,
                     error_code=refusal.code,
@@ -124,8 +115,8 @@ def decide_delete_topics(image: Image, request: DeleteTopics, *, delete_topic_en
             continue
         gone.add(topic.topic_id)
         commands.append(DeleteTopic(topic_id=topic.topic_id))
-        answers.append(DeletedTopic(name=topic.name, topic_id=topic.topic_id))
-    return Decision(commands=tuple(commands), respond=lambda _: DeleteTopicsResponse(topics=tuple(answers)))
+        answers.append(api.DeletedTopic(name=topic.name, topic_id=topic.topic_id))
+    return Decision(commands=tuple(commands), respond=lambda _: api.DeleteTopicsResponse(topics=tuple(answers)))
 
 
 @dataclass(slots=True, kw_only=True)
@@ -144,7 +135,7 @@ class _Creation:
     """Partitions that the cluster has room for."""
     request_room: int = PARTITIONS_PER_REQUEST_MAX
 
-    def command(self, topic: NewTopic) -> CreateTopic:
+    def command(self, topic: api.NewTopic) -> CreateTopic:
         """The command that creates `topic`; raises ApiError if it is invalid."""
         if (refusal := why_not_new(self.image, topic.name, self.taken)) is not None:
             raise refusal
@@ -178,7 +169,7 @@ class _Creation:
                 ErrorCode.POLICY_VIOLATION, f"A topic may be created with at most {REPLICAS_PER_TOPIC_MAX} replicas."
             )
 
-    def _placed(self, topic: NewTopic) -> tuple[tuple[NodeId, ...], ...]:
+    def _placed(self, topic: api.NewTopic) -> tuple[tuple[NodeId, ...], ...]:
         partitions = self.default_partitions if topic.num_partitions == -1 else topic.num_partitions
         factor = self.default_replication_factor if topic.replication_factor == -1 else topic.replication_factor
         if partitions <= 0:
@@ -206,7 +197,7 @@ def why_not_new(image: Image, name: str, taken: Mapping[str, str] | None = None)
     return ApiError(ErrorCode.INVALID_TOPIC_EXCEPTION, f"Topic '{name}' collides with existing topic: {other} ({why})")
 
 
-def _assigned(image: Image, topic: NewTopic) -> tuple[tuple[NodeId, ...], ...]:
+def _assigned(image: Image, topic: api.NewTopic) -> tuple[tuple[NodeId, ...], ...]:
     """The replicas that the request assigns explicitly."""
     if (topic.num_partitions, topic.replication_factor) != (-1, -1):
         raise ApiError(
@@ -240,7 +231,7 @@ def _assigned(image: Image, topic: NewTopic) -> tuple[tuple[NodeId, ...], ...]:
     return tuple([replicas for _, replicas in sliced(sorted(partitions.items()))])
 
 
-def _valid_configs(topic: NewTopic, level: int) -> dict[str, str]:
+def _valid_configs(topic: api.NewTopic, level: int) -> dict[str, str]:
     configs: dict[str, str] = {}
     for key, value in topic.configs:
         if value is None:
@@ -255,7 +246,7 @@ def _valid_configs(topic: NewTopic, level: int) -> dict[str, str]:
     return spelled(configs, level)
 
 
-def _created(image: Image, answer: CreatedTopic) -> CreatedTopic:
+def _created(image: Image, answer: api.CreatedTopic) -> api.CreatedTopic:
     """Return `answer`, or an error if another topic of that name was committed first."""
     if answer.error_code is not ErrorCode.NONE or answer.topic_id in image.topics:
         return answer
@@ -266,10 +257,10 @@ def _created(image: Image, answer: CreatedTopic) -> CreatedTopic:
             ErrorCode.INVALID_REPLICA_ASSIGNMENT,
             "The brokers have changed in the meantime, please try again.",
         )
-    return CreatedTopic(name=answer.name, error_code=code, error_message=message)
+    return api.CreatedTopic(name=answer.name, error_code=code, error_message=message)
 
 
-def _to_delete(image: Image, wanted: TopicToDelete, *, delete_topic_enable: bool) -> Topic:
+def _to_delete(image: Image, wanted: api.TopicToDelete, *, delete_topic_enable: bool) -> Topic:
     if not delete_topic_enable:
         raise ApiError(ErrorCode.TOPIC_DELETION_DISABLED, "Topic deletion is disabled (delete.topic.enable=false).")
     if (wanted.name is None) == (wanted.topic_id is None):

@@ -17,14 +17,7 @@ from raftkafka.metadata.decide.brokers import NAME_CHARS_MAX
 from raftkafka.metadata.image import RETIRED, Image
 from raftkafka.metadata.moves import Aim, Move
 from raftkafka.metadata.upkeep import Upkeep
-from raftkafka.model.api.upkeep import (
-    AlterUpkeep,
-    AlterUpkeepResponse,
-    SetMachine,
-    SetMachineResponse,
-    UnregisterBrokerResponse,
-    UpkeepAction,
-)
+from raftkafka.model.api import upkeep as api
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.features import UPKEEP, FeatureRange
 from raftkafka.model.fields import INT32_MAX
@@ -42,7 +35,7 @@ def set_goals(image: Image, goals: Upkeep) -> tuple[Command, ...]:
 
 
 def requested_goals(
-    image: Image, request: AlterUpkeep, *, voters: AbstractSet[NodeId], absent: AbstractSet[NodeId]
+    image: Image, request: api.AlterUpkeep, *, voters: AbstractSet[NodeId], absent: AbstractSet[NodeId]
 ) -> Upkeep:
     """The goals after an operator's request.
 
@@ -52,25 +45,25 @@ def requested_goals(
     goals, action, named = image.upkeep, request.action, set(request.node_ids)
     if request.throttled_rate < 0:
         raise ApiError(ErrorCode.INVALID_REQUEST, "The throttle must be a positive number of bytes per second.")
-    if action is not UpkeepAction.CANCEL and bool(named) == (action is UpkeepAction.BALANCE):
+    if action is not api.UpkeepAction.CANCEL and bool(named) == (action is api.UpkeepAction.BALANCE):
         raise ApiError(ErrorCode.INVALID_REQUEST, "A drain or a removal needs brokers, and a balance takes none.")
-    known = image.members().keys() | (set() if action is UpkeepAction.DRAIN else {*voters, *goals.removing})
+    known = image.members().keys() | (set() if action is api.UpkeepAction.DRAIN else {*voters, *goals.removing})
     if unknown := named - known:
         raise ApiError(ErrorCode.BROKER_ID_NOT_REGISTERED, f"Broker {min(unknown)} is not registered.")
     draining, removing = set(goals.draining), set(goals.removing)
-    if action is UpkeepAction.CANCEL:
+    if action is api.UpkeepAction.CANCEL:
         if named:
             return replace(goals, draining=ids(draining - named), removing=ids(removing - named))
         # Otherwise automatic balancing would start again at once.
         return balanced(goals, Aim.of(image, absent)) if goals.balancing else goals
     goals = replace(goals, throttled_rate=request.throttled_rate or goals.throttled_rate)
-    if action is UpkeepAction.BALANCE:
+    if action is api.UpkeepAction.BALANCE:
         if (down := Aim.of(image, absent).down) and not goals.balancing:
             raise ApiError(
                 ErrorCode.BROKER_NOT_AVAILABLE, f"Broker {min(down)} is down. Start it or remove it before a balance."
             )
         return replace(goals, balancing=True)
-    if action is UpkeepAction.REMOVE:
+    if action is api.UpkeepAction.REMOVE:
         draining, removing = draining - named, removing | named
         if voters <= removing:
             raise ApiError(ErrorCode.INVALID_REQUEST, "No voter would remain. Add another voter first.")
@@ -107,7 +100,7 @@ def automatic_goals(goals: Upkeep, aim: Aim, *, is_settled: bool) -> Upkeep:
 
 
 def decide_goals(image: Image, goals: Upkeep) -> Decision:
-    return Decision(commands=set_goals(image, goals), respond=lambda _: AlterUpkeepResponse())
+    return Decision(commands=set_goals(image, goals), respond=lambda _: api.AlterUpkeepResponse())
 
 
 def decide_moves(image: Image, moves: Iterable[Move], *, throttled_rate: int) -> Decision:
@@ -130,7 +123,8 @@ def decide_moves(image: Image, moves: Iterable[Move], *, throttled_rate: int) ->
     sharing = ids(image.active().intersection(goals.sharing)) if goals.balancing else ()
     throttled = replace(goals, throttled_rate=goals.throttled_rate or throttled_rate, sharing=sharing)
     return Decision(
-        commands=(*set_goals(image, throttled), *commands) if commands else (), respond=lambda _: AlterUpkeepResponse()
+        commands=(*set_goals(image, throttled), *commands) if commands else (),
+        respond=lambda _: api.AlterUpkeepResponse(),
     )
 
 
@@ -147,7 +141,7 @@ def decide_withdrawals(image: Image, targets: Mapping[TopicIdPartition, tuple[No
             commands.append(
                 ReassignPartition(topic_id=key.topic_id, partition=key.partition, partition_epoch=epoch, replicas=None)
             )
-    return Decision(commands=tuple(commands), respond=lambda _: AlterUpkeepResponse())
+    return Decision(commands=tuple(commands), respond=lambda _: api.AlterUpkeepResponse())
 
 
 def decide_unregister(image: Image, node_id: NodeId, *, voters: AbstractSet[NodeId]) -> Decision:
@@ -187,16 +181,16 @@ def decide_unregister(image: Image, node_id: NodeId, *, voters: AbstractSet[Node
             features=FeatureRange(lowest=1, highest=INT32_MAX),
         )
 
-    def respond(after: Image) -> UnregisterBrokerResponse:
+    def respond(after: Image) -> api.UnregisterBrokerResponse:
         if node_id in after.members():
             message = f"Broker {node_id} has changed in the meantime, please try again."
-            return UnregisterBrokerResponse(error_code=ErrorCode.INVALID_UPDATE_VERSION, error_message=message)
-        return UnregisterBrokerResponse()
+            return api.UnregisterBrokerResponse(error_code=ErrorCode.INVALID_UPDATE_VERSION, error_message=message)
+        return api.UnregisterBrokerResponse()
 
     return Decision(commands=(command,), respond=respond)
 
 
-def decide_set_machine(image: Image, request: SetMachine) -> Decision:
+def decide_set_machine(image: Image, request: api.SetMachine) -> Decision:
     """Raises ApiError."""
     broker = image.brokers.get(request.broker_id)
     if broker is None or broker.epoch != request.broker_epoch:
@@ -205,4 +199,4 @@ def decide_set_machine(image: Image, request: SetMachine) -> Decision:
         raise ApiError(ErrorCode.INVALID_REQUEST, f"broker.machine is longer than {NAME_CHARS_MAX} characters")
     command = NameMachine(node_id=broker.node_id, epoch=broker.epoch, machine=request.machine)
     is_new = broker.named_machine != request.machine
-    return Decision(commands=(command,) if is_new else (), respond=lambda _: SetMachineResponse())
+    return Decision(commands=(command,) if is_new else (), respond=lambda _: api.SetMachineResponse())

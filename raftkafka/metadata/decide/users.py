@@ -11,24 +11,14 @@ from raftkafka.metadata.commands import SetScramCredential
 from raftkafka.metadata.decide import Decision
 from raftkafka.metadata.image import Image
 from raftkafka.metadata.rights import CREDENTIALS_MAX, NAME_CHARS_MAX
-from raftkafka.model.api.scram import (
-    AlteredUser,
-    AlterUserScramCredentials,
-    AlterUserScramCredentialsResponse,
-    DescribedUser,
-    DescribeUserScramCredentials,
-    DescribeUserScramCredentialsResponse,
-    ScramCredentialInfo,
-    ScramDeletion,
-    ScramUpsertion,
-)
+from raftkafka.model.api import scram as api
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.rights import ITERATIONS_MAX, ITERATIONS_MIN, CredentialKey, ScramCredential, ScramMechanism
 from raftkafka.model.slices import sliced
 
 
-def decide_alter_users(image: Image, request: AlterUserScramCredentials) -> Decision:
-    changes: list[ScramDeletion | ScramUpsertion] = [*request.deletions, *request.upsertions]
+def decide_alter_users(image: Image, request: api.AlterUserScramCredentials) -> Decision:
+    changes: list[api.ScramDeletion | api.ScramUpsertion] = [*request.deletions, *request.upsertions]
     named = Counter((each.name, each.mechanism) for each in sliced(changes))
     refused: dict[str, ApiError] = {}
     for each in sliced(changes):
@@ -49,16 +39,16 @@ def decide_alter_users(image: Image, request: AlterUserScramCredentials) -> Deci
     for name in sliced(dict.fromkeys([each.name for each in changes])):
         why = refused.get(name)
         results.append(
-            AlteredUser(user=name)
+            api.AlteredUser(user=name)
             if why is None
-            else AlteredUser(user=name, error_code=why.code, error_message=why.message)
+            else api.AlteredUser(user=name, error_code=why.code, error_message=why.message)
         )
     return Decision(
-        commands=tuple(commands), respond=lambda _: AlterUserScramCredentialsResponse(results=tuple(results))
+        commands=tuple(commands), respond=lambda _: api.AlterUserScramCredentialsResponse(results=tuple(results))
     )
 
 
-def _check(image: Image, change: ScramDeletion | ScramUpsertion) -> None:
+def _check(image: Image, change: api.ScramDeletion | api.ScramUpsertion) -> None:
     """Raises ApiError."""
     if not change.name:
         raise ApiError(ErrorCode.UNACCEPTABLE_CREDENTIAL, "Username must not be empty")
@@ -67,7 +57,7 @@ def _check(image: Image, change: ScramDeletion | ScramUpsertion) -> None:
     if change.mechanism not in tuple(ScramMechanism):
         raise ApiError(ErrorCode.UNSUPPORTED_SASL_MECHANISM, "Unknown SCRAM mechanism")
     known = CredentialKey(change.name, change.mechanism) in image.credentials
-    if isinstance(change, ScramDeletion):
+    if isinstance(change, api.ScramDeletion):
         if not known:
             raise ApiError(ErrorCode.RESOURCE_NOT_FOUND, "Attempt to delete a user credential that does not exist")
         return
@@ -81,8 +71,8 @@ def _check(image: Image, change: ScramDeletion | ScramUpsertion) -> None:
         raise ApiError(ErrorCode.POLICY_VIOLATION, f"There are {CREDENTIALS_MAX} credentials already")
 
 
-def _credential(change: ScramDeletion | ScramUpsertion) -> ScramCredential | None:
-    if isinstance(change, ScramDeletion):
+def _credential(change: api.ScramDeletion | api.ScramUpsertion) -> ScramCredential | None:
+    if isinstance(change, api.ScramDeletion):
         return None
     return ScramCredential.of(
         ScramMechanism(change.mechanism),
@@ -92,24 +82,24 @@ def _credential(change: ScramDeletion | ScramUpsertion) -> ScramCredential | Non
     )
 
 
-def describe_users(image: Image, request: DescribeUserScramCredentials) -> DescribeUserScramCredentialsResponse:
+def describe_users(image: Image, request: api.DescribeUserScramCredentials) -> api.DescribeUserScramCredentialsResponse:
     # An empty list asks for all, too.
     wanted = Counter(request.users or sorted({key.user for key in sliced(image.credentials)}))
-    return DescribeUserScramCredentialsResponse(
+    return api.DescribeUserScramCredentialsResponse(
         results=tuple([_described(image, name, twice=count > 1) for name, count in sliced(wanted.items())])
     )
 
 
-def _described(image: Image, name: str, *, twice: bool) -> DescribedUser:
+def _described(image: Image, name: str, *, twice: bool) -> api.DescribedUser:
     known = [
-        ScramCredentialInfo(mechanism=mechanism.value, iterations=each.iterations)
+        api.ScramCredentialInfo(mechanism=mechanism.value, iterations=each.iterations)
         for mechanism in ScramMechanism
         if (each := image.credentials.get(CredentialKey(name, mechanism))) is not None
     ]
     if twice:
         text = f"Cannot describe SCRAM credentials for the same user twice in a single request: {name}"
-        return DescribedUser(user=name, error_code=ErrorCode.DUPLICATE_RESOURCE, error_message=text)
+        return api.DescribedUser(user=name, error_code=ErrorCode.DUPLICATE_RESOURCE, error_message=text)
     if not known:
         text = f"Attempt to describe a user credential that does not exist: {name}"
-        return DescribedUser(user=name, error_code=ErrorCode.RESOURCE_NOT_FOUND, error_message=text)
-    return DescribedUser(user=name, credential_infos=tuple(known))
+        return api.DescribedUser(user=name, error_code=ErrorCode.RESOURCE_NOT_FOUND, error_message=text)
+    return api.DescribedUser(user=name, credential_infos=tuple(known))

@@ -16,24 +16,18 @@ from raftkafka.metadata.decide.kafka_znodes import Rules, command_for
 from raftkafka.metadata.image import Image
 from raftkafka.metadata.znodes import commands
 from raftkafka.metadata.znodes.tree import SESSIONS_MAX
-from raftkafka.model.api.znodes import (
-    AlterZkSession,
-    AlterZkSessionResponse,
-    ChangeZnodes,
-    ChangeZnodesResponse,
-    SessionStep,
-)
+from raftkafka.model.api import znodes as api
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.ids import RaftIndex
 from raftkafka.model.zookeeper.ops import Create, Multi, Operation, SetData, SingleOp
 from raftkafka.model.zookeeper.sessions import PASSWORD_BYTES
 
 
-def decide_alter_session(image: Image, request: AlterZkSession) -> Decision:
+def decide_alter_session(image: Image, request: api.AlterZkSession) -> Decision:
     """Answers with RESOURCE_NOT_FOUND, SASL_AUTHENTICATION_FAILED, DUPLICATE_RESOURCE, POLICY_VIOLATION and INVALID_REQUEST."""
     sessions = image.znodes.sessions
     known = sessions.get(request.session_id)
-    if request.step is SessionStep.CREATE:
+    if request.step is api.SessionStep.CREATE:
         if known is not None:
             return _refused(ErrorCode.DUPLICATE_RESOURCE)
         if len(sessions) >= SESSIONS_MAX:
@@ -44,7 +38,7 @@ def decide_alter_session(image: Image, request: AlterZkSession) -> Decision:
         return _refused(ErrorCode.RESOURCE_NOT_FOUND)
     elif not compare_digest(known.password, request.password):
         return _refused(ErrorCode.SASL_AUTHENTICATION_FAILED)
-    elif request.step is SessionStep.END:
+    elif request.step is api.SessionStep.END:
         end = commands.EndZkSession(session_id=known.session_id, attached=known.attached)
         return Decision(commands=(end,), respond=lambda after: _after_end(after, request))
     elif request.timeout_ms <= 0:
@@ -52,8 +46,8 @@ def decide_alter_session(image: Image, request: AlterZkSession) -> Decision:
     return Decision(commands=(_attach(request),), respond=lambda after: _after_attach(after, request))
 
 
-def _attach(request: AlterZkSession) -> Command:
-    kind = commands.CreateZkSession if request.step is SessionStep.CREATE else commands.MoveZkSession
+def _attach(request: api.AlterZkSession) -> Command:
+    kind = commands.CreateZkSession if request.step is api.SessionStep.CREATE else commands.MoveZkSession
     return kind(
         session_id=request.session_id,
         password=request.password,
@@ -62,28 +56,28 @@ def _attach(request: AlterZkSession) -> Command:
     )
 
 
-def _after_attach(after: Image, request: AlterZkSession) -> AlterZkSessionResponse:
+def _after_attach(after: Image, request: api.AlterZkSession) -> api.AlterZkSessionResponse:
     session = after.znodes.sessions.get(request.session_id)
     if session is None or session.node_id != request.broker_id:
         # The session has ended, or has already moved to another node.
-        return AlterZkSessionResponse(error_code=ErrorCode.RESOURCE_NOT_FOUND)
-    return AlterZkSessionResponse(attached=session.attached)
+        return api.AlterZkSessionResponse(error_code=ErrorCode.RESOURCE_NOT_FOUND)
+    return api.AlterZkSessionResponse(attached=session.attached)
 
 
-def _after_end(after: Image, request: AlterZkSession) -> AlterZkSessionResponse:
+def _after_end(after: Image, request: api.AlterZkSession) -> api.AlterZkSessionResponse:
     if request.session_id in after.znodes.sessions:
-        return AlterZkSessionResponse(error_code=ErrorCode.INVALID_UPDATE_VERSION)
-    return AlterZkSessionResponse(attached=RaftIndex(-1))
+        return api.AlterZkSessionResponse(error_code=ErrorCode.INVALID_UPDATE_VERSION)
+    return api.AlterZkSessionResponse(attached=RaftIndex(-1))
 
 
 def _refused(code: ErrorCode) -> Decision:
-    return Decision(respond=lambda _: AlterZkSessionResponse(error_code=code))
+    return Decision(respond=lambda _: api.AlterZkSessionResponse(error_code=code))
 
 
-def decide_change_znodes(image: Image, request: ChangeZnodes, rules: Rules) -> Decision:
+def decide_change_znodes(image: Image, request: api.ChangeZnodes, rules: Rules) -> Decision:
     """Answers with MESSAGE_TOO_LARGE and INVALID_REQUEST."""
     if request.session_id < 0:
-        return Decision(respond=lambda _: ChangeZnodesResponse(error_code=ErrorCode.INVALID_REQUEST))
+        return Decision(respond=lambda _: api.ChangeZnodesResponse(error_code=ErrorCode.INVALID_REQUEST))
     change = commands.ChangeZnodes(
         session_id=request.session_id,
         cxid=request.cxid,
@@ -95,8 +89,8 @@ def decide_change_znodes(image: Image, request: ChangeZnodes, rules: Rules) -> D
     if isinstance(command, ChangeKafkaNodes) and not command.stored:
         command = replace(command, change=replace(change, operation=_without_data(change.operation)))
     if len(encode((command,))) > commands.OPERATION_BYTES_MAX:
-        return Decision(respond=lambda _: ChangeZnodesResponse(error_code=ErrorCode.MESSAGE_TOO_LARGE))
-    return Decision(commands=(command,), respond=lambda _: ChangeZnodesResponse())
+        return Decision(respond=lambda _: api.ChangeZnodesResponse(error_code=ErrorCode.MESSAGE_TOO_LARGE))
+    return Decision(commands=(command,), respond=lambda _: api.ChangeZnodesResponse())
 
 
 def _to_the_letter(operation: Operation) -> Operation:

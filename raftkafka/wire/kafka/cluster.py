@@ -7,18 +7,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any, Final
 
-from raftkafka.model.api.cluster import (
-    BrokerEndpoint,
-    DescribeCluster,
-    DescribeClusterResponse,
-    DescribedBroker,
-    DescribeQuorum,
-    DescribeQuorumResponse,
-    Metadata,
-    MetadataResponse,
-    PartitionMetadata,
-    TopicMetadata,
-)
+from raftkafka.model.api import cluster
 from raftkafka.model.api.features import FeatureUpdate, UpdateFeatures, UpdateFeaturesResponse
 from raftkafka.model.api.producers import InitProducerId, InitProducerIdResponse
 from raftkafka.model.api.sasl import SaslAuthenticate, SaslAuthenticateResponse, SaslHandshake, SaslHandshakeResponse
@@ -58,30 +47,32 @@ _BROKERS: Final = 1
 _CONTROLLERS: Final = 2
 
 
-def _metadata(asked: dict[str, Any], names: TopicNames, version: int) -> Metadata:
+def _metadata(asked: dict[str, Any], names: TopicNames, version: int) -> cluster.Metadata:
     topics = asked["topics"]
     if topics is None or (version == 0 and not topics):
-        return Metadata()
+        return cluster.Metadata()
     # As in Kafka, ids take precedence over every name of the request. Java's client sends an empty name with each id.
     ids = dict.fromkeys([topic["topic_id"] for topic in sliced(topics) if topic["topic_id"] != NO_TOPIC_ID])
     if ids:
         topics = asked["topics"] = [{"topic_id": each, "name": names.topic_name(each)} for each in sliced(ids)]
-    return Metadata(
+    return cluster.Metadata(
         topics=tuple([topic["name"] for topic in sliced(topics) if topic["name"] is not None]),
         allow_auto_topic_creation=asked["allow_auto_topic_creation"] and not ids,
     )
 
 
-def _listed_controller(controller_id: NodeId, brokers: Sequence[BrokerEndpoint | DescribedBroker]) -> NodeId:
+def _listed_controller(
+    controller_id: NodeId, brokers: Sequence[cluster.BrokerEndpoint | cluster.DescribedBroker]
+) -> NodeId:
     """Some clients consider the cluster broken if the controller is not among the brokers. Any broker forwards to it."""
     listed = {each.node_id for each in brokers}
     return controller_id if controller_id in listed or not listed else min(listed)
 
 
-def _seen(asked: dict[str, Any], response: MetadataResponse, names: TopicNames, version: int) -> Any:
+def _seen(asked: dict[str, Any], response: cluster.MetadataResponse, names: TopicNames, version: int) -> Any:
     unknown = [
         With(
-            TopicMetadata(name="", topic_id=topic["topic_id"], error_code=ErrorCode.UNKNOWN_TOPIC_ID),
+            cluster.TopicMetadata(name="", topic_id=topic["topic_id"], error_code=ErrorCode.UNKNOWN_TOPIC_ID),
             name=None if version >= NAME_IS_NULL_FROM else "",
         )
         for topic in sliced(asked["topics"] or ())
@@ -125,14 +116,14 @@ def _on_cluster(asked: dict[str, Any], names: TopicNames) -> int:
 
 
 _BROKER: Final = Structure(
-    BrokerEndpoint,
+    cluster.BrokerEndpoint,
     Field("node_id", INT32),
     Field("host", STRING),
     Field("port", INT32),
     Field("rack", STRING, since=1, nullable=1),
 )
 _PARTITION: Final = Structure(
-    PartitionMetadata,
+    cluster.PartitionMetadata,
     Field("error_code", ERROR),
     Field("partition", INT32),
     Field("leader_id", INT32),
@@ -142,7 +133,7 @@ _PARTITION: Final = Structure(
     Field("offline_replicas", array(INT32), since=5),
 )
 _TOPIC: Final = Structure(
-    TopicMetadata,
+    cluster.TopicMetadata,
     Field("error_code", ERROR),
     Field("name", STRING, nullable=NAME_IS_NULL_FROM),
     Field("topic_id", UUID, since=10),
@@ -168,7 +159,7 @@ METADATA: Final = Api(
         Field("include_topic_authorized_operations", BOOL, since=8),
     ),
     response=Structure(
-        MetadataResponse,
+        cluster.MetadataResponse,
         Field("throttle_time_ms", INT32, since=3),
         Field("brokers", array(_BROKER.kind)),
         Field("cluster_id", STRING, since=2, nullable=2),
@@ -226,7 +217,7 @@ SASL_AUTHENTICATE: Final = Api(
 )
 
 
-def _cluster(asked: dict[str, Any], response: DescribeClusterResponse, names: TopicNames, version: int) -> Any:
+def _cluster(asked: dict[str, Any], response: cluster.DescribeClusterResponse, names: TopicNames, version: int) -> Any:
     """Fenced brokers are listed on request (KIP-1073). Controller endpoints are never listed."""
     if asked["endpoint_type"] != _BROKERS:
         known = asked["endpoint_type"] == _CONTROLLERS
@@ -255,7 +246,7 @@ DESCRIBE_CLUSTER: Final = Api(
         Field("include_fenced_brokers", BOOL, since=2, default=False),
     ),
     response=Structure(
-        DescribeClusterResponse,
+        cluster.DescribeClusterResponse,
         THROTTLE,
         *OUTCOME,
         Field("endpoint_type", INT8, since=1, default=1),
@@ -263,7 +254,7 @@ DESCRIBE_CLUSTER: Final = Api(
         Field("controller_id", INT32),
         rows(
             "brokers",
-            DescribedBroker,
+            cluster.DescribedBroker,
             Field("node_id", INT32),
             Field("host", STRING),
             Field("port", INT32),
@@ -272,12 +263,12 @@ DESCRIBE_CLUSTER: Final = Api(
         ),
         Field("authorized_operations", INT32, default=NOT_ASKED),
     ),
-    asks=lambda asked, names, version: DescribeCluster(),
+    asks=lambda asked, names, version: cluster.DescribeCluster(),
     answers=_cluster,
 )
 
 
-def _quorum(asked: Any, response: DescribeQuorumResponse, names: TopicNames, version: int) -> dict[str, Any]:
+def _quorum(asked: Any, response: cluster.DescribeQuorumResponse, names: TopicNames, version: int) -> dict[str, Any]:
     replicas = [
         tuple(
             [
@@ -345,7 +336,7 @@ DESCRIBE_QUORUM: Final = Api(
             default=(),
         ),
     ),
-    asks=lambda asked, names, version: DescribeQuorum(),
+    asks=lambda asked, names, version: cluster.DescribeQuorum(),
     answers=_quorum,
 )
 

@@ -5,26 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Any, Final
 
-from raftkafka.model.api.committed_offsets import (
-    OffsetCommit,
-    OffsetCommitPartition,
-    OffsetCommitPartitionResponse,
-    OffsetCommitResponse,
-    OffsetCommitTopic,
-    OffsetCommitTopicResponse,
-    OffsetDelete,
-    OffsetDeletePartitionResponse,
-    OffsetDeleteResponse,
-    OffsetDeleteTopic,
-    OffsetDeleteTopicResponse,
-    OffsetFetch,
-    OffsetFetchGroup,
-    OffsetFetchGroupResponse,
-    OffsetFetchPartitionResponse,
-    OffsetFetchResponse,
-    OffsetFetchTopic,
-    OffsetFetchTopicResponse,
-)
+from raftkafka.model.api import committed_offsets as api
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.ids import NO_TOPIC_ID
 from raftkafka.model.refusals import refusal_of, refused_fetch_topic
@@ -49,7 +30,7 @@ BY_ID: Final = 10
 """The first version that identifies topics by id instead of by name."""
 
 _COMMITTED: Final = Structure(
-    OffsetCommitPartition,
+    api.OffsetCommitPartition,
     Field("partition", INT32),
     Field("committed_offset", INT64),
     Field("committed_leader_epoch", INT32, since=6, default=-1),
@@ -58,7 +39,7 @@ _COMMITTED: Final = Structure(
 )
 
 
-def _commit(asked: OffsetCommit, names: TopicNames, version: int) -> OffsetCommit:
+def _commit(asked: api.OffsetCommit, names: TopicNames, version: int) -> api.OffsetCommit:
     """Add the name to each topic id. A deleted topic has no name and is refused by its id."""
     if version < BY_ID:
         return asked
@@ -68,7 +49,7 @@ def _commit(asked: OffsetCommit, names: TopicNames, version: int) -> OffsetCommi
     )
 
 
-def _committed(asked: OffsetCommit, response: OffsetCommitResponse, names: TopicNames, version: int) -> Any:
+def _committed(asked: api.OffsetCommit, response: api.OffsetCommitResponse, names: TopicNames, version: int) -> Any:
     if version < BY_ID:
         return response
     pairs = zip(asked.topics, response.topics, strict=True)
@@ -81,7 +62,7 @@ OFFSET_COMMIT: Final = Api(
     high=10,
     flexible=8,
     request=Structure(
-        OffsetCommit,
+        api.OffsetCommit,
         Field("group_id", STRING),
         Field("generation_id", INT32),
         Field("member_id", STRING),
@@ -89,21 +70,23 @@ OFFSET_COMMIT: Final = Api(
         Field("retention_time_ms", INT64, since=2, until=4, default=-1),
         rows(
             "topics",
-            OffsetCommitTopic,
+            api.OffsetCommitTopic,
             Field("name", STRING, until=9, default=""),
             Field("topic_id", UUID, since=BY_ID, default=NO_TOPIC_ID),
             Field("partitions", array(_COMMITTED.kind)),
         ),
     ),
     response=Structure(
-        OffsetCommitResponse,
+        api.OffsetCommitResponse,
         Field("throttle_time_ms", INT32, since=3),
         rows(
             "topics",
-            OffsetCommitTopicResponse,
+            api.OffsetCommitTopicResponse,
             Field("name", STRING, until=9),
             Field("topic_id", UUID, since=BY_ID),
-            rows("partitions", OffsetCommitPartitionResponse, Field("partition", INT32), Field("error_code", ERROR)),
+            rows(
+                "partitions", api.OffsetCommitPartitionResponse, Field("partition", INT32), Field("error_code", ERROR)
+            ),
         ),
     ),
     asks=_commit,
@@ -113,24 +96,26 @@ OFFSET_COMMIT: Final = Api(
 )
 
 
-def _fetch(asked: dict[str, Any], names: TopicNames, version: int) -> OffsetFetch:
+def _fetch(asked: dict[str, Any], names: TopicNames, version: int) -> api.OffsetFetch:
     if version < 8:
-        groups: tuple[OffsetFetchGroup, ...] = (OffsetFetchGroup(group_id=asked["group_id"], topics=asked["topics"]),)
+        groups: tuple[api.OffsetFetchGroup, ...] = (
+            api.OffsetFetchGroup(group_id=asked["group_id"], topics=asked["topics"]),
+        )
     else:
         groups = tuple([_group(each, names, version) for each in sliced_rows(asked["groups"])])
-    return OffsetFetch(groups=groups, require_stable=asked["require_stable"])
+    return api.OffsetFetch(groups=groups, require_stable=asked["require_stable"])
 
 
-def _group(group: dict[str, Any], names: TopicNames, version: int) -> OffsetFetchGroup:
+def _group(group: dict[str, Any], names: TopicNames, version: int) -> api.OffsetFetchGroup:
     if version >= BY_ID:
         for each in sliced_rows(group["topics"] or ()):
             each["name"] = names.topic_name(each["topic_id"])
     topics = group["topics"] and [
-        OffsetFetchTopic(name=each["name"], partitions=each["partitions"])
+        api.OffsetFetchTopic(name=each["name"], partitions=each["partitions"])
         for each in sliced_rows(group["topics"])
         if each["name"] is not None
     ]
-    return OffsetFetchGroup(
+    return api.OffsetFetchGroup(
         group_id=group["group_id"],
         topics=None if topics is None else tuple(topics),
         member_id=group["member_id"],
@@ -138,7 +123,7 @@ def _group(group: dict[str, Any], names: TopicNames, version: int) -> OffsetFetc
     )
 
 
-def _by_id(asked: dict[str, Any], response: OffsetFetchGroupResponse, names: TopicNames) -> Any:
+def _by_id(asked: dict[str, Any], response: api.OffsetFetchGroupResponse, names: TopicNames) -> Any:
     """The response with topic ids added, and with errors for deleted topics."""
     ids = {each["name"]: each["topic_id"] for each in asked["topics"] or ()}
     told: list[Any] = []
@@ -150,13 +135,15 @@ def _by_id(asked: dict[str, Any], response: OffsetFetchGroupResponse, names: Top
         gone = [each for each in asked["topics"] or () if each["name"] is None]
         for each in sliced_rows(gone):
             failed = refused_fetch_topic(
-                OffsetFetchTopic(name="", partitions=each["partitions"]), ErrorCode.UNKNOWN_TOPIC_ID
+                api.OffsetFetchTopic(name="", partitions=each["partitions"]), ErrorCode.UNKNOWN_TOPIC_ID
             )
             told.append(With(failed, topic_id=each["topic_id"]))
     return With(response, topics=tuple(told))
 
 
-def _fetched(asked: dict[str, Any], response: OffsetFetchResponse, names: TopicNames, version: int) -> dict[str, Any]:
+def _fetched(
+    asked: dict[str, Any], response: api.OffsetFetchResponse, names: TopicNames, version: int
+) -> dict[str, Any]:
     groups: tuple[Any, ...] = response.groups
     if version >= BY_ID:
         groups = tuple([_by_id(*pair, names) for pair in sliced(zip(asked["groups"], groups, strict=True))])
@@ -170,9 +157,9 @@ def _fetched(asked: dict[str, Any], response: OffsetFetchResponse, names: TopicN
     return told
 
 
-_TOPIC: Final = Structure(OffsetFetchTopic, Field("name", STRING), Field("partitions", array(INT32)))
+_TOPIC: Final = Structure(api.OffsetFetchTopic, Field("name", STRING), Field("partitions", array(INT32)))
 _OFFSET: Final = Structure(
-    OffsetFetchPartitionResponse,
+    api.OffsetFetchPartitionResponse,
     Field("partition", INT32),
     Field("committed_offset", INT64),
     Field("committed_leader_epoch", INT32, since=5),
@@ -180,7 +167,7 @@ _OFFSET: Final = Structure(
     Field("error_code", ERROR),
 )
 _TOPIC_OFFSETS: Final = Structure(
-    OffsetFetchTopicResponse,
+    api.OffsetFetchTopicResponse,
     Field("name", STRING, until=9),
     Field("topic_id", UUID, since=BY_ID),
     Field("partitions", array(_OFFSET.kind)),
@@ -218,7 +205,7 @@ OFFSET_FETCH: Final = Api(
         Field("error_code", ERROR, since=2, until=7),
         rows(
             "groups",
-            OffsetFetchGroupResponse,
+            api.OffsetFetchGroupResponse,
             Field("group_id", STRING),
             Field("topics", array(_TOPIC_OFFSETS.kind)),
             Field("error_code", ERROR),
@@ -235,19 +222,21 @@ OFFSET_DELETE: Final = Api(
     high=0,
     flexible=NEVER,
     request=Structure(
-        OffsetDelete,
+        api.OffsetDelete,
         Field("group_id", STRING),
-        rows("topics", OffsetDeleteTopic, Field("name", STRING), Field("partitions", array(INT32))),
+        rows("topics", api.OffsetDeleteTopic, Field("name", STRING), Field("partitions", array(INT32))),
     ),
     response=Structure(
-        OffsetDeleteResponse,
+        api.OffsetDeleteResponse,
         Field("error_code", ERROR),
         THROTTLE,
         rows(
             "topics",
-            OffsetDeleteTopicResponse,
+            api.OffsetDeleteTopicResponse,
             Field("name", STRING),
-            rows("partitions", OffsetDeletePartitionResponse, Field("partition", INT32), Field("error_code", ERROR)),
+            rows(
+                "partitions", api.OffsetDeletePartitionResponse, Field("partition", INT32), Field("error_code", ERROR)
+            ),
         ),
     ),
 )

@@ -5,24 +5,7 @@ from __future__ import annotations
 
 from typing import Any, Final
 
-from raftkafka.model.api.configs import (
-    AlterableConfig,
-    AlterConfigs,
-    AlterConfigsResource,
-    AlterConfigsResponse,
-    AlteredResource,
-    ConfigSynonym,
-    DescribeConfigs,
-    DescribeConfigsResource,
-    DescribeConfigsResponse,
-    DescribedConfig,
-    DescribedResource,
-    IncrementalAlterConfigs,
-    IncrementalAlterConfigsResponse,
-    ListConfigResources,
-    ListConfigResourcesResponse,
-    ListedConfigResource,
-)
+from raftkafka.model.api import configs
 from raftkafka.model.api.log_dirs import DescribeLogDirs, DescribeLogDirsResponse, LogDirPartition
 from raftkafka.model.api.quotas import (
     AlterClientQuotas,
@@ -59,36 +42,36 @@ from raftkafka.wire.kafka.layout import (
 from raftkafka.wire.kafka.shared_arrays import shared_array
 
 _RESOURCE: Final = (Field("resource_type", INT8), Field("resource_name", STRING))
-_ALTERED: Final = Structure(AlteredResource, *OUTCOME, *_RESOURCE)
+_ALTERED: Final = Structure(configs.AlteredResource, *OUTCOME, *_RESOURCE)
 ALTER_CONFIGS: Final = Api(
     low=0,
     high=2,
     flexible=2,
     request=Structure(
-        AlterConfigs,
+        configs.AlterConfigs,
         rows(
             "resources",
-            AlterConfigsResource,
+            configs.AlterConfigsResource,
             *_RESOURCE,
-            rows("configs", AlterableConfig, Field("name", STRING), Field("value", STRING, nullable=0)),
+            rows("configs", configs.AlterableConfig, Field("name", STRING), Field("value", STRING, nullable=0)),
         ),
         Field("validate_only", BOOL),
     ),
-    response=Structure(AlterConfigsResponse, THROTTLE, Field("resources", array(_ALTERED.kind))),
+    response=Structure(configs.AlterConfigsResponse, THROTTLE, Field("resources", array(_ALTERED.kind))),
 )
 INCREMENTAL_ALTER_CONFIGS: Final = Api(
     low=0,
     high=1,
     flexible=1,
     request=Structure(
-        IncrementalAlterConfigs,
+        configs.IncrementalAlterConfigs,
         rows(
             "resources",
-            AlterConfigsResource,
+            configs.AlterConfigsResource,
             *_RESOURCE,
             rows(
                 "configs",
-                AlterableConfig,
+                configs.AlterableConfig,
                 Field("name", STRING),
                 Field("operation", INT8),
                 Field("value", STRING, nullable=0),
@@ -96,16 +79,16 @@ INCREMENTAL_ALTER_CONFIGS: Final = Api(
         ),
         Field("validate_only", BOOL),
     ),
-    response=Structure(IncrementalAlterConfigsResponse, THROTTLE, Field("resources", array(_ALTERED.kind))),
+    response=Structure(configs.IncrementalAlterConfigsResponse, THROTTLE, Field("resources", array(_ALTERED.kind))),
 )
 
 
-def _describe(asked: dict[str, Any], names: TopicNames, version: int) -> DescribeConfigs:
+def _describe(asked: dict[str, Any], names: TopicNames, version: int) -> configs.DescribeConfigs:
     """A null or empty list of keys requests all configs."""
-    return DescribeConfigs(
+    return configs.DescribeConfigs(
         resources=tuple(
             [
-                DescribeConfigsResource(
+                configs.DescribeConfigsResource(
                     resource_type=each["resource_type"],
                     resource_name=each["resource_name"],
                     configuration_keys=each["configuration_keys"] or None,
@@ -119,7 +102,7 @@ def _describe(asked: dict[str, Any], names: TopicNames, version: int) -> Describ
 
 
 _CONFIG: Final = Structure(
-    DescribedConfig,
+    configs.DescribedConfig,
     Field("name", STRING),
     Field("value", STRING, nullable=0),
     Field("read_only", BOOL),
@@ -128,7 +111,7 @@ _CONFIG: Final = Structure(
     Field("is_sensitive", BOOL),
     rows(
         "synonyms",
-        ConfigSynonym,
+        configs.ConfigSynonym,
         Field("name", STRING),
         Field("value", STRING, nullable=0),
         Field("source", INT8),
@@ -148,9 +131,11 @@ DESCRIBE_CONFIGS: Final = Api(
         Field("include_documentation", BOOL, since=3, default=False),
     ),
     response=Structure(
-        DescribeConfigsResponse,
+        configs.DescribeConfigsResponse,
         THROTTLE,
-        rows("resources", DescribedResource, *OUTCOME, *_RESOURCE, Field("configs", shared_array(_CONFIG.kind))),
+        rows(
+            "resources", configs.DescribedResource, *OUTCOME, *_RESOURCE, Field("configs", shared_array(_CONFIG.kind))
+        ),
     ),
     asks=_describe,
 )
@@ -283,14 +268,16 @@ LIST_CONFIG_RESOURCES: Final = Api(
     low=0,
     high=1,
     flexible=0,
-    request=Structure(ListConfigResources, Field("resource_types", array(INT8), since=1, default=(_CLIENT_METRICS,))),
+    request=Structure(
+        configs.ListConfigResources, Field("resource_types", array(INT8), since=1, default=(_CLIENT_METRICS,))
+    ),
     response=Structure(
-        ListConfigResourcesResponse,
+        configs.ListConfigResourcesResponse,
         Field("throttle_time_ms", INT32, default=0),
         Field("error_code", ERROR),
         rows(
             "resources",
-            ListedConfigResource,
+            configs.ListedConfigResource,
             Field("resource_name", STRING),
             Field("resource_type", INT8, since=1),
             default=(),

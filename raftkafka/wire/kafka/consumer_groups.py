@@ -9,16 +9,7 @@ from collections.abc import Callable
 from typing import Any, Final
 
 from raftkafka.model.api import Request
-from raftkafka.model.api.consumer_groups import (
-    ConsumerGroupDescribe,
-    ConsumerGroupDescribeResponse,
-    ConsumerGroupHeartbeat,
-    ConsumerGroupHeartbeatResponse,
-    DescribedConsumer,
-    DescribedConsumerGroup,
-    NamedPartitions,
-    TopicPartitions,
-)
+from raftkafka.model.api import consumer_groups as api
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.rights import AclResourceType
 from raftkafka.model.slices import sliced, sliced_rows
@@ -38,7 +29,9 @@ from raftkafka.wire.kafka.layout import (
     nullable_structure,
 )
 
-_PARTITIONS: Final = array(Structure(TopicPartitions, Field("topic_id", UUID), Field("partitions", array(INT32))).kind)
+_PARTITIONS: Final = array(
+    Structure(api.TopicPartitions, Field("topic_id", UUID), Field("partitions", array(INT32))).kind
+)
 
 
 def _wrapped(partitions: tuple[Any, ...] | None) -> dict[str, Any] | None:
@@ -51,7 +44,7 @@ CONSUMER_GROUP_HEARTBEAT: Final = Api(
     high=1,
     flexible=0,
     request=Structure(
-        ConsumerGroupHeartbeat,
+        api.ConsumerGroupHeartbeat,
         Field("group_id", STRING),
         Field("member_id", STRING),
         Field("member_epoch", INT32),
@@ -64,7 +57,7 @@ CONSUMER_GROUP_HEARTBEAT: Final = Api(
         Field("topic_partitions", _PARTITIONS, nullable=0),
     ),
     response=Structure(
-        ConsumerGroupHeartbeatResponse,
+        api.ConsumerGroupHeartbeatResponse,
         THROTTLE,
         *OUTCOME,
         Field("member_id", STRING, nullable=0),
@@ -76,11 +69,11 @@ CONSUMER_GROUP_HEARTBEAT: Final = Api(
 )
 
 _NAMED: Final = Structure(
-    NamedPartitions, Field("topic_id", UUID), Field("topic_name", STRING), Field("partitions", array(INT32))
+    api.NamedPartitions, Field("topic_id", UUID), Field("topic_name", STRING), Field("partitions", array(INT32))
 )
 ASSIGNMENT: Final = Structure(dict, Field("topic_partitions", array(_NAMED.kind)))
 _MEMBER: Final = Structure(
-    DescribedConsumer,
+    api.DescribedConsumer,
     Field("member_id", STRING),
     Field("instance_id", STRING, nullable=0),
     Field("rack_id", STRING, nullable=0),
@@ -141,5 +134,5 @@ def describe_api(request: Callable[..., Request], response: type, group: type, m
 
 
 CONSUMER_GROUP_DESCRIBE: Final = describe_api(
-    ConsumerGroupDescribe, ConsumerGroupDescribeResponse, DescribedConsumerGroup, _MEMBER, low=0
+    api.ConsumerGroupDescribe, api.ConsumerGroupDescribeResponse, api.DescribedConsumerGroup, _MEMBER, low=0
 )

@@ -4,22 +4,8 @@ from __future__ import annotations
 
 from typing import Any, Final
 
+from raftkafka.model.api import offsets as api
 from raftkafka.model.api.delete_records import DeleteRecords, DeleteRecordsPartition, DeleteRecordsPartitionResponse
-from raftkafka.model.api.offsets import (
-    EARLIEST,
-    EARLIEST_LOCAL,
-    EARLIEST_NOT_TIERED,
-    LATEST,
-    LATEST_TIERED,
-    MAX_TIMESTAMP,
-    ListOffsets,
-    ListOffsetsPartition,
-    ListOffsetsPartitionResponse,
-    ListOffsetsResponse,
-    OffsetForLeaderEpoch,
-    OffsetForLeaderEpochPartition,
-    OffsetForLeaderEpochPartitionResponse,
-)
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.ids import NO_TOPIC_ID, PartitionIndex, TimestampMs
 from raftkafka.model.slices import sliced_rows
@@ -27,12 +13,12 @@ from raftkafka.wire.kafka.api import UNKNOWN_TOPIC_ID_AS_NAME, Api, TopicNames, 
 from raftkafka.wire.kafka.layout import ERROR, INT8, INT32, INT64, NEVER, STRING, THROTTLE, Field, Structure, rows
 
 _SPECIAL: Final[dict[int, int]] = {
-    LATEST: 1,
-    EARLIEST: 1,
-    MAX_TIMESTAMP: 7,
-    EARLIEST_LOCAL: 8,
-    LATEST_TIERED: 9,
-    EARLIEST_NOT_TIERED: 11,
+    api.LATEST: 1,
+    api.EARLIEST: 1,
+    api.MAX_TIMESTAMP: 7,
+    api.EARLIEST_LOCAL: 8,
+    api.LATEST_TIERED: 9,
+    api.EARLIEST_NOT_TIERED: 11,
 }
 """Special timestamps, and the version that introduced each."""
 
@@ -44,13 +30,13 @@ def _topics(*fields: Field, of: Any = dict) -> Field:
     return rows("topics", dict, Field("name", STRING), partitions)
 
 
-def _list(asked: dict[str, Any], names: TopicNames, version: int) -> ListOffsets:
+def _list(asked: dict[str, Any], names: TopicNames, version: int) -> api.ListOffsets:
     resolve(asked["topics"], names)
-    return ListOffsets(
+    return api.ListOffsets(
         isolation_level=asked["isolation_level"],
         partitions=tuple(
             [
-                ListOffsetsPartition(
+                api.ListOffsetsPartition(
                     topic_id=topic["topic_id"],
                     partition=each["partition"],
                     current_leader_epoch=each["current_leader_epoch"],
@@ -69,14 +55,18 @@ def _has_meaning(timestamp: int, version: int) -> bool:
 
 def _looked_up(timestamp: TimestampMs, version: int) -> TimestampMs:
     """A timestamp without a meaning looks up the log start instead, so that it passes the usual checks."""
-    return timestamp if _has_meaning(timestamp, version) else EARLIEST
+    return timestamp if _has_meaning(timestamp, version) else api.EARLIEST
 
 
-def _listed(asked: dict[str, Any], response: ListOffsetsResponse, names: TopicNames, version: int) -> dict[str, Any]:
-    def without_offset(partition: int, code: ErrorCode) -> ListOffsetsPartitionResponse:
-        return ListOffsetsPartitionResponse(topic_id=NO_TOPIC_ID, partition=PartitionIndex(partition), error_code=code)
+def _listed(
+    asked: dict[str, Any], response: api.ListOffsetsResponse, names: TopicNames, version: int
+) -> dict[str, Any]:
+    def without_offset(partition: int, code: ErrorCode) -> api.ListOffsetsPartitionResponse:
+        return api.ListOffsetsPartitionResponse(
+            topic_id=NO_TOPIC_ID, partition=PartitionIndex(partition), error_code=code
+        )
 
-    def told(timestamp: int, found: ListOffsetsPartitionResponse) -> ListOffsetsPartitionResponse:
+    def told(timestamp: int, found: api.ListOffsetsPartitionResponse) -> api.ListOffsetsPartitionResponse:
         if not _has_meaning(timestamp, version) and found.error_code is not _E.TOPIC_AUTHORIZATION_FAILED:
             return without_offset(found.partition, _E.UNSUPPORTED_VERSION)
         return found
@@ -112,7 +102,7 @@ LIST_OFFSETS: Final = Api(
             Field("timestamp", INT64),
             Field("offset", INT64),
             Field("leader_epoch", INT32, since=4),
-            of=ListOffsetsPartitionResponse,
+            of=api.ListOffsetsPartitionResponse,
         ),
     ),
     asks=_list,
@@ -121,12 +111,12 @@ LIST_OFFSETS: Final = Api(
 )
 
 
-def _epochs(asked: dict[str, Any], names: TopicNames, version: int) -> OffsetForLeaderEpoch:
+def _epochs(asked: dict[str, Any], names: TopicNames, version: int) -> api.OffsetForLeaderEpoch:
     resolve(asked["topics"], names)
-    return OffsetForLeaderEpoch(
+    return api.OffsetForLeaderEpoch(
         partitions=tuple(
             [
-                OffsetForLeaderEpochPartition(
+                api.OffsetForLeaderEpochPartition(
                     topic_id=topic["topic_id"],
                     partition=each["partition"],
                     current_leader_epoch=each["current_leader_epoch"],
@@ -156,7 +146,7 @@ OFFSET_FOR_LEADER_EPOCH: Final = Api(
             Field("partition", INT32),
             Field("leader_epoch", INT32),
             Field("end_offset", INT64),
-            of=OffsetForLeaderEpochPartitionResponse,
+            of=api.OffsetForLeaderEpochPartitionResponse,
         ),
     ),
     asks=_epochs,

@@ -5,27 +5,8 @@ from __future__ import annotations
 
 from typing import Any, Final
 
-from raftkafka.model.api.acls import (
-    AclCreation,
-    AclDeletion,
-    CreateAcls,
-    CreateAclsResponse,
-    DeleteAcls,
-    DeleteAclsResponse,
-    DescribeAcls,
-    DescribeAclsResponse,
-)
-from raftkafka.model.api.scram import (
-    AlteredUser,
-    AlterUserScramCredentials,
-    AlterUserScramCredentialsResponse,
-    DescribedUser,
-    DescribeUserScramCredentials,
-    DescribeUserScramCredentialsResponse,
-    ScramCredentialInfo,
-    ScramDeletion,
-    ScramUpsertion,
-)
+from raftkafka.model.api import acls as acl_api
+from raftkafka.model.api import scram
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.refusals import refusal_of
 from raftkafka.model.rights import AclBinding, AclFilter, PatternType
@@ -66,7 +47,7 @@ _ENTRY: Final = (
 _ACL: Final = (Field("resource_type", INT8), Field("resource_name", STRING), _PATTERN, *_ENTRY)
 
 
-def _described(asked: Any, response: DescribeAclsResponse, names: TopicNames, version: int) -> Any:
+def _described(asked: Any, response: acl_api.DescribeAclsResponse, names: TopicNames, version: int) -> Any:
     """Group the ACLs by resource pattern."""
     found: dict[tuple[int, str, int], list[AclBinding]] = {}
     for acl in sliced(response.acls):
@@ -84,7 +65,7 @@ DESCRIBE_ACLS: Final = Api(
     flexible=2,
     request=Structure(dict, *_FILTER, Field("follower", STRING, since=2, tag=OWN_TAG, default="")),
     response=Structure(
-        DescribeAclsResponse,
+        acl_api.DescribeAclsResponse,
         THROTTLE,
         *OUTCOME,
         rows(
@@ -101,7 +82,7 @@ DESCRIBE_ACLS: Final = Api(
         Field("founded_ms", INT64, since=2, tag=OWN_TAG + 2, default=0),
         Field("has_taken_over", BOOL, since=2, tag=OWN_TAG + 3, default=False),
     ),
-    asks=lambda asked, names, version: DescribeAcls(follower=asked.pop("follower"), filter=AclFilter(**asked)),
+    asks=lambda asked, names, version: acl_api.DescribeAcls(follower=asked.pop("follower"), filter=AclFilter(**asked)),
     answers=_described,
 )
 
@@ -109,8 +90,8 @@ CREATE_ACLS: Final = Api(
     low=0,
     high=3,
     flexible=2,
-    request=Structure(CreateAcls, rows("creations", AclBinding, *_ACL)),
-    response=Structure(CreateAclsResponse, THROTTLE, rows("results", AclCreation, *OUTCOME)),
+    request=Structure(acl_api.CreateAcls, rows("creations", AclBinding, *_ACL)),
+    response=Structure(acl_api.CreateAclsResponse, THROTTLE, rows("results", acl_api.AclCreation, *OUTCOME)),
     refuse=refusal_of,
 )
 
@@ -118,13 +99,13 @@ DELETE_ACLS: Final = Api(
     low=0,
     high=3,
     flexible=2,
-    request=Structure(DeleteAcls, rows("filters", AclFilter, *_FILTER)),
+    request=Structure(acl_api.DeleteAcls, rows("filters", AclFilter, *_FILTER)),
     response=Structure(
-        DeleteAclsResponse,
+        acl_api.DeleteAclsResponse,
         THROTTLE,
         rows(
             "filter_results",
-            AclDeletion,
+            acl_api.AclDeletion,
             *OUTCOME,
             rows(
                 "matching_acls",
@@ -139,8 +120,8 @@ DELETE_ACLS: Final = Api(
 )
 
 
-def _users(asked: dict[str, Any], names: TopicNames, version: int) -> DescribeUserScramCredentials:
-    return DescribeUserScramCredentials(users=asked["users"] and tuple([each["name"] for each in asked["users"]]))
+def _users(asked: dict[str, Any], names: TopicNames, version: int) -> scram.DescribeUserScramCredentials:
+    return scram.DescribeUserScramCredentials(users=asked["users"] and tuple([each["name"] for each in asked["users"]]))
 
 
 DESCRIBE_USER_SCRAM_CREDENTIALS: Final = Api(
@@ -149,15 +130,15 @@ DESCRIBE_USER_SCRAM_CREDENTIALS: Final = Api(
     flexible=0,
     request=Structure(dict, rows("users", dict, Field("name", STRING), nullable=0)),
     response=Structure(
-        DescribeUserScramCredentialsResponse,
+        scram.DescribeUserScramCredentialsResponse,
         THROTTLE,
         *OUTCOME,
         rows(
             "results",
-            DescribedUser,
+            scram.DescribedUser,
             Field("user", STRING),
             *OUTCOME,
-            rows("credential_infos", ScramCredentialInfo, Field("mechanism", INT8), Field("iterations", INT32)),
+            rows("credential_infos", scram.ScramCredentialInfo, Field("mechanism", INT8), Field("iterations", INT32)),
             default=(),
         ),
     ),
@@ -170,11 +151,11 @@ ALTER_USER_SCRAM_CREDENTIALS: Final = Api(
     high=0,
     flexible=0,
     request=Structure(
-        AlterUserScramCredentials,
-        rows("deletions", ScramDeletion, Field("name", STRING), Field("mechanism", INT8)),
+        scram.AlterUserScramCredentials,
+        rows("deletions", scram.ScramDeletion, Field("name", STRING), Field("mechanism", INT8)),
         rows(
             "upsertions",
-            ScramUpsertion,
+            scram.ScramUpsertion,
             Field("name", STRING),
             Field("mechanism", INT8),
             Field("iterations", INT32),
@@ -183,7 +164,9 @@ ALTER_USER_SCRAM_CREDENTIALS: Final = Api(
         ),
     ),
     response=Structure(
-        AlterUserScramCredentialsResponse, THROTTLE, rows("results", AlteredUser, Field("user", STRING), *OUTCOME)
+        scram.AlterUserScramCredentialsResponse,
+        THROTTLE,
+        rows("results", scram.AlteredUser, Field("user", STRING), *OUTCOME),
     ),
     refuse=refusal_of,
 )

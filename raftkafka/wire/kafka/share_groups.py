@@ -6,30 +6,7 @@ from __future__ import annotations
 
 from typing import Any, Final
 
-from raftkafka.model.api.share_groups import (
-    AlteredShareOffset,
-    AlteredShareOffsetsTopic,
-    AlterShareGroupOffsets,
-    AlterShareGroupOffsetsResponse,
-    DeletedShareOffsetsTopic,
-    DeleteShareGroupOffsets,
-    DeleteShareGroupOffsetsResponse,
-    DescribedShareGroup,
-    DescribedShareMember,
-    DescribedShareOffset,
-    DescribedShareOffsetsGroup,
-    DescribedShareOffsetsTopic,
-    DescribeShareGroupOffsets,
-    DescribeShareGroupOffsetsResponse,
-    NewStartOffset,
-    NewStartOffsetsTopic,
-    ShareGroupDescribe,
-    ShareGroupDescribeResponse,
-    ShareGroupHeartbeat,
-    ShareGroupHeartbeatResponse,
-    ShareOffsetsGroup,
-    ShareOffsetsTopic,
-)
+from raftkafka.model.api import share_groups as api
 from raftkafka.model.errors import ApiError
 from raftkafka.model.slices import sliced_rows
 from raftkafka.wire.kafka import consumer_groups
@@ -44,19 +21,19 @@ SHARE_GROUP_HEARTBEAT: Final = Api(
     high=1,
     flexible=0,
     request=Structure(
-        ShareGroupHeartbeat,
+        api.ShareGroupHeartbeat,
         Field("group_id", STRING),
         Field("member_id", STRING),
         Field("member_epoch", INT32),
         Field("rack_id", STRING, nullable=0),
         Field("subscribed_topic_names", array(STRING), nullable=0),
     ),
-    response=Structure(ShareGroupHeartbeatResponse, *consumer_groups.CONSUMER_GROUP_HEARTBEAT.response.fields),
+    response=Structure(api.ShareGroupHeartbeatResponse, *consumer_groups.CONSUMER_GROUP_HEARTBEAT.response.fields),
     answers=consumer_groups.CONSUMER_GROUP_HEARTBEAT.answers,
 )
 
 _MEMBER: Final = Structure(
-    DescribedShareMember,
+    api.DescribedShareMember,
     Field("member_id", STRING),
     Field("rack_id", STRING, nullable=0),
     Field("member_epoch", INT32),
@@ -66,11 +43,11 @@ _MEMBER: Final = Structure(
     Field("assignment", consumer_groups.ASSIGNMENT.kind),
 )
 SHARE_GROUP_DESCRIBE: Final = consumer_groups.describe_api(
-    ShareGroupDescribe, ShareGroupDescribeResponse, DescribedShareGroup, _MEMBER, low=1
+    api.ShareGroupDescribe, api.ShareGroupDescribeResponse, api.DescribedShareGroup, _MEMBER, low=1
 )
 
 
-def _refuse_groups(asked: DescribeShareGroupOffsets, error: ApiError) -> dict[str, Any]:
+def _refuse_groups(asked: api.DescribeShareGroupOffsets, error: ApiError) -> dict[str, Any]:
     """The response has no top-level error code."""
     refusal = {"error_code": error.code, "error_message": error.message}
     return {"groups": [{"group_id": each.group_id, **refusal} for each in sliced_rows(asked.groups)]}
@@ -81,30 +58,34 @@ DESCRIBE_SHARE_GROUP_OFFSETS: Final = Api(
     high=1,
     flexible=0,
     request=Structure(
-        DescribeShareGroupOffsets,
+        api.DescribeShareGroupOffsets,
         rows(
             "groups",
-            ShareOffsetsGroup,
+            api.ShareOffsetsGroup,
             Field("group_id", STRING),
             rows(
-                "topics", ShareOffsetsTopic, Field("topic_name", STRING), Field("partitions", array(INT32)), nullable=0
+                "topics",
+                api.ShareOffsetsTopic,
+                Field("topic_name", STRING),
+                Field("partitions", array(INT32)),
+                nullable=0,
             ),
         ),
     ),
     response=Structure(
-        DescribeShareGroupOffsetsResponse,
+        api.DescribeShareGroupOffsetsResponse,
         THROTTLE,
         rows(
             "groups",
-            DescribedShareOffsetsGroup,
+            api.DescribedShareOffsetsGroup,
             Field("group_id", STRING),
             rows(
                 "topics",
-                DescribedShareOffsetsTopic,
+                api.DescribedShareOffsetsTopic,
                 *_TOPIC,
                 rows(
                     "partitions",
-                    DescribedShareOffset,
+                    api.DescribedShareOffset,
                     Field("partition", INT32),
                     Field("start_offset", INT64),
                     Field("leader_epoch", INT32),
@@ -119,7 +100,7 @@ DESCRIBE_SHARE_GROUP_OFFSETS: Final = Api(
 )
 
 
-def _looked_up(asked: AlterShareGroupOffsets, names: TopicNames, version: int) -> AlterShareGroupOffsets:
+def _looked_up(asked: api.AlterShareGroupOffsets, names: TopicNames, version: int) -> api.AlterShareGroupOffsets:
     """`names` notes a topic that this node lacks, so that the request waits for newer metadata."""
     for each in sliced_rows(asked.topics):
         names.topic_id(each.topic_name)
@@ -131,24 +112,24 @@ ALTER_SHARE_GROUP_OFFSETS: Final = Api(
     high=0,
     flexible=0,
     request=Structure(
-        AlterShareGroupOffsets,
+        api.AlterShareGroupOffsets,
         Field("group_id", STRING),
         rows(
             "topics",
-            NewStartOffsetsTopic,
+            api.NewStartOffsetsTopic,
             Field("topic_name", STRING),
-            rows("partitions", NewStartOffset, Field("partition", INT32), Field("start_offset", INT64)),
+            rows("partitions", api.NewStartOffset, Field("partition", INT32), Field("start_offset", INT64)),
         ),
     ),
     response=Structure(
-        AlterShareGroupOffsetsResponse,
+        api.AlterShareGroupOffsetsResponse,
         THROTTLE,
         *OUTCOME,
         rows(
             "topics",
-            AlteredShareOffsetsTopic,
+            api.AlteredShareOffsetsTopic,
             *_TOPIC,
-            rows("partitions", AlteredShareOffset, Field("partition", INT32), *OUTCOME),
+            rows("partitions", api.AlteredShareOffset, Field("partition", INT32), *OUTCOME),
         ),
     ),
     asks=_looked_up,
@@ -160,9 +141,12 @@ DELETE_SHARE_GROUP_OFFSETS: Final = Api(
     flexible=0,
     request=Structure(dict, Field("group_id", STRING), rows("topics", dict, Field("topic_name", STRING))),
     response=Structure(
-        DeleteShareGroupOffsetsResponse, THROTTLE, *OUTCOME, rows("topics", DeletedShareOffsetsTopic, *_TOPIC, *OUTCOME)
+        api.DeleteShareGroupOffsetsResponse,
+        THROTTLE,
+        *OUTCOME,
+        rows("topics", api.DeletedShareOffsetsTopic, *_TOPIC, *OUTCOME),
     ),
-    asks=lambda asked, names, version: DeleteShareGroupOffsets(
+    asks=lambda asked, names, version: api.DeleteShareGroupOffsets(
         group_id=asked["group_id"], topic_names=tuple([each["topic_name"] for each in asked["topics"]])
     ),
 )

@@ -8,39 +8,11 @@ from dataclasses import replace
 from operator import attrgetter
 from typing import Any, Final
 
+from raftkafka.model.api import elections, reassignments
+from raftkafka.model.api import topics as topic_api
 from raftkafka.model.api.cluster import Metadata, MetadataResponse, PartitionMetadata, TopicMetadata
 from raftkafka.model.api.configs import DescribedConfig
-from raftkafka.model.api.elections import (
-    ElectedPartition,
-    ElectedTopic,
-    ElectLeaders,
-    ElectLeadersResponse,
-    TopicToElect,
-)
 from raftkafka.model.api.partitions import CreatePartitions, CreatePartitionsResponse, GrownTopic, NewPartitions
-from raftkafka.model.api.reassignments import (
-    AlterPartitionReassignments,
-    AlterPartitionReassignmentsResponse,
-    ListedTopic,
-    ListPartitionReassignments,
-    ListPartitionReassignmentsResponse,
-    OngoingReassignment,
-    OngoingTopic,
-    ReassignablePartition,
-    ReassignableTopic,
-    ReassignedPartition,
-    ReassignedTopic,
-)
-from raftkafka.model.api.topics import (
-    CreatedTopic,
-    CreateTopics,
-    CreateTopicsResponse,
-    DeletedTopic,
-    DeleteTopics,
-    DeleteTopicsResponse,
-    NewTopic,
-    TopicToDelete,
-)
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.ids import NO_TOPIC_ID
 from raftkafka.model.refusals import refusal_of
@@ -76,8 +48,8 @@ _CONFIG: Final = Structure(
 
 
 def _created(
-    asked: CreateTopics, response: CreateTopicsResponse, names: TopicNames, version: int
-) -> CreateTopicsResponse:
+    asked: topic_api.CreateTopics, response: topic_api.CreateTopicsResponse, names: TopicNames, version: int
+) -> topic_api.CreateTopicsResponse:
     """A topic that is named twice is answered once."""
     return replace(response, topics=tuple({each.name: each for each in response.topics}.values()))
 
@@ -87,10 +59,10 @@ CREATE_TOPICS: Final = Api(
     high=7,
     flexible=5,
     request=Structure(
-        CreateTopics,
+        topic_api.CreateTopics,
         rows(
             "topics",
-            NewTopic,
+            topic_api.NewTopic,
             Field("name", STRING),
             Field("num_partitions", INT32),
             Field("replication_factor", INT16),
@@ -101,11 +73,11 @@ CREATE_TOPICS: Final = Api(
         Field("validate_only", BOOL),
     ),
     response=Structure(
-        CreateTopicsResponse,
+        topic_api.CreateTopicsResponse,
         THROTTLE,
         rows(
             "topics",
-            CreatedTopic,
+            topic_api.CreatedTopic,
             Field("name", STRING),
             Field("topic_id", UUID, since=7),
             *OUTCOME,
@@ -120,12 +92,16 @@ CREATE_TOPICS: Final = Api(
 )
 
 
-def _delete(asked: dict[str, Any], names: TopicNames, version: int) -> DeleteTopics:
-    topics = [TopicToDelete(name=name) for name in sliced(asked["topic_names"])]
+def _delete(asked: dict[str, Any], names: TopicNames, version: int) -> topic_api.DeleteTopics:
+    topics = [topic_api.TopicToDelete(name=name) for name in sliced(asked["topic_names"])]
     for each in sliced(asked["topics"]):
         by_name = each["name"] is not None
-        topics.append(TopicToDelete(name=each["name"]) if by_name else TopicToDelete(topic_id=each["topic_id"]))
-    return DeleteTopics(topics=tuple(topics), timeout_ms=asked["timeout_ms"])
+        topics.append(
+            topic_api.TopicToDelete(name=each["name"])
+            if by_name
+            else topic_api.TopicToDelete(topic_id=each["topic_id"])
+        )
+    return topic_api.DeleteTopics(topics=tuple(topics), timeout_ms=asked["timeout_ms"])
 
 
 DELETE_TOPICS: Final = Api(
@@ -139,11 +115,11 @@ DELETE_TOPICS: Final = Api(
         Field("timeout_ms", INT32),
     ),
     response=Structure(
-        DeleteTopicsResponse,
+        topic_api.DeleteTopicsResponse,
         THROTTLE,
         rows(
             "topics",
-            DeletedTopic,
+            topic_api.DeletedTopic,
             Field("name", STRING, nullable=6),
             Field("topic_id", UUID, since=6, default=NO_TOPIC_ID),
             Field("error_code", ERROR),
@@ -194,20 +170,20 @@ ELECT_LEADERS: Final = Api(
     high=2,
     flexible=2,
     request=Structure(
-        ElectLeaders,
+        elections.ElectLeaders,
         Field("election_type", INT8, since=1, default=0),
-        rows("topics", TopicToElect, Field("name", STRING), Field("partitions", array(INT32)), nullable=0),
+        rows("topics", elections.TopicToElect, Field("name", STRING), Field("partitions", array(INT32)), nullable=0),
         Field("timeout_ms", INT32),
     ),
     response=Structure(
-        ElectLeadersResponse,
+        elections.ElectLeadersResponse,
         THROTTLE,
         Field("error_code", ERROR, since=1),
         rows(
             "topics",
-            ElectedTopic,
+            elections.ElectedTopic,
             Field("name", STRING),
-            rows("partitions", ElectedPartition, Field("partition", INT32), *OUTCOME),
+            rows("partitions", elections.ElectedPartition, Field("partition", INT32), *OUTCOME),
             default=(),
         ),
     ),
@@ -218,31 +194,31 @@ ALTER_PARTITION_REASSIGNMENTS: Final = Api(
     high=1,
     flexible=0,
     request=Structure(
-        AlterPartitionReassignments,
+        reassignments.AlterPartitionReassignments,
         Field("timeout_ms", INT32),
         Field("allow_replication_factor_change", BOOL, since=1, default=True),
         rows(
             "topics",
-            ReassignableTopic,
+            reassignments.ReassignableTopic,
             Field("name", STRING),
             rows(
                 "partitions",
-                ReassignablePartition,
+                reassignments.ReassignablePartition,
                 Field("partition", INT32),
                 Field("replicas", array(INT32), nullable=0),
             ),
         ),
     ),
     response=Structure(
-        AlterPartitionReassignmentsResponse,
+        reassignments.AlterPartitionReassignmentsResponse,
         THROTTLE,
         Field("allow_replication_factor_change", BOOL, since=1, default=True),
         *OUTCOME,
         rows(
             "topics",
-            ReassignedTopic,
+            reassignments.ReassignedTopic,
             Field("name", STRING),
-            rows("partitions", ReassignedPartition, Field("partition", INT32), *OUTCOME),
+            rows("partitions", reassignments.ReassignedPartition, Field("partition", INT32), *OUTCOME),
             default=(),
         ),
     ),
@@ -253,21 +229,21 @@ LIST_PARTITION_REASSIGNMENTS: Final = Api(
     high=0,
     flexible=0,
     request=Structure(
-        ListPartitionReassignments,
+        reassignments.ListPartitionReassignments,
         Field("timeout_ms", INT32),
-        rows("topics", ListedTopic, Field("name", STRING), Field("partitions", array(INT32)), nullable=0),
+        rows("topics", reassignments.ListedTopic, Field("name", STRING), Field("partitions", array(INT32)), nullable=0),
     ),
     response=Structure(
-        ListPartitionReassignmentsResponse,
+        reassignments.ListPartitionReassignmentsResponse,
         THROTTLE,
         *OUTCOME,
         rows(
             "topics",
-            OngoingTopic,
+            reassignments.OngoingTopic,
             Field("name", STRING),
             rows(
                 "partitions",
-                OngoingReassignment,
+                reassignments.OngoingReassignment,
                 Field("partition", INT32),
                 Field("replicas", array(INT32)),
                 Field("adding_replicas", array(INT32)),

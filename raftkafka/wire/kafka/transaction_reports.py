@@ -10,26 +10,7 @@ from collections.abc import Callable
 from itertools import chain
 from typing import Any, Final
 
-from raftkafka.model.api.producers import (
-    ActiveProducer,
-    DescribeProducers,
-    DescribeProducersResponse,
-    PartitionProducers,
-    ProducersPartition,
-)
-from raftkafka.model.api.transactions import (
-    DescribedTransaction,
-    DescribeTransactions,
-    DescribeTransactionsResponse,
-    ListedTransaction,
-    ListTransactions,
-    ListTransactionsResponse,
-    MarkedPartition,
-    TxnMarker,
-    TxnTopic,
-    WriteTxnMarkers,
-    WriteTxnMarkersResponse,
-)
+from raftkafka.model.api import producers, transactions
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.slices import sliced_rows
 from raftkafka.model.topics import absent_name
@@ -56,37 +37,37 @@ LIST_TRANSACTIONS: Final = Api(
     high=1,
     flexible=0,
     request=Structure(
-        ListTransactions,
+        transactions.ListTransactions,
         Field("state_filters", array(STRING)),
         Field("producer_id_filters", array(INT64)),
         Field("duration_filter_ms", INT64, since=1, default=-1),
     ),
     response=Structure(
-        ListTransactionsResponse,
+        transactions.ListTransactionsResponse,
         THROTTLE,
         Field("error_code", ERROR),
         Field("unknown_state_filters", array(STRING)),
         rows(
             "transactions",
-            ListedTransaction,
+            transactions.ListedTransaction,
             Field("transactional_id", STRING),
             Field("producer_id", INT64),
             Field("transaction_state", STRING),
         ),
     ),
 )
-_PARTITIONS: Final = Structure(TxnTopic, Field("name", STRING), Field("partitions", array(INT32)))
+_PARTITIONS: Final = Structure(transactions.TxnTopic, Field("name", STRING), Field("partitions", array(INT32)))
 DESCRIBE_TRANSACTIONS: Final = Api(
     low=0,
     high=0,
     flexible=0,
-    request=Structure(DescribeTransactions, Field("transactional_ids", array(STRING))),
+    request=Structure(transactions.DescribeTransactions, Field("transactional_ids", array(STRING))),
     response=Structure(
-        DescribeTransactionsResponse,
+        transactions.DescribeTransactionsResponse,
         THROTTLE,
         rows(
             "transactions",
-            DescribedTransaction,
+            transactions.DescribedTransaction,
             Field("error_code", ERROR),
             Field("transactional_id", STRING),
             Field("transaction_state", STRING),
@@ -97,21 +78,24 @@ DESCRIBE_TRANSACTIONS: Final = Api(
             Field("topics", array(_PARTITIONS.kind)),
         ),
     ),
-    refuse=lambda asked, error: DescribeTransactionsResponse(
+    refuse=lambda asked, error: transactions.DescribeTransactionsResponse(
         transactions=tuple(
-            [DescribedTransaction(transactional_id=each, error_code=error.code) for each in asked.transactional_ids]
+            [
+                transactions.DescribedTransaction(transactional_id=each, error_code=error.code)
+                for each in asked.transactional_ids
+            ]
         )
     ),
 )
 
 
-def _markers(asked: dict[str, Any], names: TopicNames, version: int) -> WriteTxnMarkers:
+def _markers(asked: dict[str, Any], names: TopicNames, version: int) -> transactions.WriteTxnMarkers:
     for marker in asked["markers"]:
         resolve(marker["topics"], names)
-    return WriteTxnMarkers(
+    return transactions.WriteTxnMarkers(
         markers=tuple(
             [
-                TxnMarker(
+                transactions.TxnMarker(
                     producer_id=marker["producer_id"],
                     producer_epoch=marker["producer_epoch"],
                     committed=marker["committed"],
@@ -119,7 +103,7 @@ def _markers(asked: dict[str, Any], names: TopicNames, version: int) -> WriteTxn
                     transaction_version=marker["transaction_version"],
                     partitions=tuple(
                         [
-                            MarkedPartition(topic_id=topic["topic_id"], partition=each)
+                            transactions.MarkedPartition(topic_id=topic["topic_id"], partition=each)
                             for topic in marker["topics"]
                             if absent_name(topic["topic_id"]) is None
                             for each in topic["indexes"]
@@ -142,7 +126,7 @@ def _results(marker: dict[str, Any], code_of: Callable[[dict[str, Any]], ErrorCo
 
 
 def _marked(
-    asked: dict[str, Any], response: WriteTxnMarkersResponse, names: TopicNames, version: int
+    asked: dict[str, Any], response: transactions.WriteTxnMarkersResponse, names: TopicNames, version: int
 ) -> dict[str, Any]:
     codes = chain.from_iterable([each.error_codes for each in response.markers])
 
@@ -189,12 +173,12 @@ WRITE_TXN_MARKERS: Final = Api(
 )
 
 
-def _producers(asked: dict[str, Any], names: TopicNames, version: int) -> DescribeProducers:
+def _producers(asked: dict[str, Any], names: TopicNames, version: int) -> producers.DescribeProducers:
     resolve(asked["topics"], names)
-    return DescribeProducers(
+    return producers.DescribeProducers(
         partitions=tuple(
             [
-                ProducersPartition(topic_id=topic["topic_id"], partition=each)
+                producers.ProducersPartition(topic_id=topic["topic_id"], partition=each)
                 for topic in sliced_rows(asked["topics"])
                 for each in sliced_rows(topic["indexes"])
             ]
@@ -203,7 +187,7 @@ def _producers(asked: dict[str, Any], names: TopicNames, version: int) -> Descri
 
 
 def _described(
-    asked: dict[str, Any], response: DescribeProducersResponse, names: TopicNames, version: int
+    asked: dict[str, Any], response: producers.DescribeProducersResponse, names: TopicNames, version: int
 ) -> dict[str, Any]:
     topics = [{**topic, "partitions": topic["indexes"]} for topic in sliced_rows(asked["topics"])]
     return {"throttle_time_ms": response.throttle_time_ms, "topics": regroup(topics, response.partitions)}
@@ -223,13 +207,13 @@ DESCRIBE_PRODUCERS: Final = Api(
             Field("name", STRING),
             rows(
                 "partitions",
-                PartitionProducers,
+                producers.PartitionProducers,
                 Field("partition", INT32),
                 Field("error_code", ERROR),
                 Field("error_message", STRING, nullable=0, default=None),
                 rows(
                     "active_producers",
-                    ActiveProducer,
+                    producers.ActiveProducer,
                     Field("producer_id", INT64),
                     Field("producer_epoch", INT32),
                     Field("last_sequence", INT32),

@@ -9,24 +9,12 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Final
 
+from raftkafka.model.api import transactions as api
 from raftkafka.model.api.committed_offsets import (
     OffsetCommitPartition,
     OffsetCommitPartitionResponse,
     OffsetCommitTopic,
     OffsetCommitTopicResponse,
-)
-from raftkafka.model.api.transactions import (
-    AddOffsetsToTxn,
-    AddOffsetsToTxnResponse,
-    AddPartitionsToTxn,
-    AddPartitionsToTxnResponse,
-    EndTxn,
-    EndTxnResponse,
-    TxnOffsetCommit,
-    TxnOffsetCommitResponse,
-    TxnPartitionResult,
-    TxnTopic,
-    TxnTopicResult,
 )
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.features import EPOCH_PER_TRANSACTION
@@ -56,7 +44,9 @@ _PRODUCER: Final = (
 )
 
 
-def _with_version(asked: EndTxn | TxnOffsetCommit, _: TopicNames, version: int) -> EndTxn | TxnOffsetCommit:
+def _with_version(
+    asked: api.EndTxn | api.TxnOffsetCommit, _: TopicNames, version: int
+) -> api.EndTxn | api.TxnOffsetCommit:
     return replace(asked, transaction_version=EPOCH_PER_TRANSACTION) if version >= VERSION_2_FROM else asked
 
 
@@ -65,18 +55,18 @@ ADD_PARTITIONS_TO_TXN: Final = Api(
     high=3,
     flexible=3,
     request=Structure(
-        AddPartitionsToTxn,
+        api.AddPartitionsToTxn,
         *_PRODUCER,
-        rows("topics", TxnTopic, Field("name", STRING), Field("partitions", array(INT32))),
+        rows("topics", api.TxnTopic, Field("name", STRING), Field("partitions", array(INT32))),
     ),
     response=Structure(
-        AddPartitionsToTxnResponse,
+        api.AddPartitionsToTxnResponse,
         THROTTLE,
         rows(
             "topics",
-            TxnTopicResult,
+            api.TxnTopicResult,
             Field("name", STRING),
-            rows("partitions", TxnPartitionResult, Field("partition", INT32), Field("error_code", ERROR)),
+            rows("partitions", api.TxnPartitionResult, Field("partition", INT32), Field("error_code", ERROR)),
         ),
     ),
     refuse=refusal_of,
@@ -86,8 +76,8 @@ ADD_OFFSETS_TO_TXN: Final = Api(
     low=0,
     high=4,
     flexible=3,
-    request=Structure(AddOffsetsToTxn, *_PRODUCER, Field("group_id", STRING)),
-    response=Structure(AddOffsetsToTxnResponse, THROTTLE, Field("error_code", ERROR)),
+    request=Structure(api.AddOffsetsToTxn, *_PRODUCER, Field("group_id", STRING)),
+    response=Structure(api.AddOffsetsToTxnResponse, THROTTLE, Field("error_code", ERROR)),
     errors=_FENCED,
 )
 _OFFSET: Final = Structure(
@@ -103,7 +93,7 @@ TXN_OFFSET_COMMIT: Final = Api(
     high=5,
     flexible=3,
     request=Structure(
-        TxnOffsetCommit,
+        api.TxnOffsetCommit,
         Field("transactional_id", STRING),
         Field("group_id", STRING),
         Field("producer_id", INT64),
@@ -114,7 +104,7 @@ TXN_OFFSET_COMMIT: Final = Api(
         rows("topics", OffsetCommitTopic, Field("name", STRING), Field("partitions", array(_OFFSET.kind))),
     ),
     response=Structure(
-        TxnOffsetCommitResponse,
+        api.TxnOffsetCommitResponse,
         THROTTLE,
         rows("topics", OffsetCommitTopicResponse, Field("name", STRING), Field("partitions", array(_STORED.kind))),
     ),
@@ -126,9 +116,9 @@ END_TXN: Final = Api(
     low=0,
     high=5,
     flexible=3,
-    request=Structure(EndTxn, *_PRODUCER, Field("committed", BOOL)),
+    request=Structure(api.EndTxn, *_PRODUCER, Field("committed", BOOL)),
     response=Structure(
-        EndTxnResponse,
+        api.EndTxnResponse,
         THROTTLE,
         Field("error_code", ERROR),
         Field("producer_id", INT64, since=5),

@@ -15,17 +15,7 @@ from raftkafka.client.consumer.group.errors import CommitFailedError, RebalanceI
 from raftkafka.client.consumer.group.member import OUT, Identity, Membership
 from raftkafka.client.offsets import ROWS_MAX
 from raftkafka.client.types import OffsetAndMetadata, TopicPartition, TransactionalWriter
-from raftkafka.model.api.committed_offsets import (
-    OffsetCommit,
-    OffsetCommitPartition,
-    OffsetCommitResponse,
-    OffsetCommitTopic,
-    OffsetFetch,
-    OffsetFetchGroup,
-    OffsetFetchGroupResponse,
-    OffsetFetchResponse,
-    OffsetFetchTopic,
-)
+from raftkafka.model.api import committed_offsets as api
 from raftkafka.model.api.transactions import TxnOffsetCommit, TxnOffsetCommitResponse
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.features import EPOCH_PER_TRANSACTION
@@ -67,9 +57,9 @@ class Commits:
             if self.members_only and sent_as.generation < 0:
                 text = f"not a member of group {self._group_id!r} now: nothing was committed; the next poll joins"
                 raise CommitFailedError(ErrorCode.UNKNOWN_MEMBER_ID, text)
-            response: OffsetCommitResponse | TxnOffsetCommitResponse
+            response: api.OffsetCommitResponse | TxnOffsetCommitResponse
             if writer is None:
-                request = OffsetCommit(
+                request = api.OffsetCommit(
                     group_id=self._group_id,
                     generation_id=sent_as.generation,
                     member_id=sent_as.member_id,
@@ -77,7 +67,7 @@ class Commits:
                     topics=offset_topics(offsets),
                 )
                 response = await self._coordinator.ask_until(
-                    request, OffsetCommitResponse, _commit_code, timeout_s=timeout_s
+                    request, api.OffsetCommitResponse, _commit_code, timeout_s=timeout_s
                 )
             else:
                 response = await self._coordinator.ask_until(
@@ -107,7 +97,7 @@ class Commits:
         )
 
     def _refusal(
-        self, sent_as: Identity, code: ErrorCode, response: OffsetCommitResponse | TxnOffsetCommitResponse
+        self, sent_as: Identity, code: ErrorCode, response: api.OffsetCommitResponse | TxnOffsetCommitResponse
     ) -> ApiError:
         membership = self._membership
         if code is ErrorCode.FENCED_INSTANCE_ID:
@@ -148,14 +138,16 @@ class Commits:
 async def fetch_committed(
     coordinator: Coordinator,
     group_id: GroupId,
-    topics: tuple[OffsetFetchTopic, ...] | None,
+    topics: tuple[api.OffsetFetchTopic, ...] | None,
     *,
     timeout_s: float,
     require_stable: bool = False,
 ) -> dict[TopicPartition, OffsetAndMetadata]:
     """Return the committed offsets of these partitions, or of all for None. Raises ApiError."""
-    request = OffsetFetch(groups=(OffsetFetchGroup(group_id=group_id, topics=topics),), require_stable=require_stable)
-    response = await coordinator.ask_until(request, OffsetFetchResponse, _fetch_code, timeout_s=timeout_s)
+    request = api.OffsetFetch(
+        groups=(api.OffsetFetchGroup(group_id=group_id, topics=topics),), require_stable=require_stable
+    )
+    response = await coordinator.ask_until(request, api.OffsetFetchResponse, _fetch_code, timeout_s=timeout_s)
     code = _fetch_code(response)
     if code is not ErrorCode.NONE:
         raise ApiError(code, f"the committed offsets of group {group_id!r}")
@@ -170,19 +162,19 @@ async def fetch_committed(
     return found
 
 
-def fetched_topics(partitions: Iterable[TopicPartition]) -> tuple[OffsetFetchTopic, ...]:
+def fetched_topics(partitions: Iterable[TopicPartition]) -> tuple[api.OffsetFetchTopic, ...]:
     return tuple(
-        OffsetFetchTopic(name=name, partitions=tuple(PartitionIndex(each) for each in numbers))
+        api.OffsetFetchTopic(name=name, partitions=tuple(PartitionIndex(each) for each in numbers))
         for name, numbers in _by_topic(partitions).items()
     )
 
 
-def offset_topics(offsets: Mapping[TopicPartition, OffsetAndMetadata]) -> tuple[OffsetCommitTopic, ...]:
+def offset_topics(offsets: Mapping[TopicPartition, OffsetAndMetadata]) -> tuple[api.OffsetCommitTopic, ...]:
     return tuple(
-        OffsetCommitTopic(
+        api.OffsetCommitTopic(
             name=name,
             partitions=tuple(
-                OffsetCommitPartition(
+                api.OffsetCommitPartition(
                     partition=PartitionIndex(number),
                     committed_offset=Offset(place.offset),
                     committed_leader_epoch=LeaderEpoch(place.leader_epoch),
@@ -203,14 +195,14 @@ def _by_topic(partitions: Iterable[TopicPartition]) -> dict[str, list[int]]:
     return topics
 
 
-def _commit_code(response: OffsetCommitResponse | TxnOffsetCommitResponse) -> ErrorCode:
+def _commit_code(response: api.OffsetCommitResponse | TxnOffsetCommitResponse) -> ErrorCode:
     """The overall result: the first permanent error, otherwise the first retriable one."""
     codes = [each.error_code for topic in response.topics for each in topic.partitions]
     refusals = [code for code in codes if code is not ErrorCode.NONE]
     return next((code for code in refusals if code not in LATER), refusals[0] if refusals else ErrorCode.NONE)
 
 
-def _refused(response: OffsetCommitResponse | TxnOffsetCommitResponse) -> str:
+def _refused(response: api.OffsetCommitResponse | TxnOffsetCommitResponse) -> str:
     return ", ".join(
         f"{topic.name}-{each.partition}: {each.error_code.name}"
         for topic in response.topics
@@ -219,12 +211,12 @@ def _refused(response: OffsetCommitResponse | TxnOffsetCommitResponse) -> str:
     )
 
 
-def _fetch_code(response: OffsetFetchResponse) -> ErrorCode:
+def _fetch_code(response: api.OffsetFetchResponse) -> ErrorCode:
     codes = [code for group in response.groups for code in _fetch_codes(group) if code is not ErrorCode.NONE]
     # Retry: an open transaction ends eventually.
     codes = [ErrorCode.REQUEST_TIMED_OUT if code is ErrorCode.UNSTABLE_OFFSET_COMMIT else code for code in codes]
     return next((code for code in codes if code not in LATER), codes[0] if codes else ErrorCode.NONE)
 
 
-def _fetch_codes(group: OffsetFetchGroupResponse) -> list[ErrorCode]:
+def _fetch_codes(group: api.OffsetFetchGroupResponse) -> list[ErrorCode]:
     return [group.error_code, *(each.error_code for topic in group.topics for each in topic.partitions)]

@@ -16,18 +16,8 @@ from raftkafka.client.consumer.group.errors import FencedInstanceIdError
 from raftkafka.client.consumer.group.settings import GroupSettings
 from raftkafka.group.consumer_protocol import PROTOCOL_TYPE
 from raftkafka.model.api import Request, response_of
+from raftkafka.model.api import group_members as api
 from raftkafka.model.api.consumer_groups import LEAVE_EPOCH, STATIC_LEAVE_EPOCH, ConsumerGroupHeartbeat
-from raftkafka.model.api.group_members import (
-    Heartbeat,
-    JoinGroup,
-    JoinGroupProtocol,
-    JoinGroupResponse,
-    LeaveGroup,
-    LeavingMember,
-    SyncGroup,
-    SyncGroupAssignment,
-    SyncGroupResponse,
-)
 from raftkafka.model.errors import ApiError, ErrorCode, ProtocolError, RaftKafkaError
 from raftkafka.model.ids import NO_GENERATION, NO_MEMBER, GenerationId, MemberId
 
@@ -42,7 +32,7 @@ _STILL_LISTED: Final = frozenset({ErrorCode.ILLEGAL_GENERATION, ErrorCode.FENCED
 """After these errors, the group may still have the member, which needs its id to leave."""
 _AGAIN: Final = LATER | {ErrorCode.REBALANCE_IN_PROGRESS}
 
-Assign = Callable[[JoinGroupResponse], Awaitable[Mapping[MemberId, bytes]]]
+Assign = Callable[[api.JoinGroupResponse], Awaitable[Mapping[MemberId, bytes]]]
 
 
 class Identity(NamedTuple):
@@ -59,7 +49,7 @@ class Joined(NamedTuple):
     assignment: bytes
 
 
-def heartbeat_of(settings: GroupSettings, identity: Identity) -> Heartbeat | ConsumerGroupHeartbeat:
+def heartbeat_of(settings: GroupSettings, identity: Identity) -> api.Heartbeat | ConsumerGroupHeartbeat:
     """A request that only keeps the session alive. With the consumer protocol, the generation is the member epoch."""
     if not settings.is_classic:
         return ConsumerGroupHeartbeat(
@@ -68,7 +58,7 @@ def heartbeat_of(settings: GroupSettings, identity: Identity) -> Heartbeat | Con
             member_epoch=identity.generation,
             instance_id=identity.group_instance_id,
         )
-    return Heartbeat(
+    return api.Heartbeat(
         group_id=settings.group_id,
         generation_id=identity.generation,
         member_id=identity.member_id,
@@ -82,8 +72,8 @@ def farewell_of(settings: GroupSettings, identity: Identity, reason: str) -> Req
     if not identity.member_id or (is_static and settings.is_classic):
         return None
     if settings.is_classic:
-        return LeaveGroup(
-            group_id=settings.group_id, members=(LeavingMember(member_id=identity.member_id, reason=reason),)
+        return api.LeaveGroup(
+            group_id=settings.group_id, members=(api.LeavingMember(member_id=identity.member_id, reason=reason),)
         )
     epoch = STATIC_LEAVE_EPOCH if is_static else LEAVE_EPOCH
     return heartbeat_of(settings, identity._replace(generation=GenerationId(epoch)))
@@ -149,7 +139,7 @@ class Membership:
         return error
 
     async def join(
-        self, protocols: Callable[[], tuple[JoinGroupProtocol, ...]], assign: Assign, reason: str
+        self, protocols: Callable[[], tuple[api.JoinGroupProtocol, ...]], assign: Assign, reason: str
     ) -> Joined | None:
         """Join the next generation, with no time limit. Return None if the member is evicted meanwhile (see `lost`).
 
@@ -177,10 +167,10 @@ class Membership:
                 await sleep(self._coordinator.delay_s(failures))
 
     async def _join_once(
-        self, protocols: tuple[JoinGroupProtocol, ...], assign: Assign, reason: str
+        self, protocols: tuple[api.JoinGroupProtocol, ...], assign: Assign, reason: str
     ) -> tuple[ErrorCode, Joined | None]:
         settings = self._settings
-        request = JoinGroup(
+        request = api.JoinGroup(
             group_id=settings.group_id,
             session_timeout_ms=settings.session_timeout_ms,
             rebalance_timeout_ms=settings.max_poll_interval_ms,
@@ -194,7 +184,7 @@ class Membership:
         try:
             response = await self._coordinator.ask(
                 request,
-                JoinGroupResponse,
+                api.JoinGroupResponse,
                 lambda answer: answer.error_code,
                 purpose=JOIN_PURPOSE,
                 timeout_s=self._patience_s,
@@ -214,10 +204,10 @@ class Membership:
         self.identity = Identity(response.generation_id, response.member_id, settings.group_instance_id)
         return await self._sync(response, assign)
 
-    async def _sync(self, joined: JoinGroupResponse, assign: Assign) -> tuple[ErrorCode, Joined | None]:
+    async def _sync(self, joined: api.JoinGroupResponse, assign: Assign) -> tuple[ErrorCode, Joined | None]:
         assignments = await assign(joined) if joined.leader == joined.member_id else {}
         sent_as = self.identity
-        request = SyncGroup(
+        request = api.SyncGroup(
             group_id=self._settings.group_id,
             generation_id=joined.generation_id,
             member_id=joined.member_id,
@@ -225,12 +215,13 @@ class Membership:
             protocol_type=joined.protocol_type,
             protocol_name=joined.protocol_name,
             assignments=tuple(
-                SyncGroupAssignment(member_id=member_id, assignment=share) for member_id, share in assignments.items()
+                api.SyncGroupAssignment(member_id=member_id, assignment=share)
+                for member_id, share in assignments.items()
             ),
         )
         response = await self._coordinator.ask(
             request,
-            SyncGroupResponse,
+            api.SyncGroupResponse,
             lambda answer: answer.error_code,
             purpose=JOIN_PURPOSE,
             timeout_s=self._patience_s,

@@ -6,29 +6,22 @@ from collections.abc import Mapping, Sequence
 from itertools import cycle
 from typing import Final
 
-from raftkafka.client.consumer.group.assignors.values import (
-    Member,
-    Memoryless,
-    Spread,
-    in_order,
-    partitions_of,
-    subscribers,
-)
+from raftkafka.client.consumer.group.assignors import values
 
 
-class RoundRobinAssignor(Memoryless):
+class RoundRobinAssignor(values.Memoryless):
     __slots__ = ()
 
     name: Final = "roundrobin"
     cooperative: Final = False
 
-    def assign(self, partitions: Mapping[str, int], members: Sequence[Member]) -> Spread:
-        spread: Spread = {member.member_id: [] for member in members}
-        ordered = in_order(members)
+    def assign(self, partitions: Mapping[str, int], members: Sequence[values.Member]) -> values.Spread:
+        spread: values.Spread = {member.member_id: [] for member in members}
+        ordered = values.in_order(members)
         turn = cycle(ordered)
-        for topic, wanting in subscribers(partitions, ordered).items():
+        for topic, wanting in values.subscribers(partitions, ordered).items():
             wants = {member.member_id for member in wanting}
-            for partition in partitions_of(topic, partitions[topic]):
+            for partition in values.partitions_of(topic, partitions[topic]):
                 # Every topic here has at least one subscriber.
                 taker = next(member for member in turn if member.member_id in wants)
                 spread[taker.member_id].append(partition)
