@@ -6,7 +6,7 @@ import asyncio
 import sys
 from typing import TYPE_CHECKING, Final, NoReturn
 
-from raftkafka.cli.scripts.entry import BOOTSTRAP_SERVER, COMMAND_CONFIG, start, tool
+from raftkafka.cli.scripts.entry import BOOTSTRAP_SERVER, COMMAND_CONFIG, run_async, start, tool
 from raftkafka.cli.scripts.options import Parsed
 
 if TYPE_CHECKING:
@@ -28,8 +28,6 @@ def run() -> NoReturn:
 
 
 def main(parsed: Parsed) -> int:
-    from raftkafka.cli.scripts.entry import run_async
-
     parsed.check_required("bootstrap-server")
     return run_async(show_versions(parsed.needed("bootstrap-server"), parsed.text("command-config")))
 

@@ -15,7 +15,7 @@ from raftkafka.cli.scripts.console_consumer.command import (
     chosen_formatter,
     chosen_group,
 )
-from raftkafka.cli.scripts.entry import BOOTSTRAP_SERVER, start, tool, warn
+from raftkafka.cli.scripts.entry import BOOTSTRAP_SERVER, run_async, start, tool, warn
 from raftkafka.cli.scripts.options import Option, Parsed
 
 if TYPE_CHECKING:
@@ -45,7 +45,6 @@ def run() -> NoReturn:
 
 
 def main(parsed: Parsed) -> int:
-    from raftkafka.cli.scripts.entry import run_async
     from raftkafka.cli.scripts.settings import arguments_for, read_file, words
     from raftkafka.client import ShareConsumer
 

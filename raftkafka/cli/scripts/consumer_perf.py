@@ -11,7 +11,7 @@ import time
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Final, NoReturn
 
-from raftkafka.cli.scripts.entry import BOOTSTRAP_SERVER, start, tool, warn
+from raftkafka.cli.scripts.entry import BOOTSTRAP_SERVER, run_async, start, tool, warn
 from raftkafka.cli.scripts.options import Option, Parsed, UsageError
 from raftkafka.cli.scripts.topic_filter import pattern_of
 
@@ -60,7 +60,6 @@ def run() -> NoReturn:
 
 
 def main(parsed: Parsed) -> int:
-    from raftkafka.cli.scripts.entry import run_async
     from raftkafka.cli.scripts.settings import arguments_for, read_file, words
     from raftkafka.client.consumer.consumer import Consumer
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 import sys
 from typing import Final, NoReturn
 
-from raftkafka.cli.scripts.entry import BOOTSTRAP_SERVER, COMMAND_CONFIG, start, tool
+from raftkafka.cli.scripts.entry import BOOTSTRAP_SERVER, COMMAND_CONFIG, run_async, start, tool
 from raftkafka.cli.scripts.options import Option, Parsed
 
 TOOL: Final = tool(
@@ -32,7 +32,6 @@ def main(parsed: Parsed) -> int:
     from raftkafka.cli import json_file
     from raftkafka.cli.reassign.files import parse_offsets
     from raftkafka.cli.scripts.admin import admin_of
-    from raftkafka.cli.scripts.entry import run_async
     from raftkafka.model.errors import ApiError
 
     parsed.check_required("bootstrap-server", "offset-json-file")

@@ -10,7 +10,7 @@ import sys
 from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, Final, NoReturn
 
-from raftkafka.cli.scripts.entry import BOOTSTRAP_SERVER, COMMAND_CONFIG, start, tool
+from raftkafka.cli.scripts.entry import BOOTSTRAP_SERVER, COMMAND_CONFIG, run_async, start, tool
 from raftkafka.cli.scripts.options import Option, Parsed, UsageError
 from raftkafka.cli.scripts.topic_filter import matching
 
@@ -62,7 +62,6 @@ def run() -> NoReturn:
 
 def main(parsed: Parsed) -> int:
     from raftkafka.cli.scripts.admin import admin_at
-    from raftkafka.cli.scripts.entry import run_async
     from raftkafka.client.types import TopicPartition
     from raftkafka.model.errors import ApiError, ErrorCode
 

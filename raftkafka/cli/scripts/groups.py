@@ -7,7 +7,7 @@ from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, Final, NoReturn
 
 from raftkafka.cli.output import printable
-from raftkafka.cli.scripts.entry import BOOTSTRAP_SERVER, COMMAND_CONFIG, start, tool
+from raftkafka.cli.scripts.entry import BOOTSTRAP_SERVER, COMMAND_CONFIG, run_async, start, tool
 from raftkafka.cli.scripts.options import Option, Parsed, UsageError
 
 if TYPE_CHECKING:
@@ -37,7 +37,6 @@ def run() -> NoReturn:
 
 def main(parsed: Parsed) -> int:
     from raftkafka.cli.scripts.admin import admin_of
-    from raftkafka.cli.scripts.entry import run_async
     from raftkafka.model.errors import ApiError
 
     parsed.check_required("bootstrap-server")

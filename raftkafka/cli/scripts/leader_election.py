@@ -6,7 +6,7 @@ import sys
 from collections.abc import Iterable
 from typing import TYPE_CHECKING, Final, NoReturn
 
-from raftkafka.cli.scripts.entry import BOOTSTRAP_SERVER, start, tool
+from raftkafka.cli.scripts.entry import BOOTSTRAP_SERVER, run_async, start, tool
 from raftkafka.cli.scripts.options import Option, Parsed, UsageError
 
 if TYPE_CHECKING:
@@ -38,7 +38,6 @@ def run() -> NoReturn:
 
 def main(parsed: Parsed) -> int:
     from raftkafka.cli.scripts.admin import admin_at
-    from raftkafka.cli.scripts.entry import run_async
     from raftkafka.model.api.elections import ElectionType
     from raftkafka.model.errors import ErrorCode
 

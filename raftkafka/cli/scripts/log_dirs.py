@@ -5,8 +5,8 @@ from __future__ import annotations
 import sys
 from typing import TYPE_CHECKING, Final, NoReturn
 
-from raftkafka.cli.output import joined
-from raftkafka.cli.scripts.entry import BOOTSTRAP_SERVER, COMMAND_CONFIG, start, tool
+from raftkafka.cli.output import as_json, joined
+from raftkafka.cli.scripts.entry import BOOTSTRAP_SERVER, COMMAND_CONFIG, run_async, start, tool
 from raftkafka.cli.scripts.options import Option, Parsed, UsageError
 
 if TYPE_CHECKING:
@@ -30,9 +30,7 @@ def run() -> NoReturn:
 
 
 def main(parsed: Parsed) -> int:
-    from raftkafka.cli.output import as_json
     from raftkafka.cli.scripts.admin import admin_of
-    from raftkafka.cli.scripts.entry import run_async
 
     parsed.check_required("bootstrap-server", "describe")
     topics = [each.strip() for each in (parsed.text("topic-list") or "").split(",") if each.strip()]

@@ -10,7 +10,7 @@ import sys
 from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING, Final, NoReturn
 
-from raftkafka.cli.scripts.entry import BOOTSTRAP_SERVER, start, tool
+from raftkafka.cli.scripts.entry import BOOTSTRAP_SERVER, run_async, start, tool
 from raftkafka.cli.scripts.options import Option, Parsed, UsageError
 
 if TYPE_CHECKING:
@@ -61,7 +61,6 @@ def main(parsed: Parsed) -> int:
 
 def _by_request(parsed: Parsed, partitions: Sequence[TopicPartition] | None) -> int:
     from raftkafka.cli.scripts.admin import admin_of
-    from raftkafka.cli.scripts.entry import run_async
     from raftkafka.model.api.elections import ElectionType
     from raftkafka.model.errors import ErrorCode
 

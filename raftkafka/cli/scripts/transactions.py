@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Final, NoReturn
 from raftkafka.cli.scripts.arguments import COMMAND, Parser, parser_of, start_parsed
 from raftkafka.cli.scripts.options import UsageError
 from raftkafka.cli.scripts.tabbed import tabbed
-from raftkafka.model.errors import RaftKafkaError
+from raftkafka.model.errors import ApiError, ErrorCode, RaftKafkaError
 
 if TYPE_CHECKING:
     from raftkafka.client.admin.admin import Admin
@@ -109,7 +109,6 @@ def _add_partition(parser: argparse.ArgumentParser, *, required: bool = True) ->
 def main(arguments: argparse.Namespace) -> int:
     from raftkafka.cli.scripts.admin import admin_at
     from raftkafka.cli.scripts.entry import run_async
-    from raftkafka.model.errors import ApiError
 
     act, purpose = _COMMANDS[getattr(arguments, COMMAND)]
     _check(arguments)
@@ -252,7 +251,6 @@ async def _partition(admin: Admin, arguments: argparse.Namespace) -> TopicPartit
     """The partition of --topic and --partition. Raises ApiError if it is missing; Kafka's tool waits a minute."""
     from raftkafka.cli.output import no_partition
     from raftkafka.client.types import TopicPartition
-    from raftkafka.model.errors import ApiError, ErrorCode
 
     (topic,) = await admin.describe_topics([arguments.topic])
     count = len(topic.partitions)

@@ -7,9 +7,9 @@ from collections.abc import Mapping
 from typing import TYPE_CHECKING, Final, NoReturn
 
 from raftkafka.cli.output import line, one_line
-from raftkafka.cli.scripts.entry import BOOTSTRAP_SERVER, COMMAND_CONFIG, start, tool
+from raftkafka.cli.scripts.entry import BOOTSTRAP_SERVER, COMMAND_CONFIG, run_async, start, tool
 from raftkafka.cli.scripts.options import Option, Parsed, UsageError
-from raftkafka.model.errors import ConfigurationError
+from raftkafka.model.errors import ApiError, ConfigurationError, ErrorCode
 from raftkafka.model.frozen import frozen
 
 if TYPE_CHECKING:
@@ -93,8 +93,6 @@ def run() -> NoReturn:
 
 def main(parsed: Parsed) -> int:
     from raftkafka.cli.scripts.admin import admin_of
-    from raftkafka.cli.scripts.entry import run_async
-    from raftkafka.model.errors import ApiError
 
     entity = _checked(parsed)
     changes = _changes(parsed) if parsed.has("alter") else {}
@@ -256,7 +254,6 @@ async def _describe(admin: Admin, entity: _Entity, *, everything: bool) -> None:
 async def _groups(admin: Admin) -> list[str]:
     """The groups that exist or have configs. The latter need a right to the cluster, which the caller may lack."""
     from raftkafka.model.api.configs import ResourceType
-    from raftkafka.model.errors import ApiError, ErrorCode
 
     names: set[str] = {each.group_id for each in await admin.list_groups()}
     try:

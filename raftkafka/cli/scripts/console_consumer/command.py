@@ -6,7 +6,7 @@ import os
 import sys
 from typing import TYPE_CHECKING, Final, NoReturn
 
-from raftkafka.cli.scripts.entry import BOOTSTRAP_SERVER, ZOOKEEPER, start, tool, warn
+from raftkafka.cli.scripts.entry import BOOTSTRAP_SERVER, ZOOKEEPER, run_async, start, tool, warn
 from raftkafka.cli.scripts.options import Option, Parsed, UsageError
 
 if TYPE_CHECKING:
@@ -60,7 +60,6 @@ def run() -> NoReturn:
 def main(parsed: Parsed) -> int:
     """Print records until a limit or a signal, and return the exit code."""
     from raftkafka.cli.scripts.console_consumer.consume import Following
-    from raftkafka.cli.scripts.entry import run_async
     from raftkafka.cli.scripts.settings import arguments_for, read_file, words
     from raftkafka.client.consumer.consumer import Consumer
 

@@ -9,7 +9,7 @@ import sys
 from collections.abc import AsyncIterator, Awaitable, Callable
 from typing import TYPE_CHECKING, Any, Final, NoReturn
 
-from raftkafka.cli.scripts.entry import BOOTSTRAP_SERVER, ZOOKEEPER, start, tool, warn
+from raftkafka.cli.scripts.entry import BOOTSTRAP_SERVER, ZOOKEEPER, run_async, start, tool, warn
 from raftkafka.cli.scripts.options import Option, Parsed, UsageError
 
 if TYPE_CHECKING:
@@ -67,7 +67,6 @@ def run() -> NoReturn:
 def main(parsed: Parsed) -> int:
     """Send stdin until end of file, and return the exit code."""
     from raftkafka.cli.scripts.console_producer.line_reader import KEYS, reader_of
-    from raftkafka.cli.scripts.entry import run_async
     from raftkafka.cli.scripts.settings import arguments_for, read_file, words
     from raftkafka.client.producer.producer import Producer
 

@@ -10,7 +10,7 @@ from collections.abc import Awaitable, Callable, Sequence
 from typing import TYPE_CHECKING, Any, Final, NoReturn
 
 from raftkafka.cli.output import line, one_line, printable
-from raftkafka.cli.scripts.entry import BOOTSTRAP_SERVER, COMMAND_CONFIG, ZOOKEEPER, start, tool
+from raftkafka.cli.scripts.entry import BOOTSTRAP_SERVER, COMMAND_CONFIG, ZOOKEEPER, run_async, start, tool
 from raftkafka.cli.scripts.options import Option, Parsed, UsageError
 
 if TYPE_CHECKING:
@@ -82,7 +82,6 @@ def run() -> NoReturn:
 
 def main(parsed: Parsed) -> int:
     from raftkafka.cli.scripts.admin import admin_of
-    from raftkafka.cli.scripts.entry import run_async
     from raftkafka.model.errors import ApiError
 
     if parsed.has("validate-regex"):

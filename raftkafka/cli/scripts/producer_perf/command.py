@@ -14,7 +14,7 @@ from collections.abc import Awaitable
 from typing import TYPE_CHECKING, Any, Final, NoReturn
 
 from raftkafka.cli.scripts.arguments import Parser, parser_of, start_parsed
-from raftkafka.cli.scripts.entry import warn
+from raftkafka.cli.scripts.entry import run_async, warn
 from raftkafka.cli.scripts.options import UsageError
 from raftkafka.cli.scripts.producer_perf import records
 from raftkafka.cli.scripts.producer_perf.latencies import Latencies
@@ -77,7 +77,6 @@ def parser() -> Parser:
 
 def main(arguments: argparse.Namespace) -> int:
     """Exit code 1 where records were not acknowledged."""
-    from raftkafka.cli.scripts.entry import run_async
     from raftkafka.cli.scripts.settings import arguments_for, read_file, words
     from raftkafka.cli.security import client_properties
     from raftkafka.client.producer.producer import Producer

@@ -10,9 +10,9 @@ from collections.abc import Collection, Iterable, Mapping
 from typing import TYPE_CHECKING, Final, NoReturn
 
 from raftkafka.cli.output import joined
-from raftkafka.cli.scripts.entry import BOOTSTRAP_SERVER, COMMAND_CONFIG, start, tool
+from raftkafka.cli.scripts.entry import BOOTSTRAP_SERVER, COMMAND_CONFIG, run_async, start, tool
 from raftkafka.cli.scripts.options import Option, Parsed, UsageError
-from raftkafka.model.errors import RaftKafkaError
+from raftkafka.model.errors import ApiError, ErrorCode, RaftKafkaError
 
 if TYPE_CHECKING:
     from raftkafka.client.admin.admin import Admin
@@ -98,8 +98,6 @@ def run() -> NoReturn:
 
 
 def main(parsed: Parsed) -> int:
-    from raftkafka.cli.scripts.entry import run_async
-
     action = _check(parsed)
     if parsed.has("zookeeper"):
         return _over_zookeeper(action, parsed)
@@ -212,7 +210,6 @@ async def _execute(
     throttle: int | None,
 ) -> None:
     from raftkafka.cli.reassign.files import as_file
-    from raftkafka.model.errors import ApiError
 
     ongoing = await admin.list_partition_reassignments()
     if not additional and ongoing:
@@ -302,7 +299,6 @@ async def _list(admin: Admin) -> None:
 async def _assignment(admin: Admin, partitions: Iterable[TopicPartition]) -> dict[TopicPartition, Replicas]:
     """The replicas of all partitions of these topics; those of a topic that is missing are left out."""
     from raftkafka.cli.reassign.files import assignment_of
-    from raftkafka.model.errors import ApiError, ErrorCode
 
     found: dict[TopicPartition, Replicas] = {}
     for topic in sorted({each.topic for each in partitions}):
@@ -315,8 +311,6 @@ async def _assignment(admin: Admin, partitions: Iterable[TopicPartition]) -> dic
 
 
 def _reason(error: BaseException) -> str:
-    from raftkafka.model.errors import ApiError
-
     return error.message if isinstance(error, ApiError) else str(error)
 
 

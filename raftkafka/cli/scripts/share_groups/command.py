@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Final, NoReturn
 
 from raftkafka.cli.output import printable
 from raftkafka.cli.scripts.consumer_groups.command import GROUP_OPTIONS, delete_each, print_error, reset_of, scope_of
-from raftkafka.cli.scripts.entry import BOOTSTRAP_SERVER, COMMAND_CONFIG, start, tool
+from raftkafka.cli.scripts.entry import BOOTSTRAP_SERVER, COMMAND_CONFIG, run_async, start, tool
 from raftkafka.cli.scripts.options import Option, Parsed, UsageError
 
 if TYPE_CHECKING:
@@ -49,7 +49,6 @@ def run() -> NoReturn:
 
 def main(parsed: Parsed) -> int:
     from raftkafka.cli.scripts.admin import admin_of
-    from raftkafka.cli.scripts.entry import run_async
     from raftkafka.model.errors import ApiError
 
     action = dict(zip(_ACTIONS, (_list, _describe, _delete, _reset, _delete_offsets), strict=True))[_checked(parsed)]

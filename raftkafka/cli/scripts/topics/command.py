@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING, Final, NoReturn
 
 from raftkafka.cli.output import one_line
-from raftkafka.cli.scripts.entry import BOOTSTRAP_SERVER, COMMAND_CONFIG, start, tool
+from raftkafka.cli.scripts.entry import BOOTSTRAP_SERVER, COMMAND_CONFIG, run_async, start, tool
 from raftkafka.cli.scripts.options import Option, Parsed, UsageError
 from raftkafka.cli.scripts.topic_filter import matching
 
@@ -69,7 +69,6 @@ def run() -> NoReturn:
 
 def main(parsed: Parsed) -> int:
     """Run one action and return the exit code."""
-    from raftkafka.cli.scripts.entry import run_async
     from raftkafka.model.errors import ApiError, RaftKafkaError
 
     _check(parsed)
