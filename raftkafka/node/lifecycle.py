@@ -82,10 +82,6 @@ class Node:
         return self.parts.http.port if self.parts.http is not None else None
 
     @property
-    def zookeeper_port(self) -> int | None:
-        return self.parts.zookeeper[1].port if self.parts.zookeeper is not None else None
-
-    @property
     def image(self) -> Image:
         return self.parts.store.image
 

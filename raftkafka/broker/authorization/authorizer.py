@@ -29,7 +29,6 @@ LISTINGS_MAX: Final = 128
 """The number of cached lists of visible topics."""
 
 _WRITE: Final = AclOperation.WRITE
-_TOPIC: Final = AclResourceType.TOPIC
 
 
 class Authorizer:

@@ -124,13 +124,11 @@ def on_each(
     return check
 
 
-def topic_rows(
-    operation: AclOperation, refusal: Callable[..., Any], *, rows: str = "partitions", answers: str = "partitions"
-) -> Rule:
+def topic_rows(operation: AclOperation, refusal: Callable[..., Any]) -> Rule:
     """Rows that name a partition by the id of its topic."""
     return on_each(
-        rows,
-        answers,
+        "partitions",
+        "partitions",
         lambda access, row: access.why_not_topic(operation, row.topic_id),
         lambda row, code: refusal(topic_id=row.topic_id, partition=row.partition, error_code=code),
     )
