@@ -23,7 +23,7 @@ class Story:
     def __init__(self, *, live: bool | None = None) -> None:
         self._live = sys.stdout.isatty() if live is None else live
         self._began = time.monotonic()
-        self._write: Callable[[str], None] = _write_line
+        self._write: Callable[[str], None] = write_line
 
     def tell(self, sentence: str) -> None:
         self._write(f"{time.monotonic() - self._began:6.1f} s  {printable(sentence)}")
@@ -45,10 +45,11 @@ class Story:
             try:
                 yield lambda done: progress.update(task, completed=done)
             finally:
-                self._write = _write_line
+                self._write = write_line
 
 
-def _write_line(text: str) -> None:
+def write_line(text: str) -> None:
+    """Write a line at once, also to a pipe."""
     sys.stdout.write(text + "\n")
     sys.stdout.flush()
 

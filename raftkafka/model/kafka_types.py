@@ -34,7 +34,7 @@ _SHARED_MAX_BYTES: Final = 16 << 10
 _T = TypeVar("_T")
 
 
-def _malformed(what: str) -> NoReturn:
+def malformed(what: str) -> NoReturn:
     raise ProtocolError(f"malformed Kafka message: {what}")
 
 
@@ -206,7 +206,7 @@ class Reader:
 
     def _number(self, form: Struct) -> int:
         if self._at + form.size > len(self._raw):
-            _malformed("it ends within a number")
+            malformed("it ends within a number")
         value: int = form.unpack_from(self._raw, self._at)[0]
         self._at += form.size
         return value
@@ -237,7 +237,7 @@ class Reader:
 
     def _take(self, size: int) -> bytes:
         if size < 0 or self._at + size > len(self._raw):
-            _malformed("a length reaches beyond its end")
+            malformed("a length reaches beyond its end")
         taken = self._raw[self._at : self._at + size]
         self._at += size
         return taken
@@ -256,12 +256,12 @@ class Reader:
         try:
             return str(self._take(size), "utf-8")
         except UnicodeDecodeError:
-            _malformed("a string is not UTF-8")
+            malformed("a string is not UTF-8")
 
     def string(self) -> str:
         value = self.nullable_string()
         if value is None:
-            _malformed("null in place of a string")
+            malformed("null in place of a string")
         return value
 
     def shared(self, read: Callable[[Reader], _T]) -> _T:
@@ -284,14 +284,14 @@ class Reader:
         """A byte string without a copy. Null reads as empty."""
         size = max(0, self._length())
         if size > self.left:
-            _malformed("a length reaches beyond its end")
+            malformed("a length reaches beyond its end")
         self._at += size
         return memoryview(self._raw)[self._at - size : self._at]
 
     def byte_string(self) -> bytes:
         value = self.nullable_byte_string()
         if value is None:
-            _malformed("null in place of bytes")
+            malformed("null in place of bytes")
         return value
 
     def nullable_count(self, element_min_bytes: int) -> int | None:
@@ -300,7 +300,7 @@ class Reader:
         if count == -1:
             return None
         if count < 0 or count * element_min_bytes > len(self._raw) - self._at:
-            _malformed("an array announces more than is there")
+            malformed("an array announces more than is there")
         self._note_elements(count)
         return count
 
@@ -312,7 +312,7 @@ class Reader:
     def count(self, element_min_bytes: int) -> int:
         count = self.nullable_count(element_min_bytes)
         if count is None:
-            _malformed("null in place of an array")
+            malformed("null in place of an array")
         return count
 
     def _length(self) -> int:
@@ -338,18 +338,18 @@ class FlexibleReader(Reader):
             value |= (byte & 0x7F) << shift
             if byte < 0x80:
                 return value
-        _malformed("a varint of more than five bytes")
+        malformed("a varint of more than five bytes")
 
     def nullable_string(self) -> str | None:
         size = self._varint() - 1
         if size == -1:
             return None
         if size > PIECE_MAX_BYTES:  # decoding cannot pause; Apache Kafka stops at STRING_MAX_BYTES
-            _malformed(f"a string of more than {PIECE_MAX_BYTES} bytes")
+            malformed(f"a string of more than {PIECE_MAX_BYTES} bytes")
         try:
             return str(self._take(size), "utf-8")
         except UnicodeDecodeError:
-            _malformed("a string is not UTF-8")
+            malformed("a string is not UTF-8")
 
     def nullable_byte_string(self) -> bytes | None:
         size = self._varint() - 1
@@ -363,6 +363,6 @@ class FlexibleReader(Reader):
         if not count:
             return {}
         if count * 2 > self.left:
-            _malformed("the number of tagged fields exceeds the remaining bytes")
+            malformed("the number of tagged fields exceeds the remaining bytes")
         self._note_elements(count)
         return {self._varint(): self._take_long(self._varint()) for _ in sliced_rows(range(count))}

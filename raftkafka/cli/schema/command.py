@@ -9,7 +9,7 @@ from typing import Any, Final
 
 import click
 
-from raftkafka.cli.options import Command, bootstrap_option, json_option, timeout_option
+from raftkafka.cli.options import Command, cluster_options
 from raftkafka.cli.output import as_json, line, say, table
 from raftkafka.cli.schema.documents import explained, path_of, request_of, split_version
 from raftkafka.cli.schema_access import registry_of
@@ -23,10 +23,6 @@ Call = Callable[..., Awaitable[Any]]
 @click.group(no_args_is_help=True)
 def schema() -> None:
     """Manage the schemas in the schema registry."""
-
-
-def _registry_options(command: Command) -> Command:
-    return bootstrap_option(timeout_option(json_option(command)))
 
 
 def _schema_options(command: Command) -> Command:
@@ -57,7 +53,7 @@ def _summary(found: dict[str, Any]) -> dict[str, Any]:
 
 @schema.command("list")
 @click.argument("subject", required=False)
-@_registry_options
+@cluster_options
 def list_(subject: str | None, json: bool, **where: Any) -> None:
     """List the subjects with their latest versions, or all versions of SUBJECT."""
 
@@ -83,7 +79,7 @@ def list_(subject: str | None, json: bool, **where: Any) -> None:
 @schema.command()
 @click.argument("name", metavar="[SUBJECT[/VERSION]]", required=False)
 @click.option("--id", "number", metavar="N", type=click.IntRange(min=0), help="The schema with this id.")
-@_registry_options
+@cluster_options
 def show(name: str | None, number: int | None, json: bool, **where: Any) -> None:
     """Print a schema, by default the subject's latest version."""
     from json import dumps, loads
@@ -106,7 +102,7 @@ def show(name: str | None, number: int | None, json: bool, **where: Any) -> None
 
 @schema.command()
 @_schema_options
-@_registry_options
+@cluster_options
 def register(subject: str, file: str, kind: str | None, reference: Sequence[str], json: bool, **where: Any) -> None:
     """Add the schema in FILE, or stdin, to a subject. A known schema keeps its version."""
     from raftkafka.schemas.errors import Code, RegistryError
@@ -134,7 +130,7 @@ def register(subject: str, file: str, kind: str | None, reference: Sequence[str]
 
 @schema.command()
 @_schema_options
-@_registry_options
+@cluster_options
 def check(subject: str, file: str, kind: str | None, reference: Sequence[str], json: bool, **where: Any) -> int:
     """Tell whether a subject would accept the schema in FILE, or stdin. If not, the exit code is 1."""
     request = request_of(file, kind, reference)
@@ -157,7 +153,7 @@ async def _problems(call: Call, subject: str, request: dict[str, Any]) -> list[s
 @click.argument("name", metavar="SUBJECT[/VERSION]")
 @click.option("--permanent", is_flag=True, help="Also remove the schemas, which records may need to be decoded.")
 @click.option("--yes", is_flag=True, help="With --permanent on a terminal: do not ask for confirmation.")
-@_registry_options
+@cluster_options
 def delete(name: str, permanent: bool, yes: bool, json: bool, **where: Any) -> None:
     """Delete a subject or one version. Without --permanent, its records can still be decoded."""
     from raftkafka.schemas.errors import Code, RegistryError

@@ -6,11 +6,11 @@ Sizes are those of the values: reading values alone is the consumer's fast path.
 from __future__ import annotations
 
 import random
-import sys
 import time
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Final, NoReturn
 
+from raftkafka.cli.progress import write_line
 from raftkafka.cli.scripts.entry import BOOTSTRAP_SERVER, run_async, start, tool, warn
 from raftkafka.cli.scripts.options import Option, Parsed, UsageError
 from raftkafka.cli.scripts.topic_filter import pattern_of
@@ -116,7 +116,7 @@ class _Test:
     async def run(self, consumer: Consumer) -> None:
         if self._header:
             first = "time, threadId" if self._detailed else "start.time, end.time"
-            _tell(f"{first}, data.consumed.in.MB, MB.sec, data.consumed.in.nMsg, nMsg.sec{_FETCH_COLUMNS}")
+            write_line(f"{first}, data.consumed.in.MB, MB.sec, data.consumed.in.nMsg, nMsg.sec{_FETCH_COLUMNS}")
         async with consumer:
             began_ms = _now_ms()
             self._subscribe(consumer)
@@ -124,7 +124,7 @@ class _Test:
             ended_ms = _now_ms()
         if not self._detailed:
             times = f"{_date(began_ms, self._date_format)}, {_date(ended_ms, self._date_format)}"
-            _tell(
+            write_line(
                 f"{times}, {columns(count, size_bytes, count, size_bytes, ended_ms - began_ms, self.joined_ms(ended_ms))}"
             )
 
@@ -166,10 +166,10 @@ class _Test:
                     now_ms - told_ms,
                     self.joined_ms(now_ms) - last_joined_ms,
                 )
-                _tell(f"{_date(now_ms, self._date_format)}, 0, {shown}")
+                write_line(f"{_date(now_ms, self._date_format)}, 0, {shown}")
                 told_ms, last_count, last_bytes, last_joined_ms = now_ms, count, size_bytes, self.joined_ms(now_ms)
             if now_ms - heard_ms > (self._timeout_ms or 0):
-                _tell(
+                write_line(
                     "WARNING: Exiting before consuming the expected number of records: timeout "
                     f"({self._timeout_ms} ms) exceeded. You can use the --timeout option to increase the timeout."
                 )
@@ -201,8 +201,3 @@ def _date(time_ms: int, pattern: str) -> str:
     for letters, directive in _DATE_PARTS.items():
         text = text.replace(letters, directive)
     return time.strftime(text.replace("SSS", f"{time_ms % 1000:03d}"), time.localtime(time_ms // 1000))
-
-
-def _tell(line: str) -> None:
-    sys.stdout.write(line + "\n")
-    sys.stdout.flush()

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import sys
-from collections.abc import Iterable
 from typing import TYPE_CHECKING, Final, NoReturn
 
+from raftkafka.cli.output import joined
 from raftkafka.cli.scripts.entry import BOOTSTRAP_SERVER, run_async, start, tool
 from raftkafka.cli.scripts.options import Option, Parsed, UsageError
 
@@ -55,9 +55,9 @@ def main(parsed: Parsed) -> int:
         noop = [each for each, outcome in outcomes.items() if outcome.error_code is ErrorCode.ELECTION_NOT_NEEDED]
         failed = [each for each in outcomes if each not in {*done, *noop}]
         if done:
-            sys.stdout.write(f"Successfully completed leader election ({name}) for partitions {_names(done)}\n")
+            sys.stdout.write(f"Successfully completed leader election ({name}) for partitions {joined(done, ', ')}\n")
         if noop:
-            sys.stdout.write(f"Valid replica already elected for partitions {_names(noop)}\n")
+            sys.stdout.write(f"Valid replica already elected for partitions {joined(noop, ', ')}\n")
         for each in failed:
             outcome = outcomes[each]
             reason = outcome.error_message or outcome.error_code.name
@@ -91,7 +91,3 @@ def _partitions(parsed: Parsed) -> list[TopicPartition] | None:
         raise UsageError("Option partition is only allowed if topic is used")
     path = parsed.text("path-to-json-file")
     return None if path is None else json_file.read(path, parse_partitions)
-
-
-def _names(partitions: Iterable[TopicPartition]) -> str:
-    return ", ".join(map(str, partitions))

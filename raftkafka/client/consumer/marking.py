@@ -16,11 +16,9 @@ from raftkafka.client.admin.transactions import Transactions
 from raftkafka.client.consumer.consumer import Consumer
 from raftkafka.client.consumer.fetch_state import PartitionFetch
 from raftkafka.client.consumer.fetched import Chunk, receive
-from raftkafka.client.offsets import Row, ask_leaders
+from raftkafka.client.offsets import fetch_once
 from raftkafka.client.types import TopicPartition
-from raftkafka.model.api.fetch import Fetch, FetchPartition, FetchPartitionResponse, FetchResponse
 from raftkafka.model.errors import ApiError, ErrorCode
-from raftkafka.model.ids import Offset
 from raftkafka.record.markers import read_marker
 
 Mark = Literal["open", "aborted"]
@@ -108,23 +106,11 @@ class MarkingConsumer(Consumer):
 
     async def _fetch(self, partition: TopicPartition, offset: int, *, committed: bool) -> Chunk | None:
         """None at the end of what is readable."""
-
-        def request(rows: Sequence[Row[Offset]]) -> Fetch:
-            ((topic, index, epoch, at),) = rows
-            row = FetchPartition(
-                topic_id=topic, partition=index, current_leader_epoch=epoch, fetch_offset=at, max_bytes=_FETCH_BYTES
-            )
-            return Fetch(max_wait_ms=0, max_bytes=_FETCH_BYTES, isolation_level=int(committed), partitions=(row,))
-
-        def answers(response: object) -> tuple[FetchPartitionResponse, ...]:
-            assert isinstance(response, FetchResponse)
-            if response.error_code is not ErrorCode.NONE:
-                raise ApiError(response.error_code)
-            return response.partitions
-
-        wanted, timeout_s = {partition: Offset(offset)}, self._api_timeout_s
+        timeout_s = self._api_timeout_s
         for _ in range(1 + int(timeout_s / _RETRY_S)):
-            found = (await ask_leaders(self._router, wanted, request, answers, timeout_s=timeout_s))[partition]
+            found = await fetch_once(
+                self._router, partition, offset, max_bytes=_FETCH_BYTES, timeout_s=timeout_s, level=int(committed)
+            )
             if (received := receive(found.records, offset, check_crcs=False)) is not None:
                 return received.chunk
             if offset >= (found.last_stable_offset if committed else found.high_watermark):

@@ -7,11 +7,11 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 from struct import Struct, error
-from typing import Final, NoReturn
+from typing import Final
 
 from raftkafka.model.errors import ProtocolError
 from raftkafka.model.ids import TopicId
-from raftkafka.model.kafka_types import UUID_BYTES
+from raftkafka.model.kafka_types import UUID_BYTES, malformed
 from raftkafka.model.slices import sliced_rows
 from raftkafka.model.topics import absent_id
 from raftkafka.wire.kafka.api import TopicNames
@@ -20,10 +20,6 @@ _INT8: Final = Struct(">b").unpack_from
 _INT16: Final = Struct(">h").unpack_from
 _INT32: Final = Struct(">i").unpack_from
 _INT64: Final = Struct(">q").unpack_from
-
-
-def _malformed(what: str) -> NoReturn:
-    raise ProtocolError(f"malformed Kafka message: {what}")
 
 
 class Cursor:
@@ -49,7 +45,7 @@ class Cursor:
         try:
             value: int = _INT32(self._view, self._at)[0]
         except error:
-            _malformed("it ends within a number")
+            malformed("it ends within a number")
         self._at += 4
         return value
 
@@ -61,7 +57,7 @@ class Cursor:
         try:
             value: int = unpack(self._view, self._at)[0]  # type: ignore[operator]
         except error:
-            _malformed("it ends within a number")
+            malformed("it ends within a number")
         self._at += size
         return value
 
@@ -70,7 +66,7 @@ class Cursor:
         try:
             values = shape.unpack_from(self._view, self._at)
         except error:
-            _malformed("it ends within a number")
+            malformed("it ends within a number")
         self._at += shape.size
         return values
 
@@ -94,7 +90,7 @@ class Cursor:
         view, at = self._view, self._at
         while True:
             if at >= len(view) or shift > 28:
-                _malformed("a varint that does not end")
+                malformed("a varint that does not end")
             byte = view[at]
             at += 1
             value |= (byte & 0x7F) << shift
@@ -107,7 +103,7 @@ class Cursor:
         at = self._at
         end = at + size
         if size < 0 or end > len(self._view):
-            _malformed("a length reaches beyond its end")
+            malformed("a length reaches beyond its end")
         self._at = end
         return self._view[at:end]
 
@@ -118,13 +114,13 @@ class Cursor:
         try:
             return str(self.take(size), "utf-8")
         except UnicodeDecodeError:
-            _malformed("a string is not UTF-8")
+            malformed("a string is not UTF-8")
 
     def count(self) -> int:
         """The length of an array; null counts as empty."""
         count = self.varint() - 1 if self._flexible else self.int32()
         if count > len(self._view) - self._at:
-            _malformed("an array announces more than is there")
+            malformed("an array announces more than is there")
         return self._counted(max(0, count))
 
     def _counted(self, count: int) -> int:

@@ -111,6 +111,10 @@ LIST_OFFSETS: Final = Api(
 )
 
 
+def _by_topic(asked: dict[str, Any], response: Any, names: TopicNames, version: int) -> dict[str, Any]:
+    return {"throttle_time_ms": response.throttle_time_ms, "topics": regroup(asked["topics"], response.partitions)}
+
+
 def _epochs(asked: dict[str, Any], names: TopicNames, version: int) -> api.OffsetForLeaderEpoch:
     resolve(asked["topics"], names)
     return api.OffsetForLeaderEpoch(
@@ -150,10 +154,7 @@ OFFSET_FOR_LEADER_EPOCH: Final = Api(
         ),
     ),
     asks=_epochs,
-    answers=lambda asked, response, names, version: {
-        "throttle_time_ms": response.throttle_time_ms,
-        "topics": regroup(asked["topics"], response.partitions),
-    },
+    answers=_by_topic,
     errors=(UNKNOWN_TOPIC_ID_AS_NAME,),
 )
 
@@ -188,9 +189,6 @@ DELETE_RECORDS: Final = Api(
         ),
     ),
     asks=_delete,
-    answers=lambda asked, response, names, version: {
-        "throttle_time_ms": response.throttle_time_ms,
-        "topics": regroup(asked["topics"], response.partitions),
-    },
+    answers=_by_topic,
     errors=(UNKNOWN_TOPIC_ID_AS_NAME,),
 )

@@ -13,6 +13,7 @@ import uuid
 from collections.abc import Awaitable
 from typing import TYPE_CHECKING, Any, Final, NoReturn
 
+from raftkafka.cli.progress import write_line
 from raftkafka.cli.scripts.arguments import Parser, parser_of, start_parsed
 from raftkafka.cli.scripts.entry import run_async, warn
 from raftkafka.cli.scripts.options import UsageError
@@ -161,12 +162,12 @@ class _Test:
         from raftkafka.cli.produce.rate import Pace
 
         if self._warmup:
-            _tell(
+            write_line(
                 f"Warmup first {self._warmup} records. Steady state results will print after the complete test summary."
             )
         async with producer:
             await producer.partitions_for(self._topic)
-            self._all = Latencies(self._records, began_ms=_now_ms(), interval_ms=self._interval_ms, tell=_tell)
+            self._all = Latencies(self._records, began_ms=_now_ms(), interval_ms=self._interval_ms, tell=write_line)
             pace = None if self._rate is None else Pace(self._rate, time.perf_counter)
             sent = 0
             commit_at_ms: float | None = None
@@ -189,9 +190,9 @@ class _Test:
             await producer.flush()
             await asyncio.sleep(0)  # the last futures run their callbacks in the next loop iteration
         ended_ms = _now_ms()
-        _tell(self._all.total(ended_ms))
+        write_line(self._all.total(ended_ms))
         if self._steady is not None:
-            _tell(self._steady.total(ended_ms, kind=" steady state"))
+            write_line(self._steady.total(ended_ms, kind=" steady state"))
 
     async def _send(self, producer: Producer, numbers: range) -> None:
         values = [self._value(each) for each in numbers]
@@ -225,8 +226,3 @@ class _Test:
 
 def _now_ms() -> float:
     return time.perf_counter() * 1000
-
-
-def _tell(line: str) -> None:
-    sys.stdout.write(line + "\n")
-    sys.stdout.flush()
