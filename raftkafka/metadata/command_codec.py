@@ -11,14 +11,7 @@ from typing import Any, Final
 
 from raftkafka.metadata.command_types import TYPES
 from raftkafka.metadata.commands import ChangeKafkaNodes, ChangePartition, Command, NoteTime, RegisterBroker
-from raftkafka.metadata.znodes.commands import (
-    ChangeZnodes,
-    CreateZkSession,
-    EndZkSession,
-    MoveZkSession,
-    pack_change,
-    unpack_change,
-)
+from raftkafka.metadata.znodes import commands as znodes
 from raftkafka.model import cbor
 from raftkafka.model.api.broker_lifecycle import IsrMember
 from raftkafka.model.cbor_windows import decode_in_slices
@@ -163,10 +156,10 @@ class _RegisterBroker:
 
 
 class _ChangeZnodes:
-    encode = staticmethod(pack_change)
+    encode = staticmethod(znodes.pack_change)
 
-    def decode(self, fields: Any) -> ChangeZnodes:
-        return unpack_change(*fields)
+    def decode(self, fields: Any) -> znodes.ChangeZnodes:
+        return znodes.unpack_change(*fields)
 
 
 class _ChangeKafkaNodes:
@@ -175,12 +168,12 @@ class _ChangeKafkaNodes:
     def encode(self, command: ChangeKafkaNodes) -> list[object]:
         effects = [_packed(effect) for effect in command.effects]
         place = (command.stored, command.refused, command.refused_at, command.rendered_at)
-        return [*pack_change(command.change), effects, *place]
+        return [*znodes.pack_change(command.change), effects, *place]
 
     def decode(self, fields: Any) -> ChangeKafkaNodes:
         *change, effects, stored, refused, refused_at, rendered_at = fields
         return ChangeKafkaNodes(
-            change=unpack_change(*change),
+            change=znodes.unpack_change(*change),
             effects=tuple([_unpacked(effect) for effect in effects]),
             stored=BOOL.decode(stored),
             refused=INT64.decode(refused),
@@ -205,10 +198,10 @@ VERSION: Final = 1
 _BY_HAND: Final[Mapping[type, Any]] = {
     RegisterBroker: _RegisterBroker(),
     ChangePartition: _shape_of(ChangePartition, isr=_flat_isr()),
-    CreateZkSession: _shape_of(CreateZkSession, session_id=field_of(SessionId)),
-    MoveZkSession: _shape_of(MoveZkSession, session_id=field_of(SessionId)),
-    EndZkSession: _shape_of(EndZkSession, session_id=field_of(SessionId)),
-    ChangeZnodes: _ChangeZnodes(),
+    znodes.CreateZkSession: _shape_of(znodes.CreateZkSession, session_id=field_of(SessionId)),
+    znodes.MoveZkSession: _shape_of(znodes.MoveZkSession, session_id=field_of(SessionId)),
+    znodes.EndZkSession: _shape_of(znodes.EndZkSession, session_id=field_of(SessionId)),
+    znodes.ChangeZnodes: _ChangeZnodes(),
     ChangeKafkaNodes: _ChangeKafkaNodes(),
 }
 

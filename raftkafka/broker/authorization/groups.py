@@ -11,6 +11,7 @@ from raftkafka.broker.handlers.group_members import lacks_protocol
 from raftkafka.broker.requests.partial_refusals import Proceed, after
 from raftkafka.broker.requests.pending import Outcome
 from raftkafka.model.api import Response
+from raftkafka.model.api import groups as api
 from raftkafka.model.api.committed_offsets import (
     OffsetCommit,
     OffsetCommitResponse,
@@ -25,17 +26,6 @@ from raftkafka.model.api.committed_offsets import (
     OffsetFetchTopicResponse,
 )
 from raftkafka.model.api.group_members import SyncGroup, SyncGroupResponse
-from raftkafka.model.api.groups import (
-    KEY_TYPE_GROUP,
-    KEY_TYPE_TRANSACTION,
-    Coordinator,
-    DescribedGroup,
-    DescribeGroups,
-    DescribeGroupsResponse,
-    FindCoordinator,
-    ListGroups,
-    ListGroupsResponse,
-)
 from raftkafka.model.api.transactions import TxnOffsetCommit, TxnOffsetCommitResponse
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.ids import NO_TOPIC_ID
@@ -48,15 +38,15 @@ _TOPIC: Final = AclResourceType.TOPIC
 _NONE: Final = ErrorCode.NONE
 
 
-def check_find_coordinator(access: Access, request: FindCoordinator, proceed: Proceed) -> Outcome:
-    if request.key_type not in (KEY_TYPE_GROUP, KEY_TYPE_TRANSACTION):
+def check_find_coordinator(access: Access, request: api.FindCoordinator, proceed: Proceed) -> Outcome:
+    if request.key_type not in (api.KEY_TYPE_GROUP, api.KEY_TYPE_TRANSACTION):
         return proceed(request)  # the handler refuses every key
-    kind = AclResourceType.TRANSACTIONAL_ID if request.key_type == KEY_TYPE_TRANSACTION else _GROUP
+    kind = AclResourceType.TRANSACTIONAL_ID if request.key_type == api.KEY_TYPE_TRANSACTION else _GROUP
     return on_each(
         "coordinator_keys",
         "coordinators",
         lambda access, key: access.why_not(AclOperation.DESCRIBE, kind, key),
-        lambda key, code: Coordinator(key=key, error_code=code, error_message=SENTENCES[code]),
+        lambda key, code: api.Coordinator(key=key, error_code=code, error_message=SENTENCES[code]),
     )(access, request, proceed)
 
 
@@ -64,20 +54,20 @@ _describe_groups: Final = on_each(
     "groups",
     "groups",
     lambda access, name: access.why_not(AclOperation.DESCRIBE, _GROUP, name),
-    lambda name, code: DescribedGroup(group_id=name, error_code=code),
+    lambda name, code: api.DescribedGroup(group_id=name, error_code=code),
 )
 
 
-def check_describe(access: Access, request: DescribeGroups, proceed: Proceed) -> Outcome:
+def check_describe(access: Access, request: api.DescribeGroups, proceed: Proceed) -> Outcome:
     """The native protocol also describes groups with the consumer protocol, for the rights of ConsumerGroupDescribe."""
 
-    def visible(group: DescribedGroup) -> DescribedGroup:
+    def visible(group: api.DescribedGroup) -> api.DescribedGroup:
         code = why_not_describe(access, group.assigned_topics)
         if code is _NONE:
             return group
-        return DescribedGroup(group_id=group.group_id, error_code=code, error_message=HIDDEN_TOPIC)
+        return api.DescribedGroup(group_id=group.group_id, error_code=code, error_message=HIDDEN_TOPIC)
 
-    def told(response: DescribeGroupsResponse) -> Response:
+    def told(response: api.DescribeGroupsResponse) -> Response:
         return replace(response, groups=tuple([visible(each) for each in sliced_rows(response.groups)]))
 
     return after(_describe_groups(access, request, proceed), told)
@@ -93,11 +83,11 @@ def check_sync(access: Access, request: SyncGroup, proceed: Proceed) -> Outcome:
     return _read_group(access, request, proceed)
 
 
-def check_list(access: Access, request: ListGroups, proceed: Proceed) -> Outcome:
+def check_list(access: Access, request: api.ListGroups, proceed: Proceed) -> Outcome:
     if access.may(AclOperation.DESCRIBE, AclResourceType.CLUSTER, CLUSTER_NAME):
         return proceed(request)
 
-    def only_visible(response: ListGroupsResponse) -> Response:
+    def only_visible(response: api.ListGroupsResponse) -> Response:
         groups = [
             each for each in sliced_rows(response.groups) if access.may(AclOperation.DESCRIBE, _GROUP, each.group_id)
         ]

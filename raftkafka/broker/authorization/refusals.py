@@ -2,13 +2,8 @@
 
 from __future__ import annotations
 
+from raftkafka.model.api import reassignments
 from raftkafka.model.api.elections import ElectedPartition, ElectedTopic, ElectLeaders, ElectLeadersResponse
-from raftkafka.model.api.reassignments import (
-    AlterPartitionReassignments,
-    AlterPartitionReassignmentsResponse,
-    ReassignedPartition,
-    ReassignedTopic,
-)
 from raftkafka.model.api.scram import DescribedUser, DescribeUserScramCredentials, DescribeUserScramCredentialsResponse
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.slices import sliced_rows
@@ -31,21 +26,21 @@ def refused_election(request: ElectLeaders, code: ErrorCode, text: str) -> Elect
 
 
 def refused_reassignment(
-    request: AlterPartitionReassignments, code: ErrorCode, text: str
-) -> AlterPartitionReassignmentsResponse:
+    request: reassignments.AlterPartitionReassignments, code: ErrorCode, text: str
+) -> reassignments.AlterPartitionReassignmentsResponse:
     topics = [
-        ReassignedTopic(
+        reassignments.ReassignedTopic(
             name=topic.name,
             partitions=tuple(
                 [
-                    ReassignedPartition(partition=each.partition, error_code=code, error_message=text)
+                    reassignments.ReassignedPartition(partition=each.partition, error_code=code, error_message=text)
                     for each in sliced_rows(topic.partitions)
                 ]
             ),
         )
         for topic in sliced_rows(request.topics)
     ]
-    return AlterPartitionReassignmentsResponse(error_code=code, error_message=text, topics=tuple(topics))
+    return reassignments.AlterPartitionReassignmentsResponse(error_code=code, error_message=text, topics=tuple(topics))
 
 
 def refused_users(

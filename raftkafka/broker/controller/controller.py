@@ -55,7 +55,7 @@ from raftkafka.metadata.decide.available_brokers import available_brokers
 from raftkafka.metadata.decide.kafka_znodes import Rules
 from raftkafka.metadata.image import Broker, Defaults, Image
 from raftkafka.metadata.znodes.kafka_znodes import CONTROLLER
-from raftkafka.model.api import Request, Response
+from raftkafka.model.api import Request, Response, quorum
 from raftkafka.model.api.acls import CreateAcls, DeleteAcls
 from raftkafka.model.api.backup import BackupRequest
 from raftkafka.model.api.broker_lifecycle import (
@@ -70,13 +70,6 @@ from raftkafka.model.api.features import UpdateFeatures
 from raftkafka.model.api.links import LinkRequest
 from raftkafka.model.api.partitions import CreatePartitions
 from raftkafka.model.api.producers import AllocateProducerIds
-from raftkafka.model.api.quorum import (
-    NO_DIRECTORY,
-    AddRaftVoter,
-    AddRaftVoterResponse,
-    RemoveRaftVoter,
-    RemoveRaftVoterResponse,
-)
 from raftkafka.model.api.quotas import AlterClientQuotas
 from raftkafka.model.api.reassignments import AlterPartitionReassignments, ListPartitionReassignments
 from raftkafka.model.api.scram import AlterUserScramCredentials
@@ -211,7 +204,7 @@ class Controller:
                 return await self._register(request)
             case TouchZkSessions() if caller is None:
                 return self._zookeeper.heard(request)
-            case AddRaftVoter() | RemoveRaftVoter():
+            case quorum.AddRaftVoter() | quorum.RemoveRaftVoter():
                 changed: Response = await self.check_here(caller, request, self._change_voters)
                 return changed
             case AlterUpkeep():
@@ -556,19 +549,19 @@ class Controller:
 
     # Voters
 
-    async def _change_voters(self, request: AddRaftVoter | RemoveRaftVoter) -> Response:
+    async def _change_voters(self, request: quorum.AddRaftVoter | quorum.RemoveRaftVoter) -> Response:
         """Change the voter set directly in Raft, bypassing the metadata and its queue."""
         cluster_id, timeout_s = self._store.image.cluster_id, min(request.timeout_ms / 1000, VOTER_PATIENCE_MAX_S)
         if request.cluster_id not in (None, cluster_id):
             raise ApiError(ErrorCode.INCONSISTENT_CLUSTER_ID, f"this is cluster {cluster_id}")
-        directory_id = b"" if request.voter_directory_id == NO_DIRECTORY else request.voter_directory_id
+        directory_id = b"" if request.voter_directory_id == quorum.NO_DIRECTORY else request.voter_directory_id
         try:
-            if isinstance(request, RemoveRaftVoter):
+            if isinstance(request, quorum.RemoveRaftVoter):
                 await self._returning.remove_voter(request.voter_id, directory_id, timeout_s=timeout_s)
-                return RemoveRaftVoterResponse()
+                return quorum.RemoveRaftVoterResponse()
             voter = RaftVoter(node_id=request.voter_id, host=request.host, port=request.port, directory_id=directory_id)
             await self._consensus.add_voter(voter, timeout_s=timeout_s)
-            return AddRaftVoterResponse()
+            return quorum.AddRaftVoterResponse()
         except NotLeaderError as error:
             raise ApiError(ErrorCode.NOT_CONTROLLER, str(error)) from error
         except OutcomeUnknownError as error:

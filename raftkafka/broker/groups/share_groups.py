@@ -19,14 +19,9 @@ from raftkafka.group.share import assignor
 from raftkafka.group.share.assignor import Subscribed
 from raftkafka.group.share.membership import UNKNOWN_EPOCH, ShareMembership
 from raftkafka.group.share.records import Profile
+from raftkafka.model.api import share_groups as api
 from raftkafka.model.api.consumer_groups import JOIN_EPOCH, LEAVE_EPOCH, TopicPartitions
 from raftkafka.model.api.share_fetch import MEMBER_ID_MAX_CHARS
-from raftkafka.model.api.share_groups import (
-    DescribedShareGroup,
-    DescribedShareMember,
-    ShareGroupHeartbeat,
-    ShareGroupHeartbeatResponse,
-)
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import GroupId, TopicIdPartition
 from raftkafka.model.kafka_types import STRING_MAX_BYTES
@@ -37,7 +32,7 @@ _T = TypeVar("_T")
 _E: Final = ErrorCode
 
 
-def check_fields(request: ShareGroupHeartbeat) -> None:
+def check_fields(request: api.ShareGroupHeartbeat) -> None:
     """Raises ApiError."""
     for what, value in (("member id", request.member_id), ("group id", request.group_id), ("rack id", request.rack_id)):
         if value is not None and (not value.strip() or len(value.encode()) > STRING_MAX_BYTES):
@@ -81,8 +76,8 @@ class ShareGroups:
         return self._parts.journal.once_stored(group, response, failed)
 
     def heartbeat(
-        self, request: ShareGroupHeartbeat, client: Client
-    ) -> ShareGroupHeartbeatResponse | asyncio.Future[ShareGroupHeartbeatResponse]:
+        self, request: api.ShareGroupHeartbeat, client: Client
+    ) -> api.ShareGroupHeartbeatResponse | asyncio.Future[api.ShareGroupHeartbeatResponse]:
         """The request has passed `check_fields`. May pause."""
         parts, epoch = self._parts, request.member_epoch
         settings = parts.share_settings_of(request.group_id)
@@ -121,7 +116,7 @@ class ShareGroups:
         membership.heard(member, settings.session_timeout_ms, now.loop_s)
         parts.changed(group)
 
-        response = ShareGroupHeartbeatResponse(
+        response = api.ShareGroupHeartbeatResponse(
             member_id=member.member_id,
             member_epoch=member.epoch,
             heartbeat_interval_ms=parts.node.pace.interval_ms(settings, client.software[0], is_idle=is_told),
@@ -144,24 +139,24 @@ class ShareGroups:
         return [Subscribed(name, *shape) for name in ordered if (shape := shape_of(name)) is not None]
 
     def _leave(
-        self, request: ShareGroupHeartbeat
-    ) -> ShareGroupHeartbeatResponse | asyncio.Future[ShareGroupHeartbeatResponse]:
+        self, request: api.ShareGroupHeartbeat
+    ) -> api.ShareGroupHeartbeatResponse | asyncio.Future[api.ShareGroupHeartbeatResponse]:
         group, membership = self.existing(request.group_id)
         member = membership.sender(request.member_id, LEAVE_EPOCH, 0)
         assert member is not None
         membership.remove(member, f"member {member.member_id} leaves", self._parts.now())
         self._parts.changed(group)
-        response = ShareGroupHeartbeatResponse(member_id=request.member_id, member_epoch=LEAVE_EPOCH)
+        response = api.ShareGroupHeartbeatResponse(member_id=request.member_id, member_epoch=LEAVE_EPOCH)
         return self.once_committed(group, response, _failed)
 
     def expire(self, group: Group, membership: ShareMembership) -> None:
         membership.expire(self._parts.now())
         self._parts.changed(group)
 
-    def described(self, group_id: GroupId, *, include_history: bool) -> tuple[Group, DescribedShareGroup]:
+    def described(self, group_id: GroupId, *, include_history: bool) -> tuple[Group, api.DescribedShareGroup]:
         """May pause."""
         group, membership = self.existing(group_id)
-        described = DescribedShareGroup(
+        described = api.DescribedShareGroup(
             group_id=group_id,
             group_state=membership.state.value,
             group_epoch=membership.generation,
@@ -176,7 +171,7 @@ class ShareGroups:
             topics, ordered = self._topics(group_id, names, self._catalog.version), tuple(sliced_sort(list(names)))
             for rank, member_id in enumerate(sliced(member_ids)):
                 profile, epoch = known[member_id]
-                member = DescribedShareMember(
+                member = api.DescribedShareMember(
                     member_id=member_id,
                     rack_id=profile.rack_id,
                     member_epoch=described.group_epoch if epoch == UNKNOWN_EPOCH else epoch,
@@ -196,5 +191,5 @@ def _unfinished(membership: ShareMembership, key: TopicIdPartition) -> int:
     return snapshot.summary(state.snapshot).unfinished
 
 
-def _failed(code: ErrorCode) -> ShareGroupHeartbeatResponse:
-    return ShareGroupHeartbeatResponse(error_code=code, error_message="the change of the group is not committed")
+def _failed(code: ErrorCode) -> api.ShareGroupHeartbeatResponse:
+    return api.ShareGroupHeartbeatResponse(error_code=code, error_message="the change of the group is not committed")

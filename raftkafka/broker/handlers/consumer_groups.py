@@ -11,20 +11,14 @@ from raftkafka.broker.handlers.groups import ANSWER_MAX_BYTES
 from raftkafka.broker.requests.services import Routes, Services
 from raftkafka.broker.turns import in_slices
 from raftkafka.group.consumer.heartbeats import check_fields
-from raftkafka.model.api.consumer_groups import (
-    ConsumerGroupDescribe,
-    ConsumerGroupDescribeResponse,
-    ConsumerGroupHeartbeat,
-    ConsumerGroupHeartbeatResponse,
-    DescribedConsumerGroup,
-)
+from raftkafka.model.api import consumer_groups as api
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.features import CONSUMER_GROUPS
 from raftkafka.model.ids import GroupId
 from raftkafka.model.slices import sliced
 
-_Described = DescribedConsumerGroup | asyncio.Future[DescribedConsumerGroup]
+_Described = api.DescribedConsumerGroup | asyncio.Future[api.DescribedConsumerGroup]
 
 
 class ConsumerGroupsHandler:
@@ -33,8 +27,8 @@ class ConsumerGroupsHandler:
         self._node = coordinator.parts
 
     def heartbeat(
-        self, context: RequestContext, request: ConsumerGroupHeartbeat
-    ) -> ConsumerGroupHeartbeatResponse | asyncio.Future[ConsumerGroupHeartbeatResponse]:
+        self, context: RequestContext, request: api.ConsumerGroupHeartbeat
+    ) -> api.ConsumerGroupHeartbeatResponse | asyncio.Future[api.ConsumerGroupHeartbeatResponse]:
         try:
             self._check_supported()
             settings = self._node.configs.of(self._node.catalog.image, request.group_id)
@@ -46,7 +40,7 @@ class ConsumerGroupsHandler:
             shard = self._coordinator.shard_of(request.group_id)
             return shard.consumers.heartbeat(request, client_of(context), context.may_describe, settings)
         except ApiError as error:
-            return ConsumerGroupHeartbeatResponse(error_code=error.code, error_message=error.message)
+            return api.ConsumerGroupHeartbeatResponse(error_code=error.code, error_message=error.message)
 
     def _check_supported(self) -> None:
         image = self._node.catalog.image
@@ -61,17 +55,19 @@ class ConsumerGroupsHandler:
         if not self._node.settings.consumer.is_enabled:
             raise ApiError(ErrorCode.UNSUPPORTED_VERSION, "group.coordinator.rebalance.protocols lacks consumer")
 
-    async def describe(self, context: RequestContext, request: ConsumerGroupDescribe) -> ConsumerGroupDescribeResponse:
+    async def describe(
+        self, context: RequestContext, request: api.ConsumerGroupDescribe
+    ) -> api.ConsumerGroupDescribeResponse:
         found = await in_slices(self._describe_all, request)
-        groups = [each if isinstance(each, DescribedConsumerGroup) else await each for each in found]
-        return ConsumerGroupDescribeResponse(groups=tuple(groups))
+        groups = [each if isinstance(each, api.DescribedConsumerGroup) else await each for each in found]
+        return api.ConsumerGroupDescribeResponse(groups=tuple(groups))
 
-    def _describe_all(self, request: ConsumerGroupDescribe) -> list[_Described]:
+    def _describe_all(self, request: api.ConsumerGroupDescribe) -> list[_Described]:
         found: list[_Described] = []
         left_bytes = ANSWER_MAX_BYTES
         for group_id in sliced(request.group_ids):
             if left_bytes <= 0:
-                found.append(DescribedConsumerGroup(group_id=group_id, error_code=ErrorCode.MESSAGE_TOO_LARGE))
+                found.append(api.DescribedConsumerGroup(group_id=group_id, error_code=ErrorCode.MESSAGE_TOO_LARGE))
                 continue
             try:
                 self._check_supported()
@@ -87,11 +83,11 @@ class ConsumerGroupsHandler:
         return found
 
 
-def _refused(group_id: GroupId, code: ErrorCode, message: str | None = None) -> DescribedConsumerGroup:
-    return DescribedConsumerGroup(group_id=group_id, error_code=code, error_message=message)
+def _refused(group_id: GroupId, code: ErrorCode, message: str | None = None) -> api.DescribedConsumerGroup:
+    return api.DescribedConsumerGroup(group_id=group_id, error_code=code, error_message=message)
 
 
-def _size_of(group: DescribedConsumerGroup) -> int:
+def _size_of(group: api.DescribedConsumerGroup) -> int:
     """The approximate size of the group in a response, in bytes."""
     size = len(group.group_id) + sum([len(each.reason) + 32 for each in group.history])
     for member in sliced(group.members):
@@ -103,4 +99,4 @@ def _size_of(group: DescribedConsumerGroup) -> int:
 
 def routes(services: Services) -> Routes:
     handler = ConsumerGroupsHandler(coordinator=services.groups)
-    return {ConsumerGroupHeartbeat: handler.heartbeat, ConsumerGroupDescribe: handler.describe}
+    return {api.ConsumerGroupHeartbeat: handler.heartbeat, api.ConsumerGroupDescribe: handler.describe}

@@ -15,13 +15,7 @@ from raftkafka.broker.membership.controller_channel import ControllerChannel
 from raftkafka.broker.membership.metadata_store import MetadataStore
 from raftkafka.broker.requests.services import Routes, Services
 from raftkafka.broker.turns import in_slices
-from raftkafka.model.api.topics import (
-    CreatedTopic,
-    CreateTopics,
-    CreateTopicsResponse,
-    DeleteTopics,
-    DeleteTopicsResponse,
-)
+from raftkafka.model.api import topics as api
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.settings.values import Settings
@@ -41,16 +35,16 @@ class TopicsHandler:
         self._store = store
         self._settings = settings
 
-    async def create(self, context: RequestContext, request: CreateTopics) -> CreateTopicsResponse:
+    async def create(self, context: RequestContext, request: api.CreateTopics) -> api.CreateTopicsResponse:
         if not context.is_node and any(topic.name in INTERNAL_TOPICS for topic in request.topics):
             return await self._create_without_internal(context, request)
-        answer = await forward(self._channel, context, request, CreateTopicsResponse, timeout_ms=request.timeout_ms)
+        answer = await forward(self._channel, context, request, api.CreateTopicsResponse, timeout_ms=request.timeout_ms)
         if not request.validate_only:
             made = [topic.topic_id for topic in answer.topics if topic.error_code is ErrorCode.NONE]
             await self._store.wait_for_each(made, lambda image, each: each in image.topics, timeout_s=APPLY_WAIT_S)
         return answer if context.kafka_version < CONFIGS_FROM else await in_slices(self._with_configs, request, answer)
 
-    def _with_configs(self, request: CreateTopics, answer: CreateTopicsResponse) -> CreateTopicsResponse:
+    def _with_configs(self, request: api.CreateTopics, answer: api.CreateTopicsResponse) -> api.CreateTopicsResponse:
         configs = TopicConfigs(ConfigView(settings=self._settings, image=self._store.image))
         own = {
             topic.name: {key: value for key, value in topic.configs if value is not None}
@@ -66,10 +60,12 @@ class TopicsHandler:
             ),
         )
 
-    async def _create_without_internal(self, context: RequestContext, request: CreateTopics) -> CreateTopicsResponse:
+    async def _create_without_internal(
+        self, context: RequestContext, request: api.CreateTopics
+    ) -> api.CreateTopicsResponse:
         """Reject internal topics, which only brokers may create, and create the other topics."""
         allowed = tuple([topic for topic in request.topics if topic.name not in INTERNAL_TOPICS])
-        answer = CreateTopicsResponse(topics=())
+        answer = api.CreateTopicsResponse(topics=())
         if allowed:
             answer = await self.create(context, replace(request, topics=allowed))
         rest = iter(answer.topics)
@@ -78,7 +74,7 @@ class TopicsHandler:
             answer,
             topics=tuple(
                 [
-                    CreatedTopic(name=topic.name, error_code=refused[0], error_message=refused[1])
+                    api.CreatedTopic(name=topic.name, error_code=refused[0], error_message=refused[1])
                     if topic.name in INTERNAL_TOPICS
                     else next(rest)
                     for topic in request.topics
@@ -86,8 +82,8 @@ class TopicsHandler:
             ),
         )
 
-    async def delete(self, context: RequestContext, request: DeleteTopics) -> DeleteTopicsResponse:
-        answer = await forward(self._channel, context, request, DeleteTopicsResponse, timeout_ms=request.timeout_ms)
+    async def delete(self, context: RequestContext, request: api.DeleteTopics) -> api.DeleteTopicsResponse:
+        answer = await forward(self._channel, context, request, api.DeleteTopicsResponse, timeout_ms=request.timeout_ms)
         gone = [topic.topic_id for topic in answer.topics if topic.error_code is ErrorCode.NONE]
         await self._store.wait_for_each(gone, lambda image, each: each not in image.topics, timeout_s=APPLY_WAIT_S)
         return answer
@@ -95,4 +91,4 @@ class TopicsHandler:
 
 def routes(services: Services) -> Routes:
     handler = TopicsHandler(channel=services.channel, store=services.store, settings=services.settings)
-    return {CreateTopics: handler.create, DeleteTopics: handler.delete}
+    return {api.CreateTopics: handler.create, api.DeleteTopics: handler.delete}

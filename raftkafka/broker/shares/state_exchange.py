@@ -16,12 +16,7 @@ from raftkafka.broker.groups.coordinator import GroupCoordinator
 from raftkafka.broker.membership.metadata_store import MetadataStore
 from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.broker.turns import in_slices
-from raftkafka.model.api.share_state import (
-    ExchangeShareState,
-    ExchangeShareStateResponse,
-    ShareStateResult,
-    ShareStateRow,
-)
+from raftkafka.model.api import share_state
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import NO_NODE, NodeId
 from raftkafka.model.slices import sliced
@@ -35,17 +30,17 @@ TIMEOUT_S: Final = 2.0
 """The leader then asks again, perhaps another coordinator."""
 RETRY_S: Final = 0.05
 
-_UNAVAILABLE: Final = ShareStateResult(error_code=ErrorCode.COORDINATOR_NOT_AVAILABLE)
+_UNAVAILABLE: Final = share_state.ShareStateResult(error_code=ErrorCode.COORDINATOR_NOT_AVAILABLE)
 
 
 class Sender(Protocol):
     """A share-partition."""
 
-    def next_row(self) -> ShareStateRow | None:
+    def next_row(self) -> share_state.ShareStateRow | None:
         """Called when the row is about to leave, so that it covers the latest changes."""
         ...
 
-    def on_result(self, row: ShareStateRow, result: ShareStateResult) -> bool:
+    def on_result(self, row: share_state.ShareStateRow, result: share_state.ShareStateResult) -> bool:
         """Returns whether the row has failed and must be sent again."""
         ...
 
@@ -53,7 +48,7 @@ class Sender(Protocol):
 
 
 _T = TypeVar("_T")
-_Sent = list[tuple[Sender, ShareStateRow]]
+_Sent = list[tuple[Sender, share_state.ShareStateRow]]
 
 
 class StateLink:
@@ -114,18 +109,18 @@ class StateLink:
         for sender in senders:
             self.send(sender)
 
-    async def _exchange(self, node_id: NodeId, sent: _Sent, unsettled: dict[Sender, ShareStateRow]) -> None:
+    async def _exchange(self, node_id: NodeId, sent: _Sent, unsettled: dict[Sender, share_state.ShareStateRow]) -> None:
         """Senders leave `unsettled` once they have their result. The others are sent again, also after a failure."""
-        request = ExchangeShareState(broker_id=self._node_id, rows=tuple([row for _, row in sent]))
-        results: tuple[ShareStateResult, ...] = ()
+        request = share_state.ExchangeShareState(broker_id=self._node_id, rows=tuple([row for _, row in sent]))
+        results: tuple[share_state.ShareStateResult, ...] = ()
         try:
             if node_id == self._node_id:
                 results = (await self._groups.exchange_share_state(request)).results
             elif node_id != NO_NODE:
                 response = await self._peers.request(node_id, request, timeout_s=TIMEOUT_S, purpose=PURPOSE)
-                results = cast(ExchangeShareStateResponse, response).results
+                results = cast(share_state.ExchangeShareStateResponse, response).results
             elif not self._groups.topic.exists:
-                results = (ShareStateResult(error_code=ErrorCode.UNKNOWN_TOPIC_OR_PARTITION),) * len(sent)
+                results = (share_state.ShareStateResult(error_code=ErrorCode.UNKNOWN_TOPIC_OR_PARTITION),) * len(sent)
         except (PeerUnavailableError, ApiError):
             pass
         if len(results) != len(sent):

@@ -14,14 +14,8 @@ from collections.abc import Awaitable, Callable
 from enum import Enum, auto
 from typing import Final
 
+from raftkafka.client.producer import errors
 from raftkafka.client.producer.accumulator import Accumulator
-from raftkafka.client.producer.errors import (
-    CommitUnknownError,
-    FatalProducerError,
-    TransactionAbortedError,
-    TransactionStateError,
-    judged,
-)
 from raftkafka.client.producer.producer_id import Numbering
 from raftkafka.client.producer.transactional_id import NotEnded, TransactionalId
 from raftkafka.client.types import TransactionalWriter
@@ -66,10 +60,10 @@ class Transactions(Numbering):
         self._close_sends = close_sends
         self._patience_s = patience_s
         self._phase = _Phase.IDLE
-        self._fatal: FatalProducerError | None = None
+        self._fatal: errors.FatalProducerError | None = None
         self._undecided: bool | None = None
         """The EndTxn whose outcome is unknown: True for commit, False for abort."""
-        self._lost: CommitUnknownError | None = None
+        self._lost: errors.CommitUnknownError | None = None
         """The outcome of the last transaction will never be known here."""
         self._starting = asyncio.Lock()
         self._offsets = asyncio.Lock()
@@ -86,7 +80,7 @@ class Transactions(Numbering):
         if self._fatal is not None:
             raise self._fatal.with_traceback(None)
         if self._phase is not _Phase.OPEN or (number is not None and number != self.number):
-            raise TransactionStateError(
+            raise errors.TransactionStateError(
                 "no transaction is open: a producer with a transactional_id sends within `async with producer.transaction()`"
             )
         if self.refusal is not None:
@@ -100,8 +94,8 @@ class Transactions(Numbering):
         """Mark the transaction as abort-only, and return the error for the application."""
         if self.refusal is not None or self._phase in {_Phase.IDLE, _Phase.BEGINNING}:
             return self.refusal or error
-        told = self.refusal = judged(error, self._id.name)
-        if isinstance(told, FatalProducerError):
+        told = self.refusal = errors.judged(error, self._id.name)
+        if isinstance(told, errors.FatalProducerError):
             self._fatal = told
         self._close_sends()
         self._loop.call_soon(self._fail_rest, self.number)
@@ -142,7 +136,7 @@ class Transactions(Numbering):
     async def begin(self) -> None:
         """Raises as `start`, and TransactionStateError or CommitUnknownError while the last transaction has not ended."""
         if self._phase is not _Phase.IDLE:
-            raise TransactionStateError("a transaction is open: a producer has one at a time")
+            raise errors.TransactionStateError("a transaction is open: a producer has one at a time")
         if self._undecided:
             raise self._unknown("")
         self._phase = _Phase.BEGINNING
@@ -183,7 +177,7 @@ class Transactions(Numbering):
     async def _complete(self) -> None:
         """Wait until everything in the transaction is acknowledged."""
         if self._phase is not _Phase.OPEN:
-            raise TransactionStateError("no transaction is open")
+            raise errors.TransactionStateError("no transaction is open")
         self._phase = _Phase.ENDING
         self._close_sends()
         try:
@@ -193,7 +187,7 @@ class Transactions(Numbering):
                 raise self.refusal
         except BaseException as error:
             await self._drop()
-            if isinstance(error, TransactionAbortedError) and self._fatal is not None:
+            if isinstance(error, errors.TransactionAbortedError) and self._fatal is not None:
                 raise self._fatal from error
             raise
 
@@ -206,13 +200,13 @@ class Transactions(Numbering):
         if self._phase is _Phase.OPEN:
             await self._drop()
         elif self._phase is not _Phase.IDLE or self._undecided:
-            raise TransactionStateError("the transaction is being committed")
+            raise errors.TransactionStateError("the transaction is being committed")
         if self._fatal is not None:
             raise self._fatal
 
     async def _drop(self) -> None:
         self._phase = _Phase.ENDING
-        self.refusal = self.refusal or TransactionAbortedError(
+        self.refusal = self.refusal or errors.TransactionAbortedError(
             ErrorCode.TRANSACTION_ABORTABLE, "the application has aborted the transaction"
         )
         self._close_sends()
@@ -277,33 +271,33 @@ class Transactions(Numbering):
         """Return the error for a failed EndTxn. `in_doubt` means that an earlier attempt may have succeeded."""
         commits = self._undecided
         if error.code is ErrorCode.REQUEST_TIMED_OUT:
-            return self._unknown(error.message) if commits else judged(error, self._id.name)
+            return self._unknown(error.message) if commits else errors.judged(error, self._id.name)
         told = self._refused(error)
         if commits and error.code is ErrorCode.TRANSACTION_ABORTABLE and not in_doubt:
             self._undecided = False  # aborted before the next one begins
             return told
         if self._fatal is None:
             # The producer and the coordinator disagree about the state, so no further transaction is safe.
-            told = self._fatal = FatalProducerError(
+            told = self._fatal = errors.FatalProducerError(
                 error.code, f"EndTxn of transactional id {self._id.name!r} was refused"
             )
         self._undecided = None
         if not (commits and in_doubt):
             return told
-        self._lost = CommitUnknownError(
+        self._lost = errors.CommitUnknownError(
             error.code,
             f"an earlier attempt to commit may have succeeded, and the coordinator cannot tell any more: {told}",
         )
         return self._lost
 
-    def _refused(self, error: ApiError) -> TransactionAbortedError | FatalProducerError:
-        told = judged(error, self._id.name)
-        if isinstance(told, FatalProducerError):
+    def _refused(self, error: ApiError) -> errors.TransactionAbortedError | errors.FatalProducerError:
+        told = errors.judged(error, self._id.name)
+        if isinstance(told, errors.FatalProducerError):
             self._fatal = told
         return told
 
-    def _unknown(self, reason: str) -> CommitUnknownError:
-        return CommitUnknownError(
+    def _unknown(self, reason: str) -> errors.CommitUnknownError:
+        return errors.CommitUnknownError(
             ErrorCode.REQUEST_TIMED_OUT,
             f"the outcome of the last transaction of {self._id.name!r} is not known; commit_transaction() asks again"
             + (f" ({reason})" if reason else ""),

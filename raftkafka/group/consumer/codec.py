@@ -9,19 +9,8 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from typing import Final
 
+from raftkafka.group.consumer import values
 from raftkafka.group.consumer.partitions import AnyPartitions, Grants, Partitions
-from raftkafka.group.consumer.values import (
-    ConsumerRecord,
-    Epoch,
-    Holding,
-    Kind,
-    Matches,
-    MemberState,
-    Profile,
-    Target,
-    TargetEpoch,
-    Value,
-)
 from raftkafka.model.api.group_members import JoinGroupProtocol
 from raftkafka.model.errors import ProtocolError
 from raftkafka.model.ids import GroupId, PartitionIndex, TimestampMs, TopicId
@@ -31,12 +20,12 @@ from raftkafka.model.slices import sliced_sort, sliced_sparsely
 UNREPORTED_TAG: Final = 10_000
 """Our own tagged field in a member's current assignment. Kafka skips it."""
 
-_KINDS: Final = {each.value: each for each in Kind}
-_STATES: Final = {each.value: each for each in MemberState}
-_OF_GROUP: Final = (Kind.EPOCH, Kind.OLD_TOPICS, Kind.TARGET_EPOCH)
+_KINDS: Final = {each.value: each for each in values.Kind}
+_STATES: Final = {each.value: each for each in values.MemberState}
+_OF_GROUP: Final = (values.Kind.EPOCH, values.Kind.OLD_TOPICS, values.Kind.TARGET_EPOCH)
 
 
-def encode(record: ConsumerRecord) -> tuple[bytes, bytes | None]:
+def encode(record: values.ConsumerRecord) -> tuple[bytes, bytes | None]:
     key = Writer(record.kind)
     key.string(record.group_id)
     if record.subject is not None:
@@ -48,46 +37,46 @@ def encode(record: ConsumerRecord) -> tuple[bytes, bytes | None]:
     return key.done(), writer.done()
 
 
-def decode_key(key: bytes) -> ConsumerRecord | None:
+def decode_key(key: bytes) -> values.ConsumerRecord | None:
     """The tombstone with this key; None for a key of another type. Raises ProtocolError."""
     reader = Reader(key)
     if (kind := _KINDS.get(reader.version)) is None:
         return None
     group_id = GroupId(reader.string())
-    return ConsumerRecord(kind=kind, group_id=group_id, subject=None if kind in _OF_GROUP else reader.string())
+    return values.ConsumerRecord(kind=kind, group_id=group_id, subject=None if kind in _OF_GROUP else reader.string())
 
 
-def decode_value(kind: Kind, raw: bytes) -> Value | None:
+def decode_value(kind: values.Kind, raw: bytes) -> values.Value | None:
     """None for OLD_TOPICS, which nothing reads. Raises ProtocolError."""
     reader = FlexibleReader(raw)
     if reader.version != 0:
         raise ProtocolError(f"the value has version {reader.version}, expected 0")
-    if kind is Kind.EPOCH:
-        return Epoch(epoch=reader.int32(), topics_hash=_tagged_number(reader))
-    if kind is Kind.TARGET_EPOCH:
-        return TargetEpoch(epoch=reader.int32(), time_ms=TimestampMs(_tagged_number(reader)))
-    if kind is Kind.TARGET:
-        return Target(partitions=_read_partitions(reader))
-    if kind is Kind.MATCHES:
-        return Matches(topics=_read_names(reader), version=reader.int64(), time_ms=TimestampMs(reader.int64()))
-    if kind is Kind.PROFILE:
+    if kind is values.Kind.EPOCH:
+        return values.Epoch(epoch=reader.int32(), topics_hash=_tagged_number(reader))
+    if kind is values.Kind.TARGET_EPOCH:
+        return values.TargetEpoch(epoch=reader.int32(), time_ms=TimestampMs(_tagged_number(reader)))
+    if kind is values.Kind.TARGET:
+        return values.Target(partitions=_read_partitions(reader))
+    if kind is values.Kind.MATCHES:
+        return values.Matches(topics=_read_names(reader), version=reader.int64(), time_ms=TimestampMs(reader.int64()))
+    if kind is values.Kind.PROFILE:
         return _read_profile(reader)
-    return _read_holding(reader) if kind is Kind.HOLDING else None
+    return _read_holding(reader) if kind is values.Kind.HOLDING else None
 
 
-def _write(writer: FlexibleWriter, value: Value) -> dict[int, bytes]:
+def _write(writer: FlexibleWriter, value: values.Value) -> dict[int, bytes]:
     """Returns the tagged fields."""
     match value:
-        case Epoch(epoch=epoch, topics_hash=number) | TargetEpoch(epoch=epoch, time_ms=number):
+        case values.Epoch(epoch=epoch, topics_hash=number) | values.TargetEpoch(epoch=epoch, time_ms=number):
             writer.int32(epoch)
             return {0: number.to_bytes(8, signed=True)} if number else {}
-        case Target():
+        case values.Target():
             _write_partitions(writer, value.partitions)
-        case Matches():
+        case values.Matches():
             _write_names(writer, value.topics)
             writer.int64(value.version)
             writer.int64(value.time_ms)
-        case Profile():
+        case values.Profile():
             for each in (value.instance_id, value.rack_id, value.client_id, value.client_host):
                 writer.string(each)
             _write_names(writer, value.topics)
@@ -95,7 +84,7 @@ def _write(writer: FlexibleWriter, value: Value) -> dict[int, bytes]:
             writer.int32(value.rebalance_timeout_ms)
             writer.string(value.assignor)
             return {0: _field(lambda inner: _write_classic(inner, value))}
-        case Holding():
+        case values.Holding():
             writer.int32(value.epoch)
             writer.int32(value.previous_epoch)
             writer.int8(value.state)
@@ -119,7 +108,7 @@ def _write_names(writer: FlexibleWriter, names: frozenset[str]) -> None:
         writer.mark()
 
 
-def _write_classic(writer: FlexibleWriter, profile: Profile) -> None:
+def _write_classic(writer: FlexibleWriter, profile: values.Profile) -> None:
     writer.bool(bool(profile.protocols))  # whether the structure is there
     if profile.protocols:
         writer.int32(profile.session_timeout_ms)
@@ -174,21 +163,22 @@ def _read_grants(reader: Reader, member_epoch: int) -> Grants:
     return grants
 
 
-def _read_holding(reader: Reader) -> Holding:
+def _read_holding(reader: Reader) -> values.Holding:
     epoch, previous_epoch, state = reader.int32(), reader.int32(), reader.int8()
     assigned, revoking = _read_grants(reader, epoch), _read_grants(reader, epoch)
     unreported = reader.end_of_structure().get(UNREPORTED_TAG)
-    return Holding(
+    return values.Holding(
         epoch=epoch,
         previous_epoch=previous_epoch,
-        state=_STATES.get(state, MemberState.UNRELEASED),  # in this state, the next heartbeat compares with the target
+        # In this state, the next heartbeat compares with the target.
+        state=_STATES.get(state, values.MemberState.UNRELEASED),
         assigned=assigned,
         revoking=revoking,
         unreported={} if unreported is None else _read_partitions(FlexibleReader(unreported, 0)),
     )
 
 
-def _read_profile(reader: Reader) -> Profile:
+def _read_profile(reader: Reader) -> values.Profile:
     instance_id, rack_id = reader.nullable_string(), reader.nullable_string()
     client_id, client_host = reader.string(), reader.string()
     topics, regex = _read_names(reader), reader.nullable_string()
@@ -200,7 +190,7 @@ def _read_profile(reader: Reader) -> Profile:
         for _ in sliced_sparsely(range(classic.count(3))):
             protocols.append(JoinGroupProtocol(name=classic.string(), metadata=classic.byte_string()))
             classic.end_of_structure()
-    return Profile(
+    return values.Profile(
         instance_id=instance_id,
         rack_id=rack_id,
         client_id=client_id,

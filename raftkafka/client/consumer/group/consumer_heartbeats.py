@@ -20,12 +20,7 @@ from raftkafka.client.consumer.group.heartbeats import Heartbeats
 from raftkafka.client.consumer.group.member import Identity, Membership
 from raftkafka.client.consumer.group.settings import GroupSettings
 from raftkafka.client.types import TopicPartition
-from raftkafka.model.api.consumer_groups import (
-    JOIN_EPOCH,
-    ConsumerGroupHeartbeat,
-    ConsumerGroupHeartbeatResponse,
-    TopicPartitions,
-)
+from raftkafka.model.api import consumer_groups as api
 from raftkafka.model.errors import ApiError, ErrorCode, RaftKafkaError
 from raftkafka.model.ids import NO_GENERATION, GenerationId, MemberId, TopicId
 
@@ -35,7 +30,7 @@ _OUT: Final = frozenset({ErrorCode.UNKNOWN_MEMBER_ID, ErrorCode.FENCED_MEMBER_EP
 _FIRST_INTERVAL_S: Final = 0.5
 """Applies until the coordinator has set the interval. The group's session timeout may be short."""
 
-_Rows = tuple[TopicPartitions, ...]
+_Rows = tuple[api.TopicPartitions, ...]
 
 
 class ConsumerHeartbeats(Heartbeats):
@@ -120,7 +115,7 @@ class ConsumerHeartbeats(Heartbeats):
         self._confirmed = None
         try:
             response = await self._coordinator.ask(
-                request, ConsumerGroupHeartbeatResponse, lambda answer: answer.error_code
+                request, api.ConsumerGroupHeartbeatResponse, lambda answer: answer.error_code
             )
         except RaftKafkaError as error:
             _log.debug("group %s: a heartbeat failed: %s", self._settings.group_id, error)
@@ -144,12 +139,12 @@ class ConsumerHeartbeats(Heartbeats):
             self._name_topics()
         return True
 
-    def _request(self, identity: Identity, *, is_full: bool) -> ConsumerGroupHeartbeat:
+    def _request(self, identity: Identity, *, is_full: bool) -> api.ConsumerGroupHeartbeat:
         settings = self._settings
-        request = ConsumerGroupHeartbeat(
+        request = api.ConsumerGroupHeartbeat(
             group_id=settings.group_id,
             member_id=identity.member_id,
-            member_epoch=JOIN_EPOCH if identity.generation == NO_GENERATION else identity.generation,
+            member_epoch=api.JOIN_EPOCH if identity.generation == NO_GENERATION else identity.generation,
             instance_id=identity.group_instance_id,
         )
         if not is_full:
@@ -163,7 +158,7 @@ class ConsumerHeartbeats(Heartbeats):
             topic_partitions=self._owned,
         )
 
-    def _refused(self, sent_as: Identity, response: ConsumerGroupHeartbeatResponse) -> None:
+    def _refused(self, sent_as: Identity, response: api.ConsumerGroupHeartbeatResponse) -> None:
         code = response.error_code
         # After a member is removed, its group may be deleted or become classic. Only a join brings it back.
         if code in _OUT or (code is ErrorCode.GROUP_ID_NOT_FOUND and sent_as.generation >= 0):
