@@ -127,9 +127,8 @@ class OldModules(MetaPathFinder, Loader):
     ) -> ModuleSpec | None:
         if not fullname.startswith(_PACKAGE) or not _new_name(fullname.removeprefix(_PACKAGE)):
             return None
-        return ModuleSpec(
-            fullname, self, is_package=True
-        )  # a package, so that this finder is asked for modules below it
+        # A package, so that this finder is asked for modules below it.
+        return ModuleSpec(fullname, self, is_package=True)
 
     def create_module(self, spec: ModuleSpec) -> ModuleType:
         return _OldModule(spec.name)

@@ -38,9 +38,8 @@ class CompiledCodeHandler:
     async def _ask(self, node_id: NodeId) -> tuple[CompiledCode, ...]:
         request = DescribeCompiledCode(all_nodes=False)
         try:
-            async with asyncio.timeout(
-                WAIT_S
-            ):  # the timeout between nodes grows while they stall; the client's does not
+            # The timeout between nodes grows while they stall; the client's does not.
+            async with asyncio.timeout(WAIT_S):
                 answer = await self._peers.request(node_id, request, timeout_s=WAIT_S, purpose="compiled code")
         except (PeerUnavailableError, ApiError, TimeoutError):
             return ()
