@@ -8,7 +8,7 @@ from a file.
 from __future__ import annotations
 
 import ipaddress
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from itertools import combinations
 
 from raftkafka.model.errors import ConfigurationError
@@ -17,9 +17,6 @@ from raftkafka.model.settings.keys import consumer_groups, tiering
 from raftkafka.model.settings.sasl import PLAIN
 from raftkafka.model.settings.tls import ClientAuth, TlsSettings
 from raftkafka.model.settings.values import Listener, Settings
-
-Where = Callable[[str], str]
-"""Maps a key to the prefix of messages about it: `server.properties:12: `, or an empty string."""
 
 
 @frozen
@@ -55,14 +52,14 @@ def controller_listener(settings: Settings) -> Listener | None:
     return None
 
 
-def validate(settings: Settings, *, where: Where = lambda _: "") -> None:
+def validate(settings: Settings) -> None:
     """Refuse settings that contradict each other.
 
     Raises:
         ConfigurationError: with one clear line.
     """
     for fault in faults(settings):
-        raise ConfigurationError(f"{where(fault.key)}{fault.text}")
+        raise ConfigurationError(fault.text)
 
 
 def faults(settings: Settings) -> Iterator[Fault]:
