@@ -11,8 +11,19 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import replace
 
-from raftkafka.metadata.znodes import permissions, tree
+from raftkafka.metadata.znodes import permissions
 from raftkafka.metadata.znodes.draft import TreeDraft
+from raftkafka.metadata.znodes.tree import (
+    BYTES_MAX,
+    CHILDREN_MAX,
+    DEPTH_MAX,
+    NODES_MAX,
+    PATH_CHARS_MAX,
+    SPECIAL,
+    Znode,
+    int32,
+    size_of,
+)
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import RaftIndex
 from raftkafka.model.slices import sliced
@@ -99,7 +110,7 @@ def _create(draft: TreeDraft, caller: Caller, wanted: ops.Create) -> ops.CreateR
         raise ZkError(ZkErrorCode.NODEEXISTS, path)
     if directory.ephemeral:
         raise ZkError(ZkErrorCode.NOCHILDRENFOREPHEMERALS, path)
-    node = tree.Znode(
+    node = Znode(
         data=wanted.data,
         acl=acl,
         czxid=caller.zxid,
@@ -134,7 +145,7 @@ def owner_of(wanted: ops.Create, session_id: int) -> int:
 def _delete(draft: TreeDraft, caller: Caller, wanted: ops.Delete) -> ops.DeleteResult:
     path = wanted.path
     above = _parent(path)
-    if path in tree.SPECIAL:
+    if path in SPECIAL:
         raise ZkError(ZkErrorCode.BADARGUMENTS, f"{path} is part of every tree")
     directory = _existing(draft, above)
     permissions.check(directory.acl, permission.DELETE, caller.identities, path)
@@ -153,8 +164,8 @@ def _set_data(draft: TreeDraft, caller: Caller, wanted: ops.SetData) -> ops.SetD
     permissions.check(node.acl, permission.WRITE, caller.identities, path)
     version = _next_version(path, node.version, wanted.version)
     grown = len(wanted.data or b"") - len(node.data or b"")
-    if grown > 0 and draft.bytes + grown > tree.BYTES_MAX:
-        raise ZkError(ZkErrorCode.QUOTAEXCEEDED, f"{path}: the tree would exceed {tree.BYTES_MAX} bytes")
+    if grown > 0 and draft.bytes + grown > BYTES_MAX:
+        raise ZkError(ZkErrorCode.QUOTAEXCEEDED, f"{path}: the tree would exceed {BYTES_MAX} bytes")
     after = replace(node, data=wanted.data, version=version, mzxid=caller.zxid, mtime_ms=caller.time_ms)
     draft.set_data(path, node, after)
     return ops.SetDataResult(stat=after.stat())
@@ -186,7 +197,7 @@ def _parent(path: str) -> str:
     return paths.parent(path)
 
 
-def _existing(draft: TreeDraft, path: str) -> tree.Znode:
+def _existing(draft: TreeDraft, path: str) -> Znode:
     node = draft.get(path) if path.startswith("/") else None
     if node is None:
         raise ZkError(ZkErrorCode.NONODE, path)
@@ -196,19 +207,16 @@ def _existing(draft: TreeDraft, path: str) -> tree.Znode:
 def _next_version(path: str, version: int, expected: int) -> int:
     if expected not in (ops.ANY_VERSION, version):
         raise ZkError(ZkErrorCode.BADVERSION, f"{path} has version {version}, not {expected}")
-    return tree.int32(version + 1)
+    return int32(version + 1)
 
 
-def _check_room(draft: TreeDraft, path: str, node: tree.Znode, directory: tree.Znode) -> None:
+def _check_room(draft: TreeDraft, path: str, node: Znode, directory: Znode) -> None:
     limits = (
-        (len(draft.nodes) >= tree.NODES_MAX, f"there are {tree.NODES_MAX} nodes"),
-        (
-            draft.bytes + tree.size_of(path, node.data, node.acl) > tree.BYTES_MAX,
-            f"the tree would exceed {tree.BYTES_MAX} bytes",
-        ),
-        (directory.child_count >= tree.CHILDREN_MAX, f"its parent has {tree.CHILDREN_MAX} children"),
-        (paths.depth(path) > tree.DEPTH_MAX, f"its depth exceeds {tree.DEPTH_MAX}"),
-        (len(path) > tree.PATH_CHARS_MAX, f"its path has more than {tree.PATH_CHARS_MAX} characters"),
+        (len(draft.nodes) >= NODES_MAX, f"there are {NODES_MAX} nodes"),
+        (draft.bytes + size_of(path, node.data, node.acl) > BYTES_MAX, f"the tree would exceed {BYTES_MAX} bytes"),
+        (directory.child_count >= CHILDREN_MAX, f"its parent has {CHILDREN_MAX} children"),
+        (paths.depth(path) > DEPTH_MAX, f"its depth exceeds {DEPTH_MAX}"),
+        (len(path) > PATH_CHARS_MAX, f"its path has more than {PATH_CHARS_MAX} characters"),
     )
     for reached, which in limits:
         if reached:
