@@ -18,7 +18,7 @@ from raftkafka.model.slices import pause, sliced, sliced_rows, sliced_sparsely
 from raftkafka.model.topics import absent_name
 from raftkafka.wire.kafka.api import TopicNames
 from raftkafka.wire.kafka.cursor import Cursor
-from raftkafka.wire.kafka.produce import Addresses, Asked, endpoints
+from raftkafka.wire.kafka.produce import Addresses, Asked, encoded_count, endpoints
 from raftkafka.wire.native.codec import Buffer
 
 LOW: Final = 4
@@ -161,13 +161,13 @@ def write(
         groups = [
             (response.error_code, each.key, each.partitions, [None] * len(each.partitions)) for each in sliced(refused)
         ]
-    pieces.append(_count(len(groups), flexible))
+    pieces.append(encoded_count(len(groups), flexible))
     # What most entries have after their offsets: no aborted transactions, and no preferred replica.
     usual = _usual(version, committed)
     without_records = usual + (b"\1\0" if flexible else bytes(4))
     is_usual = version >= 5
     for missing, key, indexes, entries in sliced_rows(groups):
-        pieces += (key, _count(len(indexes), flexible))
+        pieces += (key, encoded_count(len(indexes), flexible))
         for index, one in zip(sliced_sparsely(indexes), entries, strict=True):
             if (
                 one is not None
@@ -178,13 +178,13 @@ def write(
             ):
                 told = _SOUND(index, one.high_watermark, one.last_stable_offset, one.log_start_offset)
                 if size := len(one.records):
-                    out += (b"".join([*pieces, told, usual, _count(size, flexible)]), one.records)
+                    out += (b"".join([*pieces, told, usual, encoded_count(size, flexible)]), one.records)
                     pieces = [b"\0"] if flexible else []
                 else:
                     pieces += (told, without_records)
                 continue
             size = 0 if one is None else len(one.records)
-            pieces += (_partition(index, one, missing, version, committed=committed), _count(size, flexible))
+            pieces += (_partition(index, one, missing, version, committed=committed), encoded_count(size, flexible))
             if one is not None and size:
                 out += (b"".join(pieces), one.records)
                 pieces = []
@@ -290,7 +290,3 @@ def _known(code: ErrorCode, version: int) -> ErrorCode:
     if code is ErrorCode.KAFKA_STORAGE_ERROR and version <= 5:
         return ErrorCode.NOT_LEADER_OR_FOLLOWER
     return code
-
-
-def _count(count: int, flexible: bool) -> bytes:
-    return unsigned_varint(count + 1) if flexible else count.to_bytes(4, "big")

@@ -111,9 +111,9 @@ def write(topics: list[Asked], response: ProduceResponse, version: int, addresse
     found: dict[tuple[TopicId, int], list[ProducePartitionResponse]] = {}
     for each in sliced_rows(response.partitions[::-1]):
         found.setdefault((each.topic_id, each.partition), []).append(each)
-    out = [_count(len(topics), flexible)]
+    out = [encoded_count(len(topics), flexible)]
     for topic in sliced_rows(topics):
-        out += (topic.key, _count(len(topic.partitions), flexible))
+        out += (topic.key, encoded_count(len(topic.partitions), flexible))
         for index in sliced_rows(topic.partitions):
             rows = found.get((topic.topic_id, index))
             one = None if rows is None else rows.pop() if len(rows) > 1 else rows[0]
@@ -203,7 +203,7 @@ def _known(code: ErrorCode, version: int) -> ErrorCode:
     return code
 
 
-def _count(count: int, flexible: bool) -> bytes:
+def encoded_count(count: int, flexible: bool) -> bytes:
     return unsigned_varint(count + 1) if flexible else count.to_bytes(4, "big")
 
 
