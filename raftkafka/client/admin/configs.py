@@ -9,7 +9,17 @@ from typing import NamedTuple
 from raftkafka.client.admin.refusals import check
 from raftkafka.client.connection.router import Router
 from raftkafka.model.api import Request, Response
-from raftkafka.model.api import configs as api
+from raftkafka.model.api.configs import (
+    AlterableConfig,
+    AlterConfigsResource,
+    DescribeConfigs,
+    DescribeConfigsResource,
+    DescribeConfigsResponse,
+    DescribedConfig,
+    IncrementalAlterConfigs,
+    IncrementalAlterConfigsResponse,
+    ResourceType,
+)
 from raftkafka.model.errors import ApiError, ErrorCode, RaftKafkaError
 from raftkafka.model.ids import NodeId
 from raftkafka.model.settings.tls import store_config
@@ -18,32 +28,32 @@ from raftkafka.model.settings.tls import store_config
 class ConfigResource(NamedTuple):
     """A topic, a group, or a broker or its loggers by id. An empty broker name means the cluster-wide default."""
 
-    type: api.ResourceType
+    type: ResourceType
     name: str
 
     def __str__(self) -> str:
-        if self.type is api.ResourceType.BROKER:
+        if self.type is ResourceType.BROKER:
             return f"broker {self.name}" if self.name else "the default of all brokers"
-        if self.type is api.ResourceType.BROKER_LOGGER:
+        if self.type is ResourceType.BROKER_LOGGER:
             return f"the loggers of broker {self.name}"
-        return f"{'group' if self.type is api.ResourceType.GROUP else 'topic'} {self.name}"
+        return f"{'group' if self.type is ResourceType.GROUP else 'topic'} {self.name}"
 
     @property
     def node_id(self) -> NodeId | None:
         """The only broker that knows these configs; None if every broker does."""
-        of_broker = self.type in (api.ResourceType.BROKER, api.ResourceType.BROKER_LOGGER)
+        of_broker = self.type in (ResourceType.BROKER, ResourceType.BROKER_LOGGER)
         return NodeId(int(self.name)) if of_broker and self.name.isdecimal() else None
 
 
-Described = dict[ConfigResource, tuple[api.DescribedConfig, ...]]
+Described = dict[ConfigResource, tuple[DescribedConfig, ...]]
 
 
 def alter_request(
-    changes: Mapping[ConfigResource, Sequence[api.AlterableConfig]], *, validate_only: bool, timeout_ms: int
-) -> api.IncrementalAlterConfigs:
-    return api.IncrementalAlterConfigs(
+    changes: Mapping[ConfigResource, Sequence[AlterableConfig]], *, validate_only: bool, timeout_ms: int
+) -> IncrementalAlterConfigs:
+    return IncrementalAlterConfigs(
         resources=tuple(
-            api.AlterConfigsResource(resource_type=resource.type, resource_name=resource.name, configs=tuple(configs))
+            AlterConfigsResource(resource_type=resource.type, resource_name=resource.name, configs=tuple(configs))
             for resource, configs in changes.items()
         ),
         validate_only=validate_only,
@@ -51,33 +61,32 @@ def alter_request(
     )
 
 
-def first_error(response: api.IncrementalAlterConfigsResponse) -> ErrorCode:
+def first_error(response: IncrementalAlterConfigsResponse) -> ErrorCode:
     """A node that cannot reach the controller returns the same error for every resource."""
     return response.resources[0].error_code if response.resources else ErrorCode.NONE
 
 
-def check_altered(response: api.IncrementalAlterConfigsResponse) -> None:
+def check_altered(response: IncrementalAlterConfigsResponse) -> None:
     """Raises ApiError for the first resource that was refused."""
     for each in response.resources:
         check(each.error_code, each.error_message or each.resource_name)
 
 
-def describe_request(resources: Iterable[ConfigResource], *, include_synonyms: bool) -> api.DescribeConfigs:
-    return api.DescribeConfigs(
+def describe_request(resources: Iterable[ConfigResource], *, include_synonyms: bool) -> DescribeConfigs:
+    return DescribeConfigs(
         resources=tuple(
-            api.DescribeConfigsResource(resource_type=resource.type, resource_name=resource.name)
-            for resource in resources
+            DescribeConfigsResource(resource_type=resource.type, resource_name=resource.name) for resource in resources
         ),
         include_synonyms=include_synonyms,
     )
 
 
-def described(response: api.DescribeConfigsResponse) -> Described:
+def described(response: DescribeConfigsResponse) -> Described:
     """Raises ApiError for the first resource that cannot be described."""
     found: Described = {}
     for each in response.resources:
         check(each.error_code, each.error_message or each.resource_name)
-        found[ConfigResource(api.ResourceType(each.resource_type), each.resource_name)] = each.configs
+        found[ConfigResource(ResourceType(each.resource_type), each.resource_name)] = each.configs
     return found
 
 
@@ -88,21 +97,21 @@ async def describe_broker(
     answer = await _ask_broker(
         router, resource, describe_request([resource], include_synonyms=include_synonyms), timeout_s
     )
-    assert isinstance(answer, api.DescribeConfigsResponse)
+    assert isinstance(answer, DescribeConfigsResponse)
     return described(answer)
 
 
-def is_for_one_broker(resource: ConfigResource, changes: Sequence[api.AlterableConfig]) -> bool:
+def is_for_one_broker(resource: ConfigResource, changes: Sequence[AlterableConfig]) -> bool:
     """Whether only the named broker can make these changes: log levels, and reloading its keystores."""
     return resource.node_id is not None and (
-        resource.type is api.ResourceType.BROKER_LOGGER or any(store_config(each.name) for each in changes)
+        resource.type is ResourceType.BROKER_LOGGER or any(store_config(each.name) for each in changes)
     )
 
 
 async def alter_on_broker(
     router: Router,
     resource: ConfigResource,
-    changes: Sequence[api.AlterableConfig],
+    changes: Sequence[AlterableConfig],
     *,
     validate_only: bool,
     timeout_s: float,
@@ -114,7 +123,7 @@ async def alter_on_broker(
             answer = await _ask_broker(router, resource, request, timeout_s)
     except TimeoutError as error:
         raise ApiError(ErrorCode.REQUEST_TIMED_OUT, "no answer in time") from error
-    assert isinstance(answer, api.IncrementalAlterConfigsResponse)
+    assert isinstance(answer, IncrementalAlterConfigsResponse)
     check_altered(answer)
 
 
