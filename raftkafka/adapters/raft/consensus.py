@@ -31,14 +31,7 @@ from raftkafka.adapters.raft.voters import Quorum, VoterBook, VoterSet, decode, 
 from raftkafka.broker import background
 from raftkafka.broker.membership.own_history import OwnHistory
 from raftkafka.broker.task_kinds import TaskKind
-from raftkafka.model.errors import (
-    CorruptionError,
-    ForeignHistoryError,
-    InvariantViolationError,
-    ProtocolError,
-    RaftKafkaError,
-    StorageError,
-)
+from raftkafka.model import errors
 from raftkafka.model.ids import NodeId, RaftIndex, Term
 from raftkafka.model.lineage import Lineage
 from raftkafka.model.settings.values import ControllerSettings, Listener, Voter
@@ -178,7 +171,7 @@ class RaftConsensus:
             if listener is not None:
                 await self._network.listen(listener)
             self._parts = await Parts.load(self._surroundings)
-        except RaftKafkaError:
+        except errors.RaftKafkaError:
             await self._network.stop()
             self._lock.release()
             raise
@@ -260,8 +253,8 @@ class RaftConsensus:
     def _on_hint(self, peer: NodeId, hint: VotersHint) -> None:
         try:
             voters = decode(hint.voters)
-        except CorruptionError as error:
-            raise ProtocolError(str(error)) from error
+        except errors.CorruptionError as error:
+            raise errors.ProtocolError(str(error)) from error
         if hint.index == 0:
             for each in voters:
                 if each.node_id == peer:
@@ -303,7 +296,7 @@ class RaftConsensus:
         if self._parts is not None:
             try:
                 self._parts.journal.check()
-            except StorageError as error:
+            except errors.StorageError as error:
                 self._fail(error)
 
     def _fail(self, error: BaseException) -> None:
@@ -311,7 +304,7 @@ class RaftConsensus:
         if self._failure is not None:
             return
         self._failure = error
-        if not isinstance(error, ForeignHistoryError):  # the node logs its refusal
+        if not isinstance(error, errors.ForeignHistoryError):  # the node logs its refusal
             _log.critical("Raft stops on node %d: %s", self.node_id, error)
         if self._parts is not None:
             self._halt(self._parts)
@@ -423,7 +416,7 @@ class RaftConsensus:
             parts.transport.receive(voter, message)
         except BaseException as error:
             self._fail(error)
-            if not isinstance(error, RaftKafkaError) or isinstance(error, InvariantViolationError):
+            if not isinstance(error, errors.RaftKafkaError) or isinstance(error, errors.InvariantViolationError):
                 raise
             return
         parts.kick()

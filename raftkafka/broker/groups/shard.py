@@ -34,6 +34,7 @@ from raftkafka.group.loading import LoadedGroups
 from raftkafka.group.records import GroupLogRecord
 from raftkafka.group.share.membership import ShareMembership
 from raftkafka.group.table import GroupTable
+from raftkafka.model.api import group_members
 from raftkafka.model.api.committed_offsets import (
     OffsetCommit,
     OffsetCommitResponse,
@@ -41,17 +42,6 @@ from raftkafka.model.api.committed_offsets import (
     OffsetFetchGroupResponse,
 )
 from raftkafka.model.api.consumer_groups import DescribedConsumerGroup
-from raftkafka.model.api.group_members import (
-    Heartbeat,
-    JoinGroup,
-    JoinGroupResponse,
-    LeaveGroup,
-    LeaveGroupResponse,
-    LeavingMember,
-    LeftMember,
-    SyncGroup,
-    SyncGroupResponse,
-)
 from raftkafka.model.api.groups import DescribedGroup
 from raftkafka.model.api.member_software import MemberSoftware
 from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode, StorageError
@@ -208,7 +198,7 @@ class GroupShard:
 
     # Members with the classic protocol
 
-    def join(self, request: JoinGroup, client: Client) -> Soon[JoinGroupResponse]:
+    def join(self, request: group_members.JoinGroup, client: Client) -> Soon[group_members.JoinGroupResponse]:
         parts = self.parts
         if not parts.limits.allows_session(request.session_timeout_ms):
             raise ApiError(ErrorCode.INVALID_SESSION_TIMEOUT, "the session timeout is out of range")
@@ -227,15 +217,15 @@ class GroupShard:
             raise ApiError(ErrorCode.INCONSISTENT_GROUP_PROTOCOL, "the group is a share group")
         return self.consumers.join(group, membership, request, client, new_member_id)
 
-    def sync(self, request: SyncGroup) -> Soon[SyncGroupResponse]:
+    def sync(self, request: group_members.SyncGroup) -> Soon[group_members.SyncGroupResponse]:
         group = self.parts.groups.get(request.group_id)
         if group is None or isinstance(membership := group.membership, ShareMembership):
-            return SyncGroupResponse(error_code=ErrorCode.UNKNOWN_MEMBER_ID)
+            return group_members.SyncGroupResponse(error_code=ErrorCode.UNKNOWN_MEMBER_ID)
         if isinstance(membership, ClassicMembership):
             return self.classic.sync(group, membership, request)
         return self.consumers.sync(group, membership, request)
 
-    def heartbeat(self, request: Heartbeat) -> ErrorCode:
+    def heartbeat(self, request: group_members.Heartbeat) -> ErrorCode:
         group = self.parts.groups.get(request.group_id)
         if group is None or isinstance(membership := group.membership, ShareMembership):
             return ErrorCode.UNKNOWN_MEMBER_ID
@@ -246,22 +236,24 @@ class GroupShard:
             request.member_id, request.group_instance_id, request.generation_id, now=self.parts.now()
         )
 
-    def leave(self, request: LeaveGroup) -> Soon[LeaveGroupResponse]:
+    def leave(self, request: group_members.LeaveGroup) -> Soon[group_members.LeaveGroupResponse]:
         """When the last member leaves, the response waits until the empty group is committed. Otherwise the next
         coordinator could restore that member, and the member's successor would wait for its session to expire.
         """
         group = self.parts.groups.get(request.group_id)
         had_members = group is not None and bool(group.membership.members)
         left = [
-            LeftMember(
+            group_members.LeftMember(
                 member_id=each.member_id, group_instance_id=each.group_instance_id, error_code=self._leave(group, each)
             )
             for each in sliced(request.members)
         ]
-        response = LeaveGroupResponse(members=tuple(left))
+        response = group_members.LeaveGroupResponse(members=tuple(left))
         if group is not None and isinstance(group.membership, ConsumerMembership):
             self.consumers.after_departures(group, group.membership)
-            return self.consumers.once_committed(group, response, lambda code: LeaveGroupResponse(error_code=code))
+            return self.consumers.once_committed(
+                group, response, lambda code: group_members.LeaveGroupResponse(error_code=code)
+            )
         if not had_members or group is None or group.membership.members:
             return response
         # The members have left even if the commit fails, and clients do not retry.
@@ -269,7 +261,7 @@ class GroupShard:
         self.parts.journal.in_turn(lambda _: self.log.when_committed(settle))
         return answer
 
-    def _leave(self, group: Group | None, leaving: LeavingMember) -> ErrorCode:
+    def _leave(self, group: Group | None, leaving: group_members.LeavingMember) -> ErrorCode:
         self.parts.check_open()
         if group is None or isinstance(membership := group.membership, ShareMembership):
             return ErrorCode.UNKNOWN_MEMBER_ID
