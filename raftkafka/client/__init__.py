@@ -54,6 +54,7 @@ if TYPE_CHECKING:
         ShareRecord,
         TopicPartition,
     )
+    from raftkafka.model.api.backup import BackupSource, StoreAccess
     from raftkafka.model.api.configs import AlterableConfig, AlterOperation, ResourceType
     from raftkafka.model.api.elections import ElectionType
     from raftkafka.model.api.links import LinkSettings, SourceAccess, SourceTls, SourceTokens
@@ -88,6 +89,7 @@ _HOMES = {
     "AlterableConfig": "raftkafka.model.api.configs",
     "ApiError": "raftkafka.model.errors",
     "AuthenticationFailedError": "raftkafka.client.types",
+    "BackupSource": "raftkafka.model.api.backup",
     "BatchMetadata": "raftkafka.client.types",
     "BufferFullError": "raftkafka.client.types",
     "CommitFailedError": "raftkafka.client.consumer.group.errors",
@@ -132,6 +134,7 @@ _HOMES = {
     "ShareRecord": "raftkafka.client.types",
     "ShiftBy": "raftkafka.client.admin.offset_resets",
     "SkippedLetter": "raftkafka.client.admin.redrive",
+    "StoreAccess": "raftkafka.model.api.backup",
     "ToCurrent": "raftkafka.client.admin.offset_resets",
     "ToEarliest": "raftkafka.client.admin.offset_resets",
     "ToLatest": "raftkafka.client.admin.offset_resets",
@@ -158,6 +161,7 @@ __all__ = [
     "AlterableConfig",
     "ApiError",
     "AuthenticationFailedError",
+    "BackupSource",
     "BatchMetadata",
     "BufferFullError",
     "CommitFailedError",
@@ -202,6 +206,7 @@ __all__ = [
     "SourceAccess",
     "SourceTls",
     "SourceTokens",
+    "StoreAccess",
     "ToCurrent",
     "ToEarliest",
     "ToLatest",
