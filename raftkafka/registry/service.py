@@ -17,6 +17,7 @@ from typing import Any, Final
 from raftkafka.broker import background
 from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.model.api.registry import AskRegistry, AskRegistryResponse
+from raftkafka.model.backup import RESTORE_MARK
 from raftkafka.model.errors import RaftKafkaError
 from raftkafka.model.topics import SCHEMAS_TOPIC
 from raftkafka.ports.registry import SubjectRights
@@ -152,9 +153,8 @@ class RegistryService:
         """None if the request must be decided again."""
         request, rights = asked.request, asked.rights
         if (link := self.store.copy.state.link) is not None:
-            raise RegistryError(
-                Code.NOT_PERMITTED, f"The registry is in read-only mode until link '{link}' is promoted"
-            )
+            until = "its restore is done" if link == RESTORE_MARK else f"link '{link}' is promoted"
+            raise RegistryError(Code.NOT_PERMITTED, f"The registry is in read-only mode until {until}")
         if self._pass_on is not None and request.user is None:
             response = await self._pass_on(replace(request, user=rights.user, host=rights.host), asked.parsing_s)
             if response is not None:
