@@ -13,8 +13,9 @@ import uuid
 from collections.abc import Awaitable
 from typing import TYPE_CHECKING, Any, Final, NoReturn
 
+from raftkafka.cli.progress import write_line
 from raftkafka.cli.scripts.arguments import Parser, parser_of, start_parsed
-from raftkafka.cli.scripts.entry import warn
+from raftkafka.cli.scripts.entry import run_async, warn
 from raftkafka.cli.scripts.options import UsageError
 from raftkafka.cli.scripts.producer_perf import records
 from raftkafka.cli.scripts.producer_perf.latencies import Latencies
@@ -77,7 +78,6 @@ def parser() -> Parser:
 
 def main(arguments: argparse.Namespace) -> int:
     """Exit code 1 where records were not acknowledged."""
-    from raftkafka.cli.scripts.entry import run_async
     from raftkafka.cli.scripts.settings import arguments_for, read_file, words
     from raftkafka.cli.security import client_properties
     from raftkafka.client.producer.producer import Producer
@@ -162,12 +162,12 @@ class _Test:
         from raftkafka.cli.produce.rate import Pace
 
         if self._warmup:
-            _tell(
+            write_line(
                 f"Warmup first {self._warmup} records. Steady state results will print after the complete test summary."
             )
         async with producer:
             await producer.partitions_for(self._topic)
-            self._all = Latencies(self._records, began_ms=_now_ms(), interval_ms=self._interval_ms, tell=_tell)
+            self._all = Latencies(self._records, began_ms=_now_ms(), interval_ms=self._interval_ms, tell=write_line)
             pace = None if self._rate is None else Pace(self._rate, time.perf_counter)
             sent = 0
             commit_at_ms: float | None = None
@@ -190,9 +190,9 @@ class _Test:
             await producer.flush()
             await asyncio.sleep(0)  # the last futures run their callbacks in the next loop iteration
         ended_ms = _now_ms()
-        _tell(self._all.total(ended_ms))
+        write_line(self._all.total(ended_ms))
         if self._steady is not None:
-            _tell(self._steady.total(ended_ms, kind=" steady state"))
+            write_line(self._steady.total(ended_ms, kind=" steady state"))
 
     async def _send(self, producer: Producer, numbers: range) -> None:
         values = [self._value(each) for each in numbers]
@@ -226,8 +226,3 @@ class _Test:
 
 def _now_ms() -> float:
     return time.perf_counter() * 1000
-
-
-def _tell(line: str) -> None:
-    sys.stdout.write(line + "\n")
-    sys.stdout.flush()
