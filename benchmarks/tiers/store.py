@@ -52,6 +52,10 @@ class Store(NamedTuple):
         """The names of the objects that hold batches."""
         return sorted(str(each.relative_to(self.bucket)) for each in self.bucket.glob("*/topics/*/*/*.[0-9]*"))
 
+    def backup_objects(self) -> list[str]:
+        """The names of the objects that hold a backup's batches."""
+        return sorted(str(each.relative_to(self.bucket)) for each in self.bucket.glob("*/backup/*.data"))
+
     def _ask(self, method: str, path: str, body: str | None = None) -> bytes:
         with closing(HTTPConnection("127.0.0.1", self.port)) as connection:
             connection.request(method, path, body)
