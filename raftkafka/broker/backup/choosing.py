@@ -13,8 +13,8 @@ from typing import Final
 from raftkafka.broker.backup.reader import Catalog, Reader
 from raftkafka.broker.links.site import Site
 from raftkafka.broker.turns import in_slices
-from raftkafka.metadata.applying.tiers import is_tiered
 from raftkafka.metadata.decide import mirror_replicas, restores
+from raftkafka.metadata.decide.tiered_configs import why_not_tiered
 from raftkafka.metadata.image import Image, Topic
 from raftkafka.model.api.backup import ListBackupsResponse, ListedBackup, ListedPoint, RestoreBackup
 from raftkafka.model.backup import RestoreReport
@@ -29,9 +29,7 @@ NAMES_MAX: Final = 5
 
 
 def time_of(point_id: PointId) -> str:
-    return (
-        datetime.fromtimestamp(point_id.time_ms / 1000, UTC).isoformat(timespec="milliseconds").replace("+00:00", "Z")
-    )
+    return f"{datetime.fromtimestamp(point_id.time_ms / 1000, UTC):%Y-%m-%dT%H:%M:%S}.{point_id.time_ms % 1000:03d}Z"
 
 
 def some(names: Sequence[str]) -> str:
@@ -65,16 +63,21 @@ async def listed(reader: Reader, cluster: str) -> ListBackupsResponse:
     return ListBackupsResponse(backups=tuple(backups))
 
 
-def choose_backup(found: Sequence[Catalog], image: Image, topic: str | None) -> Catalog:
-    """`topic` is empty for a whole restore, and None for a verification. An empty cluster's backup is rarely meant."""
+def choose(found: Sequence[Catalog], image: Image, topic: str | None, at_ms: int) -> Catalog:
+    """The backup that may have `topic` at that time. It is empty for a whole restore, and None for a verification.
 
-    def has_topic(point: Point) -> bool:
-        is_gone = any(topic in (None, "", each.name) for each in sliced(point.departed.values()))
-        return is_gone or bool(restores.restorable(point.image, topic or ""))
+    A cluster prefers its own backup, except for a whole restore: it is empty then, and may replace another cluster.
+    """
 
-    found = [each for each in found if has_topic(each.newest)] or found
-    own = [each for each in found if each.prefix == image.claim.prefix]
-    found = own or found
+    def may_have(catalog: Catalog) -> bool:
+        gone = [each.name for each in sliced(catalog.newest.departed.values())]
+        has_had = topic in gone if topic else bool(gone) and at_ms >= 0
+        is_too_young = 0 <= at_ms < catalog.ids[0].time_ms
+        return not is_too_young and (has_had or bool(restores.restorable(catalog.newest.image, topic or "")))
+
+    own = image.claim.prefix
+    found = list(filter(may_have, found)) or [it for it in found if (it.prefix == own) == (topic != "")] or found
+    found = [each for each in found if each.prefix == own and topic != ""] or found
     if len(found) > 1:
         known = some([f"{each.prefix} (until {time_of(each.ids[-1])})" for each in found])
         raise ApiError(
@@ -94,26 +97,24 @@ def choose_point(ids: Sequence[PointId], at_ms: int, *, allows_partial: bool = F
 
 async def plan(site: Site, reader: Reader, request: RestoreBackup) -> tuple[str, Point, RestoreReport]:
     """The prefix, the point and the plan. A topic that was deleted before that time comes from its last point."""
-    catalog = await in_slices(
-        choose_backup, await catalogs(reader, request.source.cluster), site.store.image, request.topic
-    )
-    chosen = choose_point(catalog.ids, request.at_ms, allows_partial=request.allows_partial)
-    point = await reader.point(catalog.prefix, chosen)
-    gone = [each.number for each in point.departed.values() if each.name == request.topic]
-    earlier = [
-        it for it in catalog.ids if it.number <= max(gone, default=0) and (it.is_complete or request.allows_partial)
-    ]
-    notes = []
-    if request.topic and not await in_slices(restores.restorable, point.image, request.topic):
-        point = await reader.point(catalog.prefix, earlier[-1]) if earlier else point
-        if not await in_slices(restores.restorable, point.image, request.topic):
-            raise _missing(f"the backup has no topic {request.topic!r} at {time_of(chosen)}")
-        notes.append("the topic was deleted, and this is the last point that has it")
-    elif earlier:
-        notes.append(f"an earlier topic of this name was deleted after {time_of(earlier[-1])}; --at selects it")
-    elif (newest := choose_point(catalog.ids, request.at_ms, allows_partial=True)) != chosen:
+    found, name = await catalogs(reader, request.source.cluster), request.topic
+    prefix, ids, _ = await in_slices(choose, found, site.store.image, name, request.at_ms)
+    chosen = choose_point(ids, request.at_ms, allows_partial=request.allows_partial)
+    point, notes = await reader.point(prefix, chosen), []
+    usable = [each for each in ids if each.is_complete or request.allows_partial]
+    gone = [each.number for each in point.departed.values() if each.name == name]
+    last_ones = sorted({it for number in gone for it in [each for each in usable if each.number <= number][-1:]})
+    # A topic of a cancelled restore is among the deleted ones, and no point has it.
+    while name and not await in_slices(restores.restorable, point.image, name):
+        if not last_ones:
+            raise _missing(f"the backup has no topic {name!r} at {time_of(chosen)}")
+        point = await reader.point(prefix, last_ones.pop())
+        notes = ["the topic was deleted, and this is the last point that has it"]
+    if last_ones:
+        notes.append(f"an earlier topic of this name was deleted after {time_of(last_ones[-1])}; --at selects it")
+    if (newest := choose_point(ids, request.at_ms, allows_partial=True)) != chosen == point.id:
         notes.append(f"a partial point from {time_of(newest)} is newer; --partial accepts it")
-    return catalog.prefix, point, await in_slices(_report, site, point, request, notes)
+    return prefix, point, await in_slices(_report, site, point, request, notes)
 
 
 def size_of(point: Point, topics: Sequence[Topic]) -> int:
@@ -142,9 +143,7 @@ def _differences(site: Site, point: Point, topics: Sequence[Topic], *, is_all: b
     behind = {key.topic_id for key, trail in sliced(point.trails.items()) if not trail.is_whole}
 
     def loses_tier(topic: Topic) -> bool:
-        return is_tiered(topic.configs) and not is_tiered(
-            restores.configs_for(image, site.live.file, topic.name, topic)
-        )
+        return why_not_tiered(image, site.live.file, topic.name, topic.configs) is not None
 
     if not point.id.is_complete:
         yield "the point is partial: transactions may be torn, and groups may be ahead of their output"

@@ -1,7 +1,7 @@
 """Reads the positions of groups from a point, and stores them at their coordinators.
 
-Layer 3. Invariant: only positions in topics that are still being restored are written. No consumer can have read those, so
-nothing of value is overwritten, even in a group that has members.
+Layer 3. Invariant: only positions in topics that are still being restored are written. No consumer can have read those or
+committed there, so nothing is overwritten, even in a group that has members.
 """
 
 from __future__ import annotations
@@ -49,10 +49,11 @@ async def read_positions(
     reader: Reader, prefix: str, point: Point, new_ids: Mapping[TopicId, TopicId]
 ) -> list[GroupPositions]:
     """Those in the topics of `new_ids`. Raises StoreError."""
-    topic, found = point.image.topic_by_name(OFFSETS_TOPIC), list[GroupPositions]()
-    for state in () if topic is None else topic.partitions:
-        assert topic is not None
-        key, loaded = TopicIdPartition(topic.topic_id, state.index), LoadedGroups(GroupLimits(), None, lambda _: 0)
+    if (topic := point.image.topic_by_name(OFFSETS_TOPIC)) is None:
+        return []
+    found: list[GroupPositions] = []
+    for key in [TopicIdPartition(topic.topic_id, each.index) for each in topic.partitions]:
+        loaded = LoadedGroups(GroupLimits(), None, lambda _: 0)
         wanted = [(None, each) async for each in reader.pieces(prefix, key, point.trails[key], 0)]
         async with aclosing(downloaded(reader, wanted)) as arriving:
             async for _, _, content in arriving:
@@ -71,13 +72,13 @@ def _of_groups(
     found = []
     for group in sliced(loaded.groups(Now(loop_s=0.0, wall_ms=TimestampMs(0)))):
         parts, room = list[list[Position]](), 0
+        is_share = isinstance(group.membership, ShareMembership)
         for each in sliced(_of_group(group, point, new_ids)):
             size = ROW_BYTES + 4 * len(group.group_id + each.metadata) + len(each.snapshot)
             if (room := room - size) < 0:
                 parts.append([])
                 room = PART_BYTES - size
             parts[-1].append(each)
-        is_share = isinstance(group.membership, ShareMembership)
         found += [GroupPositions(group_id=group.group_id, is_share_group=is_share, positions=tuple(it)) for it in parts]
     return found
 
@@ -88,9 +89,10 @@ def _of_group(group: Group, point: Point, new_ids: Mapping[TopicId, TopicId]) ->
         if topic_id in new_ids and (trail := point.trails.get(TopicIdPartition(topic_id, index))) is not None:
             offset = committed.offset if trail.is_whole else min(committed.offset, trail.saved_end)
             yield Position(topic_id=new_ids[topic_id], partition=index, offset=offset, metadata=committed.metadata)
-    states = group.membership.states if isinstance(group.membership, ShareMembership) else None
-    for topic_id in [] if states is None else [each for each in states.first_counts if each in new_ids]:
-        assert states is not None
+    if not isinstance(group.membership, ShareMembership):
+        return
+    states = group.membership.states
+    for topic_id in [each for each in states.first_counts if each in new_ids]:
         for index in [each.index for each in point.image.topics[topic_id].partitions]:
             state = states.get(topic_id, index)
             stored = FROM_START * states.is_added(topic_id, index) if state is None else state.snapshot
@@ -105,11 +107,8 @@ async def send_positions(site: Site, groups: Sequence[GroupPositions]) -> set[st
     """The groups that cannot be restored. Raises ApiError if it should be repeated."""
     if groups and OFFSETS_TOPIC not in site.store.image.topic_ids:
         await site.create_offsets_topic()
-    topic, by_node, refused = (
-        site.store.image.topic_by_name(OFFSETS_TOPIC),
-        dict[NodeId, list[GroupPositions]](),
-        set[str](),
-    )
+    topic, refused = site.store.image.topic_by_name(OFFSETS_TOPIC), set[str]()
+    by_node: dict[NodeId, list[GroupPositions]] = {}
 
     def sort() -> None:
         for each in sliced(groups):
@@ -133,10 +132,9 @@ async def send_positions(site: Site, groups: Sequence[GroupPositions]) -> set[st
 
 async def store_positions(services: Services, request: RestoreGroups) -> RestoreGroupsResponse:
     def begin(group: GroupPositions) -> ErrorCode | asyncio.Future[ErrorCode]:
+        store = _reset if group.is_share_group else _commit
         try:
-            return (_reset if group.is_share_group else _commit)(
-                services, services.groups.shard_of(group.group_id), group
-            )
+            return store(services, services.groups.shard_of(group.group_id), group)
         except ApiError as error:
             return error.code
 
@@ -146,12 +144,7 @@ async def store_positions(services: Services, request: RestoreGroups) -> Restore
 
 def _marked(services: Services, position: Position) -> Topic:
     topic = services.store.image.topics.get(position.topic_id)
-    if (
-        topic is None
-        or topic.mirror is None
-        or not topic.mirror.is_restoring
-        or not topic.partition(position.partition)
-    ):
+    if not (topic and topic.mirror and topic.mirror.is_restoring and topic.partition(position.partition)):
         raise ApiError(ErrorCode.UNKNOWN_TOPIC_ID)
     return topic
 

@@ -93,9 +93,8 @@ class Reader:
     async def ledger_names(self, prefix: str, point_id: PointId) -> list[str]:
         """Empty if the point itself is damaged."""
         with suppress(BadObjectError):
-            return [
-                names.name_of(prefix, it, names.LEDGER) for it in (await self._head(prefix, point_id))[0].ledger.parts
-            ]
+            point, _ = await self._head(prefix, point_id)
+            return [names.name_of(prefix, it, names.LEDGER) for it in point.ledger.parts]
         return []
 
     async def pieces(

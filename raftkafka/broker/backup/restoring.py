@@ -1,4 +1,4 @@
-"""Carries out the running restore: creates its topics closed, has them filled, and opens them together.
+"""Begins a restore and carries it out: creates its topics closed, has them filled, and opens them together.
 
 Layer 3, on the controller. Each step may be repeated, so a new controller begins at the first one. Invariant: no client reads
 or writes a topic before its records, its groups' positions and the ACLs are in place.
@@ -8,22 +8,24 @@ from __future__ import annotations
 
 import logging
 from asyncio.tasks import sleep
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from dataclasses import replace
+from functools import partial
 from typing import Final
 
+from raftkafka.broker.backup import choosing
 from raftkafka.broker.backup.asking import text_of
-from raftkafka.broker.backup.choosing import some
 from raftkafka.broker.backup.fills import Fills
 from raftkafka.broker.backup.positions import read_positions, send_positions
 from raftkafka.broker.backup.reader import Reader
+from raftkafka.broker.backup.sources import Sources
 from raftkafka.broker.links.site import Plan, Site
 from raftkafka.broker.turns import in_slices
 from raftkafka.metadata.commands import Command, SetRestore
 from raftkafka.metadata.decide import mirror_replicas, restores
 from raftkafka.metadata.decide.links import create_mirror, is_of, topics_of
 from raftkafka.metadata.image import Image
-from raftkafka.model.api.backup import DescribedRestore
+from raftkafka.model.api.backup import DescribedRestore, RestoreBackup, RestoreBackupResponse
 from raftkafka.model.backup import RESTORE_MARK, Restore, RestoreState
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import TopicId, TopicIdPartition
@@ -38,9 +40,43 @@ RETRY_MIN_S, RETRY_MAX_S = 0.1, 2.0
 TOPICS_AT_ONCE: Final = 200
 
 
-def created(site: Site, image: Image, saved: Image, restore: Restore) -> Iterator[Command]:
+async def begin_restore(site: Site, sources: Sources, request: RestoreBackup) -> RestoreBackupResponse:
+    """The request may be a repeated one. Raises ApiError or StoreError."""
+
+    def begun(image: Image) -> Restore | None:
+        last = image.backup.restore
+        return last if last is not None and last.restore_id == request.restore_id else None
+
+    if (restore := begun(site.store.image)) is None:
+        await in_slices(restores.check, site.store.image, request)
+        async with sources.opened(request.source) as reader:
+            prefix, point, plan = await choosing.plan(site, reader, request)
+        restore = new = Restore(
+            restore_id=request.restore_id,
+            point=point.id.name(prefix),
+            sealed_source=sources.sealed(request.source),
+            topic=request.topic,
+            new_name=request.new_name or request.topic,
+            report=plan,
+        )
+
+        def begin(image: Image) -> list[Command]:
+            if begun(image):
+                return []
+            restores.check(image, request)
+            return [SetRestore(restore=new), *_created(site, image, point.image, new)]
+
+        await (in_slices(begin, site.store.image) if request.is_plan else site.commit(begin))
+        if not (request.is_plan or begun(site.store.image)):
+            raise ApiError(ErrorCode.REQUEST_TIMED_OUT, "the metadata has changed meanwhile; try again")
+    return RestoreBackupResponse(prefix=restore.point.split("/")[1], plan=restore.report)
+
+
+def _created(site: Site, image: Image, saved: Image, restore: Restore) -> Iterator[Command]:
     """The first of the restore's topics that the cluster lacks. Has marks, and raises ApiError."""
     count, settings = 0, site.live.file
+    least = 1 if restore.topic else min(settings.default_replication_factor, mirror_replicas.broker_count(image))
+    inherited = restores.inherited(image, settings, saved, is_all=not restore.topic)
     for topic in sliced(restores.restorable(saved, restore.topic)):
         name = restore.new_name or topic.name
         if (own := image.topic_by_name(name)) is not None and not is_of(own, topic.topic_id):
@@ -52,8 +88,8 @@ def created(site: Site, image: Image, saved: Image, restore: Restore) -> Iterato
                 name,
                 source_topic_id=topic.topic_id,
                 partitions=len(topic.partitions),
-                replication_factors=(mirror_replicas.fewest_replicas(topic), settings.default_replication_factor),
-                configs=restores.configs_for(image, settings, name, topic),
+                replication_factors=(mirror_replicas.fewest_replicas(topic), least),
+                configs=restores.configs_for(image, settings, name, {**inherited, **topic.configs}),
                 new_topic_id=site.new_topic_id,
                 random=site.random,
                 shares=site.disks.shares(),
@@ -61,8 +97,8 @@ def created(site: Site, image: Image, saved: Image, restore: Restore) -> Iterato
 
 
 class Restorer:
-    def __init__(self, site: Site, restore: Restore) -> None:
-        self._site, self.restore = site, restore
+    def __init__(self, site: Site, sources: Sources, restore: Restore) -> None:
+        self._site, self._sources, self.restore = site, sources, restore
         self._fills: Fills | None = None
         self._failure: Exception | None = None
         self._logged: str | None = None
@@ -78,11 +114,11 @@ class Restorer:
             return replace(found, problem=text_of(failure), is_stuck=isinstance(failure, BadObjectError))
         return found
 
-    async def run(self, open_reader: Callable[[Restore], Reader]) -> None:
+    async def run(self) -> None:
         pause_s = RETRY_MIN_S
         while self._site.store.image.backup.running == self.restore:
             try:
-                await self._attempt(open_reader(self.restore))
+                await self._attempt(self._sources.of_restore(self.restore))
             except (ApiError, StoreError) as error:
                 self._failure = error
                 self._say(text_of(error))
@@ -101,19 +137,18 @@ class Restorer:
         parsed = names.parse_point(restore.point)
         assert parsed is not None
         prefix, point = parsed[0], await reader.point(*parsed)
-        while await in_slices(lambda: any(created(site, site.store.image, point.image, restore))):
-            await self._commit(lambda image: created(site, image, point.image, restore))
+        while await in_slices(lambda: any(_created(site, site.store.image, point.image, restore))):
+            await self._commit(lambda image: _created(site, image, point.image, restore))
             await sleep(RETRY_MIN_S)
         new_ids, sources = await in_slices(self._marked)
         groups = await read_positions(reader, prefix, point, new_ids)
-        # A consumer that is still running takes its position as soon as it sees the topic, and may commit its old one.
-        await send_positions(site, groups)
+        refused = await send_positions(site, groups)
+        await self._commit(partial(restores.positioned, topic_ids=new_ids.values()))
         self._failure, self._fills = None, (fills := Fills(site, reader, prefix, point, sources))
         while not await fills.step(restore.restore_id):
             self._say(fills.problem()[0])
             if not site.store.image.topics.keys() >= set(new_ids.values()):
                 raise ApiError(ErrorCode.UNKNOWN_TOPIC_ID, "a topic was deleted meanwhile, and is created again")
-        refused = await send_positions(site, groups)
         await self._finish(point, fills, len({each.group_id for each in groups} - refused), sorted(refused))
 
     def _marked(self) -> tuple[dict[TopicId, TopicId], dict[TopicIdPartition, TopicIdPartition]]:
@@ -128,7 +163,7 @@ class Restorer:
 
     async def _finish(self, point: Point, fills: Fills, groups: int, refused: list[str]) -> None:
         restore, text = self.restore, "groups that are not restored, because of their kind here or their size"
-        notes = (*restore.report.notes, *[f"{text}: {some(refused)}"] * bool(refused))
+        notes = (*restore.report.notes, *[f"{text}: {choosing.some(refused)}"] * bool(refused))
         report = replace(restore.report, groups=groups, notes=notes)
         ended = SetRestore(restore=replace(restore, state=RestoreState.DONE, sealed_source=b"", report=report))
         if not restore.topic:

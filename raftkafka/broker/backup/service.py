@@ -5,19 +5,18 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable, Callable
 from dataclasses import replace
-from functools import partial
-from typing import Any, Final
+from typing import Any
 
 from raftkafka.broker import background
 from raftkafka.broker.backup import choosing
 from raftkafka.broker.backup.cutting import Cutter
 from raftkafka.broker.backup.filling import fill
 from raftkafka.broker.backup.positions import store_positions
-from raftkafka.broker.backup.restoring import Restorer, created, describe
+from raftkafka.broker.backup.restoring import Restorer, begin_restore, describe
 from raftkafka.broker.backup.rounds import Rounds
 from raftkafka.broker.backup.saving import Saver
 from raftkafka.broker.backup.sources import OpenStore, Sources
-from raftkafka.broker.backup.verifying import Verification
+from raftkafka.broker.backup.verifying import Verifications
 from raftkafka.broker.controller.queue import Decide
 from raftkafka.broker.links.site import Site
 from raftkafka.broker.requests.services import Services
@@ -25,22 +24,14 @@ from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.broker.tiering.tiering import Tiering
 from raftkafka.broker.turns import in_slices
 from raftkafka.metadata.changes import Changes
-from raftkafka.metadata.commands import Command, SetRestore
 from raftkafka.metadata.decide import restores
 from raftkafka.metadata.image import Image
 from raftkafka.model.api import Response, response_of
 from raftkafka.model.api import backup as api
 from raftkafka.model.api.backup_steps import BackupStep, CutLogs, FillLogs, RestoreGroups
-from raftkafka.model.backup import Restore
 from raftkafka.model.errors import ApiError, ErrorCode
-from raftkafka.model.features import BACKUP
 from raftkafka.model.kafka_types import fitted
 from raftkafka.ports.object_store import StoreError
-
-VERIFICATIONS_MAX: Final = 4
-"""A further one ends the oldest."""
-VERIFY_WAIT_S: Final = 1.0
-ID_CHARS_MAX: Final = 64
 
 
 class Backups:
@@ -54,7 +45,7 @@ class Backups:
         self._rounds: Rounds | None = None
         self._restorer: Restorer | None = None
         self._restoring = background.Tasks()
-        self._verifications: dict[str, _Verifying] = {}
+        self._verifications = Verifications(site, self._sources)
         site.store.subscribe(self._on_change)
 
     def begin(self) -> None:
@@ -62,9 +53,8 @@ class Backups:
         if not self._is_active:
             self._is_active = True
             if self._tiering is not None:
-                self._rounds = Rounds(
-                    self._site, self._services, self._tiering, self._sources.reader(api.BackupSource())
-                )
+                reader = self._sources.reader(api.BackupSource())
+                self._rounds = Rounds(self._site, self._services, self._tiering, reader)
                 self._tiering.sweep.ask_backup = self._rounds.kept
                 self._tasks.start(TaskKind.BACKUP_ROUNDS, self._rounds.run)
             self._follow(self._site.store.image)
@@ -73,13 +63,12 @@ class Backups:
         self._is_active, self._rounds, self._restorer = False, None, None
         self._tasks.cancel()
         self._restoring.cancel()
-        while self._verifications:
-            self._verifications.popitem()[1].task.cancel()
+        self._verifications.cancel()
 
     async def stop(self) -> None:
-        running = [each.task for each in self._verifications.values()]
         self.end()
-        await asyncio.gather(self._tasks.stop(), self._restoring.stop(), *running, return_exceptions=True)
+        stopping = self._tasks.stop(), self._restoring.stop(), *self._verifications.cancel()
+        await asyncio.gather(*stopping, return_exceptions=True)
         await self._sources.close()
 
     def _on_change(self, image: Image, changes: Changes) -> None:
@@ -90,9 +79,9 @@ class Backups:
         running = image.backup.running if self._is_active else None
         if running != (self._restorer and self._restorer.restore):
             self._restoring.cancel()
-            self._restorer = None if running is None else Restorer(self._site, running)
+            self._restorer = None if running is None else Restorer(self._site, self._sources, running)
             if self._restorer is not None:
-                self._restoring.start(TaskKind.RESTORE, partial(self._restorer.run, self._sources.of_restore))
+                self._restoring.start(TaskKind.RESTORE, self._restorer.run)
         if image.backup.running is None:
             self._sources.forget_restore()
 
@@ -132,11 +121,11 @@ class Backups:
                 async with self._sources.opened(request.source) as reader:
                     return await choosing.listed(reader, request.source.cluster)
             case api.VerifyBackup():
-                return await self._verify(request)
+                return await self._verifications.progress(request, self._rounds)
             case api.CancelRestore():
                 await site.commit(lambda image: restores.cancelled(image, request.restore_id))
                 return api.CancelRestoreResponse()
-        return await self._restore(site, request)
+        return await begin_restore(site, self._sources, request)
 
     def _describe(self) -> api.DescribeBackupResponse:
         backup, settings = self._site.store.image.backup, self._site.live.file.object_store
@@ -152,83 +141,3 @@ class Backups:
             problem=None if self._rounds is None else self._rounds.problem,
             restore=last if self._restorer is None else self._restorer.described(),
         )
-
-    async def _restore(self, site: Site, request: api.RestoreBackup) -> api.RestoreBackupResponse:
-        if (level := site.store.image.feature_level) < BACKUP:
-            text = f"a restore needs feature level {BACKUP}, and the cluster has {level}; run rk cluster upgrade"
-            raise ApiError(ErrorCode.UNSUPPORTED_VERSION, text)
-        if not 0 < len(request.restore_id) <= ID_CHARS_MAX or (request.new_name and not request.topic):
-            raise ApiError(ErrorCode.INVALID_REQUEST, "a restore needs a short id, and a new name needs a topic")
-
-        def is_begun(image: Image) -> bool:
-            return image.backup.restore is not None and image.backup.restore.restore_id == request.restore_id
-
-        if not is_begun(site.store.image):
-            name = request.new_name or request.topic
-            async with self._sources.opened(request.source) as reader:
-                prefix, point, plan = await choosing.plan(site, reader, request)
-            restore = Restore(
-                restore_id=request.restore_id,
-                point=point.id.name(prefix),
-                sealed_source=self._sources.sealed(request.source),
-                topic=request.topic,
-                new_name=name,
-                report=plan,
-            )
-
-            def begin(image: Image) -> list[Command]:
-                if is_begun(image):
-                    return []
-                restores.check_target(image, restore)
-                return [SetRestore(restore=restore), *created(site, image, point.image, restore)]
-
-            if request.is_plan:
-                await in_slices(begin, site.store.image)
-                return api.RestoreBackupResponse(prefix=prefix, plan=plan)
-            await site.commit(begin)
-        if (begun := site.store.image.backup.restore) is None or not is_begun(site.store.image):
-            raise ApiError(ErrorCode.REQUEST_TIMED_OUT, "the metadata has changed meanwhile; try again")
-        return api.RestoreBackupResponse(prefix=begun.point.split("/")[1], plan=begun.report)
-
-    async def _verify(self, request: api.VerifyBackup) -> api.VerifyBackupResponse:
-        if (known := self._verifications.get(request.verify_id)) is None:
-            if len(self._verifications) >= VERIFICATIONS_MAX:
-                self._verifications.pop(next(iter(self._verifications))).task.cancel()
-            known = self._verifications[request.verify_id] = _Verifying(
-                self._site, self._sources, self._rounds, request
-            )
-        await asyncio.wait([known.task], timeout=VERIFY_WAIT_S)
-        if known.task.cancelled():
-            raise ApiError(ErrorCode.REQUEST_TIMED_OUT, "the verification was interrupted")
-        if known.task.done():
-            self._verifications.pop(request.verify_id, None)
-        return await in_slices(known.response)
-
-
-class _Verifying:
-    def __init__(self, site: Site, sources: Sources, rounds: Rounds | None, request: api.VerifyBackup) -> None:
-        self._verification: Verification | None = None
-        self._failure: Exception | None = None
-
-        async def run() -> None:
-            try:
-                async with sources.opened(request.source) as reader:
-                    found = await choosing.catalogs(reader, request.source.cluster)
-                    prefix, ids, _ = await in_slices(choosing.choose_backup, found, site.store.image, None)
-                    ids = ids if request.at_ms < 0 else [choosing.choose_point(ids, request.at_ms)]
-                    self._verification = Verification(reader, prefix, ids)
-                    await self._verification.run()
-                    if rounds is not None and prefix == site.store.image.claim.prefix and reader.is_own:
-                        rounds.forget(self._verification.damaged)
-            except (ApiError, StoreError) as error:
-                self._failure = error
-
-        def failed(text: str) -> None:
-            self._failure = ApiError(ErrorCode.UNKNOWN_SERVER_ERROR, text)
-
-        self.task = background.start(TaskKind.BACKUP_VERIFICATION, run, on_failure=failed)
-
-    def response(self) -> api.VerifyBackupResponse:
-        if self._failure is not None:
-            raise self._failure
-        return api.VerifyBackupResponse() if self._verification is None else self._verification.response()

@@ -11,10 +11,8 @@ from contextlib import asynccontextmanager
 from dataclasses import replace
 from typing import Final
 
-from raftkafka.broker import background
 from raftkafka.broker.backup.reader import Reader
 from raftkafka.broker.links.site import Site
-from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.model import cbor
 from raftkafka.model.api.backup import BackupSource
 from raftkafka.model.backup import Restore
@@ -28,6 +26,7 @@ OpenStore = Callable[[ObjectStoreSettings, str], ObjectStore]
 """Takes further authorities as text. Raises ConfigurationError."""
 
 _SOURCE: Final = Shape(BackupSource)
+_SETTINGS: Final = ("endpoint", "region", "account", "access_key", "secret_key")
 
 
 class Sources:
@@ -36,7 +35,6 @@ class Sources:
     def __init__(self, site: Site, own_store: ObjectStore | None, open_store: OpenStore) -> None:
         self._site, self._own_store, self._open_store = site, own_store, open_store
         self._of_restore: tuple[str, Reader] | None = None
-        self._closing = background.Tasks()
 
     def reader(self, source: BackupSource) -> Reader:
         """The caller closes it."""
@@ -46,10 +44,7 @@ class Sources:
             return Reader(self._own_store, lambda: self._site.live.log, is_own=True)
         settings = replace(own, url=url)
         if access is not None:
-            fields = {
-                each: getattr(access, each) for each in ("endpoint", "region", "account", "access_key", "secret_key")
-            }
-            settings = ObjectStoreSettings(url=url, **fields)
+            settings = ObjectStoreSettings(url=url, **{each: getattr(access, each) for each in _SETTINGS})
         has_key = bool(settings.secret_key or settings.secret_key_file)
         try:
             if not url:
@@ -78,7 +73,6 @@ class Sources:
     def of_restore(self, restore: Restore) -> Reader:
         """It stays open until the restore ends."""
         if self._of_restore is None or self._of_restore[0] != restore.restore_id:
-            self.forget_restore()
             if (plain := self._site.sources.decrypt(restore.sealed_source)) is None:
                 raise ApiError(
                     ErrorCode.INVALID_REQUEST, "the cluster secret has changed; cancel the restore and repeat it"
@@ -87,11 +81,9 @@ class Sources:
         return self._of_restore[1]
 
     def forget_restore(self) -> None:
-        if self._of_restore is not None:
-            self._closing.start(TaskKind.RESTORE, self._of_restore[1].close)
-            self._of_restore = None
+        """A step may still use the reader. Its connections and idle threads end without a call."""
+        self._of_restore = None
 
     async def close(self) -> None:
         if self._of_restore is not None:
             await self._of_restore[1].close()
-        await self._closing.stop()

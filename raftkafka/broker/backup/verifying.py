@@ -5,16 +5,25 @@ Layer 3, on the controller. It goes from the newest point to the oldest, and rea
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Sequence
 from contextlib import aclosing
+from functools import partial
 from itertools import chain
 from typing import Final, TypeVar
 
+from raftkafka.broker import background
+from raftkafka.broker.backup import choosing
 from raftkafka.broker.backup.downloads import downloaded
 from raftkafka.broker.backup.reader import Reader, piece_of
+from raftkafka.broker.backup.rounds import Rounds
+from raftkafka.broker.backup.sources import Sources
+from raftkafka.broker.links.site import Site
+from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.broker.turns import in_slices
-from raftkafka.model.api.backup import DamagedObject, VerifyBackupResponse
+from raftkafka.model.api.backup import DamagedObject, VerifyBackup, VerifyBackupResponse
 from raftkafka.model.api.backup_steps import Piece
+from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import Offset, TopicIdPartition
 from raftkafka.model.slices import sliced
 from raftkafka.ports.object_store import BadObjectError, StoreError
@@ -23,23 +32,65 @@ from raftkafka.storage.backup.points import NO_TRAIL, Trails
 from raftkafka.storage.backup.trail import ROW, Trail, overlap
 
 LISTED_MAX: Final = 100
+VERIFICATIONS_MAX: Final = 4
+"""A further one ends the oldest."""
+WAIT_S: Final = 1.0
 
 _T = TypeVar("_T")
 
 
-class Verification:
-    def __init__(self, reader: Reader, prefix: str, ids: Sequence[PointId]) -> None:
-        self._reader, self._prefix, self._ids = reader, prefix, ids
+class Verifications:
+    """The running ones. A client repeats its request until it has the result."""
+
+    def __init__(self, site: Site, sources: Sources) -> None:
+        self._site, self._sources = site, sources
+        self._known: dict[str, tuple[_Verification, asyncio.Task[None]]] = {}
+
+    def cancel(self) -> list[asyncio.Task[None]]:
+        return [task for _, task in self._known.values() if task.cancel()]
+
+    async def progress(self, request: VerifyBackup, rounds: Rounds | None) -> VerifyBackupResponse:
+        """Raises ApiError or StoreError."""
+        if request.verify_id not in self._known:
+            if len(self._known) >= VERIFICATIONS_MAX:
+                self._known.pop(next(iter(self._known)))[1].cancel()
+            new = _Verification()
+            run = partial(new.run, self._site, self._sources, rounds, request)
+            self._known[request.verify_id] = (
+                new,
+                background.start(TaskKind.BACKUP_VERIFICATION, run, on_failure=new.fail),
+            )
+        verification, task = self._known[request.verify_id]
+        await asyncio.wait([task], timeout=WAIT_S)
+        if is_done := task.done():
+            self._known.pop(request.verify_id, None)
+        if task.cancelled():
+            raise ApiError(ErrorCode.REQUEST_TIMED_OUT, "the verification was interrupted")
+        if verification.failure is not None:
+            raise verification.failure
+        return await in_slices(verification.response, is_done=is_done)
+
+
+class _Verification:
+    _reader: Reader
+    _prefix: str
+
+    def __init__(self) -> None:
+        self.failure: Exception | None = None
+        self._points = 0
         self._size = 0
         self._needs: dict[PointId, set[str]] = {}
         """The problems of each point that was checked. A problem names its object."""
         self._bad_rows: dict[TopicIdPartition, dict[bytes, str]] = {}
         self._tiers: dict[tuple[TopicIdPartition, str, Offset, Offset], set[str]] = {}
         self._blocks: dict[tuple[str, int], str | None] = {}
-        self.damaged: set[str] = set()
+        self._damaged: set[str] = set()
         """The names of the damaged objects that a new upload can replace."""
 
-    def response(self) -> VerifyBackupResponse:
+    def fail(self, text: str) -> None:
+        self.failure = ApiError(ErrorCode.UNKNOWN_SERVER_ERROR, text)
+
+    def response(self, *, is_done: bool) -> VerifyBackupResponse:
         """Has marks."""
         needs = list(self._needs.items())
 
@@ -52,8 +103,8 @@ class Verification:
             for it in list(found)[:LISTED_MAX]
         ]
         return VerifyBackupResponse(
-            is_done=len(needs) == len(self._ids),
-            points=len(self._ids),
+            is_done=is_done,
+            points=len(needs) if is_done else max(self._points, len(needs)),
             checked_points=len(needs),
             checked_bytes=self._size,
             sound_ms=newest_without(set(found)),
@@ -61,22 +112,40 @@ class Verification:
             damaged=tuple(damaged),
         )
 
-    async def run(self) -> None:
-        """Raises StoreError if the store fails."""
+    async def run(self, site: Site, sources: Sources, rounds: Rounds | None, request: VerifyBackup) -> None:
+        try:
+            async with sources.opened(request.source) as self._reader:
+                found = await choosing.catalogs(self._reader, request.source.cluster)
+                self._prefix, ids, _ = await in_slices(choosing.choose, found, site.store.image, None, request.at_ms)
+                last = ids[-1] if request.at_ms < 0 else choosing.choose_point(ids, request.at_ms)
+                self._points = len(ids) if request.at_ms < 0 else 1
+                await self._check([each for each in ids if each <= last], until_sound=request.at_ms >= 0)
+                if any(self._needs.values()):
+                    # The objects of a point that was dropped meanwhile are rightly missing.
+                    kept = {*(await choosing.catalogs(self._reader, self._prefix))[0].ids}
+                    self._needs = {each: own for each, own in self._needs.items() if each in kept or not own}
+                if rounds is not None and self._prefix == site.store.image.claim.prefix and self._reader.is_own:
+                    rounds.forget(self._damaged)
+        except (ApiError, StoreError) as error:
+            self.failure = error
+
+    async def _check(self, ids: Sequence[PointId], *, until_sound: bool) -> None:
         checked: Trails = {}
-        for point_id in reversed(self._ids):
+        for point_id in reversed(ids):
             try:
                 point = await self._reader.point(self._prefix, point_id)
             except BadObjectError as error:
                 self._needs[point_id] = {str(error)}
-                self.damaged.update(await self._reader.ledger_names(self._prefix, point_id))
+                self._damaged.update(await self._reader.ledger_names(self._prefix, point_id))
                 continue
             wanted = await in_slices(self._unchecked, point.trails, checked)
             for (key, row), piece, problem in await self._read(wanted):
                 self._bad_rows.setdefault(key, {})[row] = problem
-                self.damaged.add(piece.name)
+                self._damaged.add(piece.name)
             problems, checked = await self._of_tiers(point.trails), point.trails
             self._needs[point_id] = problems | await in_slices(self._of_rows, checked)
+            if until_sound and point_id.is_complete and not self._needs[point_id]:
+                return
 
     def _unchecked(self, trails: Trails, checked: Trails) -> list[tuple[tuple[TopicIdPartition, bytes], Piece]]:
         wanted = []

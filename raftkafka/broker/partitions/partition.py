@@ -356,8 +356,8 @@ class Partition:
         """
         if self.offline is not None:
             raise ApiError(ErrorCode.KAFKA_STORAGE_ERROR, str(self.offline))
-        if self.state is None:
-            # This node is not currently a replica, so its log is not kept up to date.
+        if self.state is None or (self.mirror is not None and self.mirror.is_restoring):
+            # This node is not currently a replica, so its log is not kept up to date, or the topic is closed.
             raise ApiError(ErrorCode.NOT_LEADER_OR_FOLLOWER)
         if current_leader_epoch != NO_EPOCH:
             append_rules.check_epoch(self.appender, current_leader_epoch)

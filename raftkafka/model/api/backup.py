@@ -112,9 +112,10 @@ class ListBackupsResponse(Response):
 
 @frozen
 class VerifyBackup(Request):
-    """Begins to read all that the points need, or only the newest point up to `at_ms`. A repeated request tells the progress.
+    """Begins to read all that the points need, or the points from `at_ms` back to the first sound one.
 
-    A new controller begins again. The cluster's own backup uploads again what its next point would lack.
+    A repeated request tells the progress. A new controller begins again. The cluster's own backup uploads again what its next
+    point would lack.
     """
 
     api_key: ClassVar[int] = 10_027
