@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import contextlib
 import time
+from collections.abc import Iterator
 from pathlib import Path
 
-from raftkafka.client import Admin
-from raftkafka.model.api.backup import BackupSource
-from raftkafka.model.backup import RestoreReport
+from raftkafka.client import Admin, Producer
+from raftkafka.model.api.backup import BackupSource, DescribedRestore
+from raftkafka.model.backup import RestoreReport, RestoreState
 from tests.clusters import eventually
 from tests.tiers import with_store
 
@@ -28,10 +30,8 @@ async def until_saved(admin: Admin) -> int:
         """The first one may have been cut before the call."""
         found, now_ms = await admin.describe_backup(), time.time() * 1000
         if found.complete_age_ms >= 0 and now_ms - found.complete_age_ms > began:
-            points = (await admin.list_backups(BackupSource(cluster=(await admin.describe_cluster()).cluster_id)))[
-                0
-            ].points
-            times.update(each.time_ms for each in points if each.is_complete and each.time_ms > began)
+            (own, *_) = await admin.list_backups(BackupSource(cluster=(await admin.describe_cluster()).cluster_id))
+            times.update(each.time_ms for each in own.points if each.is_complete and each.time_ms > began)
         return len(times) > 1
 
     await eventually(has_two_points, "the backup has a complete point")
@@ -40,3 +40,57 @@ async def until_saved(admin: Admin) -> int:
 
 async def restore(admin: Admin, source: BackupSource | None = None, **options) -> RestoreReport:
     return await admin.wait_for_restore(await admin.restore_backup(source or BackupSource(), **options))
+
+
+async def until_stuck(admin: Admin) -> DescribedRestore:
+    async def stuck() -> DescribedRestore | None:
+        found = (await admin.describe_backup()).restore
+        return found if found.is_stuck else None
+
+    return await eventually(stuck, "the restore needs a damaged object")
+
+
+async def until_restored(admin: Admin) -> None:
+    """Unlike `wait_for_restore`, this goes on while the restore is stuck."""
+
+    async def is_done() -> bool:
+        return (await admin.describe_backup()).restore.state is RestoreState.DONE
+
+    await eventually(is_done, "the restore is done")
+
+
+def holding(directory: Path, content: bytes) -> list[Path]:
+    """The data objects that contain these bytes."""
+    return [each for each in sorted(directory.glob("*/backup/*.data")) if content in each.read_bytes()]
+
+
+@contextlib.contextmanager
+def missing(*paths: Path) -> Iterator[None]:
+    """A restore that needs one of these objects keeps running until the block ends."""
+    assert paths
+    contents = [each.read_bytes() for each in paths]
+    for each in paths:
+        each.unlink()
+    yield
+    for each, content in zip(paths, contents, strict=True):
+        each.with_suffix(".new").write_bytes(content)
+        each.with_suffix(".new").rename(each)
+
+
+def value_of(number: int) -> bytes:
+    return b"%500d" % number
+
+
+async def write(cluster, topic: str, numbers, **options) -> None:
+    """Write one batch for each number, to partition 0."""
+    async with Producer(cluster.bootstrap, **options) as producer:
+        for number in numbers:
+            await producer.send(topic, value_of(number), partition=0)
+
+
+async def contents(cluster, topic: str) -> list[tuple[int, int]]:
+    return [(each.offset, int(each.value)) for each in await cluster.records(topic)]
+
+
+def numbered(first: int, end: int) -> list[tuple[int, int]]:
+    return [(each, each) for each in range(first, end)]

@@ -69,6 +69,9 @@ class Writer:
         self.written_bytes = self.commits = self.aborts = 0
         self._is_cancelled = False
 
+    def move_to(self, bootstrap: str) -> None:
+        self._client["bootstrap.servers"] = bootstrap
+
     async def write(self, size_bytes: int) -> None:
         """Write so many more bytes, as fast as the cluster takes them."""
         try:

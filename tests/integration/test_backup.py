@@ -4,28 +4,14 @@ from __future__ import annotations
 
 import pytest
 
-from raftkafka.client import Admin, Producer, TopicPartition
+from raftkafka.client import Admin, TopicPartition
 from raftkafka.testing import Cluster
-from tests.backups import restore, source_in, until_saved, with_backup
+from tests.backups import contents, numbered, restore, source_in, until_saved, with_backup, write
 from tests.tiers import TIERED, until_remote
 
 pytestmark = pytest.mark.integration
 
 T0 = TopicPartition("t", 0)
-
-
-async def write(cluster, topic, numbers):
-    async with Producer(cluster.bootstrap) as producer:
-        for number in numbers:
-            await producer.send(topic, b"%500d" % number, partition=0)
-
-
-async def contents(cluster, topic):
-    return [(each.offset, int(each.value)) for each in await cluster.records(topic)]
-
-
-def numbered(first, end):
-    return [(each, each) for each in range(first, end)]
 
 
 @pytest.mark.core

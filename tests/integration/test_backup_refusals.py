@@ -1,0 +1,245 @@
+"""A restore with bad input gets one clear line and changes nothing, and one that has begun can be cancelled."""
+
+from __future__ import annotations
+
+import contextlib
+import shutil
+from dataclasses import replace
+
+import pytest
+
+from raftkafka.client import AclBinding, AclOperation, AclResourceType, Admin, ApiError, ErrorCode, TopicPartition
+from raftkafka.model.api.backup import BackupSource, StoreAccess
+from raftkafka.model.backup import RestoreState
+from raftkafka.model.features import BACKUP, FeatureRange
+from raftkafka.node import assembly
+from raftkafka.testing import Cluster
+from tests.backups import (
+    contents,
+    holding,
+    missing,
+    numbered,
+    restore,
+    source_in,
+    until_restored,
+    until_saved,
+    until_stuck,
+    value_of,
+    with_backup,
+    write,
+)
+from tests.clusters import _free_port, eventually
+from tests.object_stores import ACCESS_KEY, HOST, REGION, SECRET_KEY, MinIO, isolated
+from tests.secure_cluster import AUTHORIZER
+
+pytestmark = pytest.mark.integration
+
+E = ErrorCode
+T0 = TopicPartition("t", 0)
+
+
+async def saved_cluster(directory, properties=None, *, first=0):
+    """Leave the backup of a cluster with ten records in the topic `t`. Return the cluster's id."""
+    async with (
+        Cluster(properties=properties or with_backup(directory), topics=["t"]) as lost,
+        Admin(lost.bootstrap) as admin,
+    ):
+        await write(lost, "t", range(first, first + 10))
+        await until_saved(admin)
+        return (await admin.describe_cluster()).cluster_id
+
+
+async def assert_refused(admin, code, text, source=None, **options):
+    async def state():
+        last = (await admin.describe_backup()).restore
+        return sorted(await admin.list_topics(include_internal=True)), last and (last.restore_id, last.state)
+
+    before = await state()
+    with pytest.raises(ApiError) as refusal:
+        await admin.restore_backup(source or BackupSource(), **options)
+    message = refusal.value.message
+    assert (refusal.value.code, text in message, "\n" in message) == (code, True, False), message
+    assert await state() == before
+    return message
+
+
+async def test_bad_input_is_refused(tmp_path):
+    await saved_cluster(store := tmp_path / "store")
+    (tmp_path / "file").write_text("no directory")
+    source = source_in(store)
+    async with Cluster() as new, Admin(new.bootstrap) as admin:
+        for code, text, wrong in [
+            (E.INVALID_REQUEST, "name a backup with --from", BackupSource()),
+            (E.INVALID_REQUEST, "the URL", BackupSource(url="ftp://host/backups")),
+            (E.INVALID_REQUEST, "the URL", BackupSource(url="file://relative")),
+            (E.INVALID_REQUEST, "the URL", BackupSource(url="file:///a\0b")),
+            (E.RESOURCE_NOT_FOUND, f"no backup at file://{tmp_path}/typo", source_in(tmp_path / "typo")),
+            (E.KAFKA_STORAGE_ERROR, "Not a directory", source_in(tmp_path / "file")),
+            (E.RESOURCE_NOT_FOUND, "no backup of cluster other", replace(source, cluster="other")),
+        ]:
+            await assert_refused(admin, code, text, wrong)
+        assert not (tmp_path / "typo").exists()
+        for code, text, options in [
+            (E.RESOURCE_NOT_FOUND, "its first one is at 2", {"at_ms": 1_000}),
+            (E.RESOURCE_NOT_FOUND, "no topic 'other'", {"topic": "other"}),
+            (E.INVALID_REQUEST, "needs a topic", {"new_name": "u"}),
+            (E.INVALID_TOPIC_EXCEPTION, "is illegal", {"topic": "a b\n"}),
+            (E.INVALID_TOPIC_EXCEPTION, "is illegal", {"topic": "t", "new_name": "../t"}),
+            (E.INVALID_TOPIC_EXCEPTION, "longer than 249", {"topic": "t", "new_name": "t" * 250}),
+            (E.INVALID_TOPIC_EXCEPTION, "internal", {"topic": "__consumer_offsets", "new_name": "u"}),
+            (E.INVALID_TOPIC_EXCEPTION, "internal", {"topic": "t", "new_name": "__consumer_offsets"}),
+            (E.INVALID_TOPIC_EXCEPTION, "internal", {"topic": "t", "new_name": "__transaction_state"}),
+            (E.INVALID_TOPIC_EXCEPTION, "internal", {"topic": "t", "new_name": "_schemas"}),
+        ]:
+            await assert_refused(admin, code, text, source, **options)
+
+        await new.create_topic("a.b")
+        await assert_refused(admin, E.TOPIC_ALREADY_EXISTS, "such as 'a.b'", source)
+        await assert_refused(admin, E.TOPIC_ALREADY_EXISTS, "topic 'a.b' exists", source, topic="t", new_name="a.b")
+        await assert_refused(admin, E.INVALID_TOPIC_EXCEPTION, "collides", source, topic="t", new_name="a_b")
+        await restore(admin, source, topic="t")
+        await assert_refused(admin, E.TOPIC_ALREADY_EXISTS, "topic 't' exists", source, topic="t")
+        assert await contents(new, "t") == numbered(0, 10)
+
+
+@isolated
+async def test_a_wrong_key_bucket_or_endpoint_is_named(tmp_path):
+    with MinIO(tmp_path) as store:
+        await saved_cluster(None, {**with_backup(tmp_path), **store.properties("site")})
+        access = StoreAccess(endpoint=store.endpoint, region=REGION, access_key=ACCESS_KEY, secret_key=SECRET_KEY)
+        source = BackupSource(url="s3://tier/site", access=access)
+        async with Cluster() as new, Admin(new.bootstrap) as admin:
+            for code, text, wrong in [
+                (E.KAFKA_STORAGE_ERROR, "check object.store.secret.key", {"secret_key": "made-up-and-wrong"}),
+                (E.KAFKA_STORAGE_ERROR, "check object.store.access.key", {"access_key": "made-up-and-wrong"}),
+                (E.KAFKA_STORAGE_ERROR, "check object.store.endpoint", {"endpoint": f"http://{HOST}:{_free_port()}"}),
+            ]:
+                message = await assert_refused(admin, code, text, replace(source, access=replace(access, **wrong)))
+                assert "made-up" not in message
+            await assert_refused(
+                admin, E.KAFKA_STORAGE_ERROR, "bucket does not exist", replace(source, url="s3://typo")
+            )
+            await assert_refused(
+                admin, E.RESOURCE_NOT_FOUND, "no backup at s3://tier/", replace(source, url="s3://tier")
+            )
+            await restore(admin, source)
+            assert await contents(new, "t") == numbered(0, 10)
+
+
+async def test_a_user_without_the_right_is_refused(tmp_path):
+    await saved_cluster(tmp_path)
+    properties = {"authorizer.class.name": AUTHORIZER, "allow.everyone.if.no.acl.found": "true"}
+    async with Cluster(properties=properties) as new, Admin(new.bootstrap) as admin:
+        cluster = {"resource_type": AclResourceType.CLUSTER, "resource_name": "kafka-cluster"}
+        await admin.create_acls([AclBinding(**cluster, principal="User:ANONYMOUS", operation=AclOperation.DESCRIBE)])
+        await assert_refused(admin, E.CLUSTER_AUTHORIZATION_FAILED, "lacks the right Alter", source_in(tmp_path))
+        for call in (admin.list_backups, admin.verify_backup):
+            with pytest.raises(ApiError, match="lacks the right Alter"):
+                await call(source_in(tmp_path))
+
+
+async def test_a_lower_feature_level_is_refused(tmp_path, monkeypatch):
+    await saved_cluster(tmp_path)
+    monkeypatch.setitem(assembly.assemble.__kwdefaults__, "features", FeatureRange(lowest=1, highest=BACKUP - 1))
+    async with Cluster() as new, Admin(new.bootstrap) as admin:
+        await assert_refused(admin, E.UNSUPPORTED_VERSION, "run rk cluster upgrade", source_in(tmp_path))
+
+
+async def test_one_of_several_clusters_must_be_chosen(tmp_path):
+    await saved_cluster(tmp_path)
+    second = await saved_cluster(tmp_path, first=100)
+    async with Cluster() as new, Admin(new.bootstrap) as admin:
+        await assert_refused(admin, E.INVALID_REQUEST, "choose with --cluster", source_in(tmp_path))
+        await restore(admin, replace(source_in(tmp_path), cluster=second))
+        assert await contents(new, "t") == list(enumerate(range(100, 110)))
+
+
+async def test_a_cancelled_restore_leaves_nothing_and_can_be_repeated(tmp_path):
+    async with Cluster(properties=with_backup(tmp_path), topics=["t"]) as cluster, Admin(cluster.bootstrap) as admin:
+        await write(cluster, "t", range(10))
+        await until_saved(admin)
+        await admin.alter_consumer_group_offsets("readers", {T0: 4})
+        await until_saved(admin)
+        await admin.delete_topics(["t"])
+        await until_saved(admin)
+        with missing(*holding(tmp_path, value_of(5))):
+            restore_id = await admin.restore_backup(topic="t")
+            await until_stuck(admin)
+            await assert_refused(admin, E.POLICY_VIOLATION, "a restore of t is running", topic="t", new_name="u")
+            await until_saved(admin)
+            for _ in range(2):
+                await admin.cancel_restore(restore_id)
+        assert (await admin.describe_backup()).restore.state is RestoreState.CANCELLED
+        assert await admin.list_topics() == []
+        await until_saved(admin)
+        assert await cluster.committed("readers") == {}
+
+        restore_id = await admin.restore_backup(topic="t")
+        await admin.wait_for_restore(restore_id)
+        with pytest.raises(ApiError, match="no such restore is running"):
+            await admin.cancel_restore(restore_id)
+        assert (await contents(cluster, "t"), await cluster.committed("readers")) == (numbered(0, 10), {T0: 4})
+
+
+async def test_a_topic_that_is_deleted_during_its_restore_is_created_again(tmp_path):
+    await saved_cluster(tmp_path)
+    async with Cluster(nodes=3) as new, Admin(new.bootstrap) as admin:
+        with missing(*holding(tmp_path, value_of(9))):
+            await admin.restore_backup(source_in(tmp_path))
+            await until_stuck(admin)
+            await admin.delete_topics(["t"])
+        await until_restored(admin)
+        assert await contents(new, "t") == numbered(0, 10)
+
+
+async def test_the_successor_of_a_cluster_shares_its_url_and_has_points_of_its_own(tmp_path):
+    lost = await saved_cluster(store := tmp_path / "store")
+    async with Cluster(properties=with_backup(store), topics=["trial"]) as new, Admin(new.bootstrap) as admin:
+        await until_saved(admin)
+        await admin.delete_topics(["trial"])
+        await until_saved(admin)
+        assert (await restore(admin)).cluster_id == lost
+        await write(new, "t", [10])
+        await until_saved(admin)
+
+        (old,) = await admin.list_backups(BackupSource(cluster=lost))
+        assert (await restore(admin, topic="t", new_name="old", at_ms=old.points[-1].time_ms)).cluster_id == lost
+        await restore(admin, topic="t", new_name="new")
+        assert (await contents(new, "old"), await contents(new, "new")) == (numbered(0, 10), numbered(0, 11))
+    for each in (store / old.prefix, store / "points" / old.prefix):
+        shutil.rmtree(each)
+    async with Cluster() as third, Admin(third.bootstrap) as admin:
+        await restore(admin, source_in(store))
+        assert await contents(third, "t") == numbered(0, 11)
+
+
+async def test_a_rehearsal_changes_no_object_of_a_running_cluster(tmp_path):
+    def objects():
+        return {each: (each.stat().st_mtime_ns, each.read_bytes()) for each in tmp_path.rglob("*") if each.is_file()}
+
+    # The next round, claim and sweep of production are an hour away.
+    rare = dict.fromkeys(
+        ["backup.interval.ms", "remote.log.manager.task.interval.ms", "object.store.delete.delay.ms"], "3600000"
+    )
+    async with (
+        Cluster(properties={**with_backup(tmp_path), **rare}, topics=["t"]) as live,
+        Admin(live.bootstrap) as admin,
+    ):
+        await write(live, "t", range(10))
+        await live.restart(1)
+
+        async def has_records():
+            with contextlib.suppress(ApiError):
+                (own,) = await admin.list_backups()
+                return own.size_bytes > 0 and own.points[-1].is_complete
+            return False
+
+        await eventually(has_records, "the round after the restart has ended")
+        before = objects()
+        async with Cluster() as rehearsal, Admin(rehearsal.bootstrap) as other:
+            assert not (await other.verify_backup(source_in(tmp_path))).damaged
+            await restore(other, source_in(tmp_path))
+            assert await contents(rehearsal, "t") == numbered(0, 10)
+            await other.delete_topics(["t"])
+        assert objects() == before
+        assert (await admin.describe_backup()).problem is None
