@@ -116,6 +116,11 @@ class Reader:
             if extent.size:
                 yield piece_of(prefix, extent)
 
+    async def get(self, name: str, span: range) -> Content:
+        """Within the node's rate. The caller checks the bytes."""
+        await self._objects.downloaded.admit(len(span), self._settings().remote_fetch_bytes_per_s)
+        return await self.store.get(name, span)
+
     async def read(self, piece: Piece) -> Content:
         def checked(_: str, content: Content) -> Content:
             if len(content) != piece.size or crc32c(content) != piece.crc:
