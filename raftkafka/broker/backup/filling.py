@@ -11,7 +11,7 @@ from asyncio.tasks import sleep
 from collections import deque
 from collections.abc import Container, Iterator
 from contextlib import aclosing, contextmanager
-from itertools import zip_longest
+from itertools import takewhile, zip_longest
 from typing import Final
 
 from raftkafka.broker.backup.asking import text_of
@@ -22,25 +22,24 @@ from raftkafka.broker.requests.services import Services
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.api.backup_steps import FilledLog, FillJob, FillLogs, FillLogsResponse, Piece
 from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode, StorageError
+from raftkafka.model.fields import INT64_MAX
 from raftkafka.model.ids import NO_EPOCH, Offset
 from raftkafka.model.slices import pause, sliced
-from raftkafka.ports.clock import Clock
 from raftkafka.ports.object_store import BadObjectError, Content, StoreError
 from raftkafka.record.copying import SPAN_MAX, filler, pieces
 from raftkafka.record.header import iter_headers, read_header
 
-STEP_S: Final = 5.0
-UNCOMMITTED_PIECES: Final = 4
-"""So far a leader may be ahead of its followers."""
+STEP_S, FOLLOWERS_S = 5.0, 20.0
+UNCOMMITTED_BYTES: Final = 64 << 20
+"""A node that is further ahead of its followers waits up to FOLLOWERS_S, so that they stay in the ISR."""
 
 
 class _Fill:
     """One job. It ends with its first `failure`."""
 
-    def __init__(self, job: FillJob, partition: Partition | None, clock: Clock) -> None:
-        self.job, self._found, self._clock = job, partition, clock
-        self._epoch = NO_EPOCH if partition is None else partition.leader_epoch
-        self._ends: deque[int] = deque(maxlen=UNCOMMITTED_PIECES)
+    def __init__(self, job: FillJob, services: Services) -> None:
+        self.job, self._found, self._clock = job, services.replicas.find((job.topic_id, job.partition)), services.clock
+        self._epoch = NO_EPOCH if self._found is None else self._found.leader_epoch
         self.failure: Exception | None = None
         self.left: list[Piece] = []
         self.continues = False
@@ -66,46 +65,33 @@ class _Fill:
         except (ApiError, StoreError, CorruptionError) as error:
             self.failure = self.failure or error
 
-    async def take(self, piece: Piece, content: Content | StoreError, deadline: float) -> None:
-        if isinstance(content, StoreError):
-            raise content
-        if len(self._ends) == UNCOMMITTED_PIECES:
-            await self.committed(self._ends[0], deadline)
-        await in_slices(self._append, piece, content)
-        self._ends.append(self.partition.log.log_end_offset)
-        self.left.remove(piece)
-
     async def committed(self, end: int, deadline: float) -> None:
-        if self.partition.high_watermark < end:
+        if self.partition.high_watermark < (end := min(end, self.partition.log.log_end_offset)):
             done: asyncio.Future[None] = asyncio.get_running_loop().create_future()
-            self.partition.waiting_commits.add(
-                self.partition.log.log_end_offset - 1, lambda *_: done.set_result(None), None
-            )
+            self.partition.waiting_commits.add(end - 1, lambda *_: done.set_result(None), None)
             await asyncio.wait([done], timeout=max(0, deadline - asyncio.get_running_loop().time()))
 
-    def _append(self, piece: Piece, content: Content) -> None:
+    def append(self, piece: Piece, content: Content | StoreError) -> None:
+        """Has marks."""
+        if isinstance(content, StoreError):
+            raise content
         records, job = memoryview(bytearray(content)), self.job
         offset = max(job.start, self.partition.log.log_end_offset)
-        if piece.start < offset or piece.end > job.end or not self._ends:
-            heads = sliced(iter_headers(records))
-            spans = [
-                (at, at + it.batch_size) for at, it in heads if it.next_offset > offset and it.base_offset < job.end
-            ]
+        if piece.start < offset or piece.end > job.end:
+            heads = ((at, it) for at, it in sliced(iter_headers(records)) if it.base_offset < job.end)
+            spans = [(at, at + it.batch_size) for at, it in heads if it.next_offset > offset]
             records = records[spans[0][0] : spans[-1][1]] if spans else records[:0]
         for run in sliced(pieces(records, self._epoch)):
             self._append_at(read_header(run).base_offset, run)
+        self.left.remove(piece)
 
     def _append_at(self, offset: int, run: Content) -> None:
         """A segment's index cannot span a larger gap, so empty batches bridge it."""
-        while True:
-            partition = self.partition
-            assert partition.mirror is not None
-            is_near = offset - (end := partition.log.log_end_offset) <= SPAN_MAX
-            batches = run if is_near else filler(end + SPAN_MAX // 2, self._epoch)
-            partition.append_copied(batches, mirror=partition.mirror, now_ms=self._clock.now_ms())
-            if is_near:
-                return
+        while offset - (end := self.partition.log.log_end_offset) > SPAN_MAX:
+            self._append_at(end + SPAN_MAX // 2, filler(end + SPAN_MAX // 2, self._epoch))
             pause()
+        assert self.partition.mirror is not None
+        self.partition.append_copied(run, mirror=self.partition.mirror, now_ms=self._clock.now_ms())
 
     def close_log(self, committing: Container[int]) -> None:
         """Has marks."""
@@ -136,21 +122,25 @@ class _Fill:
 
 
 async def fill(services: Services, reader: Reader, request: FillLogs) -> FillLogsResponse:
-    now, find, clock = asyncio.get_running_loop().time, services.replicas.find, services.clock
-    deadline, committing = now() + STEP_S, set(request.committing)
-    fills = await in_slices(
-        lambda: [_Fill(it, find((it.topic_id, it.partition)), clock) for it in sliced(request.jobs)]
-    )
-    # The partitions take turns, so that none waits for its followers.
+    now, committing = asyncio.get_running_loop().time, set(request.committing)
+    fills = await in_slices(lambda: [_Fill(it, services) for it in sliced(request.jobs)])
+    # The partitions take turns, because a follower fetches only so much of each at once.
     turns = zip_longest(*[[(each, piece) for piece in each.left] for each in fills])
     wanted = (row for turn in turns for row in turn if row is not None and row[0].failure is None)
-    async with aclosing(downloaded(reader, wanted)) as arriving:
+    uncommitted, size, deadline = deque[tuple[_Fill, Piece]](), 0, now() + STEP_S
+    # Downloads that have begun are used: on a slow network, none may have ended by the deadline.
+    async with aclosing(downloaded(reader, takewhile(lambda _: now() < deadline, wanted))) as arriving:
         async for each, piece, content in arriving:
             if each.failure is None:
                 with each.failing():
-                    await each.take(piece, content, deadline)
-            if now() > deadline:
-                break
+                    await in_slices(each.append, piece, content)
+                    uncommitted.append((each, piece))
+                    size += piece.size
+            while size > UNCOMMITTED_BYTES:
+                oldest, early = uncommitted.popleft()
+                size -= early.size
+                with oldest.failing():
+                    await oldest.committed(early.end, deadline + FOLLOWERS_S)
     closing = [it for it in fills if it.job.is_last and it.continues and not it.left and it.failure is None]
     for each in closing:
         with each.failing():
@@ -158,7 +148,7 @@ async def fill(services: Services, reader: Reader, request: FillLogs) -> FillLog
     moved, deadline = [], now() + STEP_S
     for each in closing:
         with each.failing():
-            await each.committed(each.partition.log.log_end_offset, deadline)
+            await each.committed(INT64_MAX, deadline)
             moved += [each.partition] if await each.raise_start() else []
         await sleep(0)
     try:
@@ -166,6 +156,5 @@ async def fill(services: Services, reader: Reader, request: FillLogs) -> FillLog
     except StorageError:
         closing = []  # the directory has gone offline, and other replicas will lead
     closed = set(closing)
-    return FillLogsResponse(
-        logs=await in_slices(lambda: tuple([it.outcome(is_closed=it in closed) for it in sliced(fills)]))
-    )
+    logs = await in_slices(lambda: [it.outcome(is_closed=it in closed) for it in sliced(fills)])
+    return FillLogsResponse(logs=tuple(logs))

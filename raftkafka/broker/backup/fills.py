@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from asyncio.tasks import sleep
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from contextlib import aclosing
 from typing import Final
 
@@ -38,7 +38,8 @@ class Fills:
     ) -> None:
         self._site, self._reader, self._prefix, self._point, self._sources = site, reader, prefix, point, sources
         self._ends: dict[TopicIdPartition, int] = {}
-        self._pause_s = PAUSE_MIN_S
+        self._copied: dict[TopicIdPartition, int] = {}
+        self._pause_s = 0.0
         self.logs: dict[TopicIdPartition, FilledLog] = {}
 
     async def step(self, restore_id: str) -> bool:
@@ -54,15 +55,12 @@ class Fills:
         left.sort(key=lambda each: each in self.logs and self.logs[each].problem is not None)
         led = await in_slices(by_leader, image, left)
         await asyncio.gather(*[self._ask(restore_id, *each) for each in led.items()])
-        if ends == self._ends and left:
-            await sleep(self._pause_s)
-        self._pause_s = min(2 * self._pause_s, PAUSE_MAX_S) if ends == self._ends else PAUSE_MIN_S
+        self._pause_s = min(2 * self._pause_s or PAUSE_MIN_S, PAUSE_MAX_S) if left and ends == self._ends else 0
+        await sleep(self._pause_s)
         return not left
 
     def copied_bytes(self) -> int:
-        """Has marks."""
-        trails = [(self._point.trails[self._sources[key]], end) for key, end in self._ends.items()]
-        return sum([trail.size_from(0) - trail.size_from(end) for trail, end in sliced(trails)])
+        return sum(self._copied.values())
 
     def problem(self) -> tuple[str | None, bool]:
         """The worst problem, and whether it is a damaged object."""
@@ -89,8 +87,13 @@ class Fills:
             logs: Sequence[FilledLog] = (await ask(self._site, node_id, request, FillLogsResponse, FILLS)).logs
         except ApiError as error:
             logs = [FilledLog(problem=error.message)] * len(jobs)
-        self.logs.update(zip(jobs, logs, strict=True))
-        self._ends.update((key, log.end) for key, log in zip(jobs, logs, strict=True) if log.end >= 0)
+        await in_slices(self._note, zip(jobs, logs, strict=True))
+
+    def _note(self, logs: Iterable[tuple[TopicIdPartition, FilledLog]]) -> None:
+        for key, log in sliced(logs):
+            self.logs[key], trail = log, self._point.trails[self._sources[key]]
+            if log.end >= 0:
+                self._ends[key], self._copied[key] = log.end, trail.size_from(0) - trail.size_from(log.end)
 
     async def _job(self, key: TopicIdPartition, size_max: int) -> FillJob:
         source = self._sources[key]

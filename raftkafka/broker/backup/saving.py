@@ -29,7 +29,7 @@ from raftkafka.storage.tier.blocks import PART_BYTES
 OWN_BYTES: Final = 1 << 20
 """A job of at least this size gets objects of its own, which go when its records do."""
 CACHED_BYTES: Final = 128 << 10
-"""So much of a job is read on the event loop, if it is cached."""
+"""A job of at most this size is read on the event loop, if it is cached."""
 STEP_S: Final = 5.0
 PUTS: Final = 6
 JOBS_AT_ONCE: Final = 16
@@ -53,8 +53,7 @@ class _Step:
     def __init__(self, saver: Saver, puts: Puts, generation: int) -> None:
         self._replicas, self._brake_of = saver.services.replicas, saver.cutter.brake_of
         self._prefix = saver.tiering.objects.prefix()
-        self._puts = puts
-        self._generation = generation
+        self._puts, self._generation = puts, generation
         self._new_token = partial(saver.services.random.getrandbits, 64)
         self._written_s = max(0, saver.services.clock.now_ms() // 1000) & 0xFFFF_FFFF
         self._now = asyncio.get_running_loop().time
@@ -116,7 +115,8 @@ class _Step:
             start, parts, size = offset, list[Content](), 0
             while offset < job.end and size < OWN_BYTES:
                 read = None if rows or parts else log.reads.read(offset, max_bytes=CACHED_BYTES, end=job.end)
-                read = read or await log.reads.read_cold(offset, max_bytes=PART_BYTES - size, end=job.end)
+                if read is None or read.next_offset < job.end:  # joining two reads would copy the large one
+                    read = await log.reads.read_cold(offset, max_bytes=PART_BYTES - size, end=job.end)
                 if partition.leader_epoch != epoch:
                     raise ApiError(ErrorCode.NOT_LEADER_OR_FOLLOWER)
                 parts.append(read.records)
@@ -125,7 +125,7 @@ class _Step:
             last_epoch = log.epochs.epoch_at(Offset(offset - 1))
             content = parts[0] if len(parts) == 1 else b"".join(parts)
             is_shared, crc = not rows and 0 < size < OWN_BYTES, crc32c(content)
-            token, position = await self._add(content) if is_shared else (await self._put(content), 0)
+            token, position = await (self._add(content) if is_shared else self._put(content, self._new_token()))
             where = self._generation, token, self._written_s, position, size, crc
             rows.append(ROW.pack(is_shared, *where, start, offset, last_epoch))
         return b"".join(rows), offset
@@ -140,8 +140,7 @@ class _Step:
         await self._put(memoryview(self._pack), self._pack_token)
         self._pack, self._pack_token = bytearray(), self._new_token()
 
-    async def _put(self, content: Content, token: int | None = None) -> int:
-        token = self._new_token() if token is None else token
+    async def _put(self, content: Content, token: int) -> tuple[int, int]:
         if len(content):
             await self._puts.begin(name_of(self._prefix, (self._generation, token)), content)
-        return token
+        return token, 0
