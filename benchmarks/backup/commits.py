@@ -54,11 +54,11 @@ def rows(plan: Plan) -> Iterator[Row]:
 
 
 def _turns(plan: Plan, off: Site, on: Site, partitions: int) -> tuple[Delays, Delays, list[float]]:
-    """A turn lasts one interval, so it has one round wherever it begins. Only the holds within turns count."""
+    """A turn with the backup lasts one interval, so it has one round wherever it begins."""
     topic, without, delays, holds_s = f"{_TOPIC}-{time.time_ns()}", Delays(), Delays(), list[float]()
     usual, watched = (_Producers(site, topic, partitions) for site in (off, on))
     for _ in range(plan.times(TURNS) * plan.turns):
-        without += usual.run(interval_s(plan))
+        without += usual.run(interval_s(plan) / 2)
         _take_holds(on)
         began_s = time.monotonic()
         delays += watched.run(interval_s(plan))

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import time
 from collections import Counter
 from collections.abc import Iterator
@@ -23,7 +24,7 @@ COLUMNS: Final = (
     "the last point's object, kB",
 )  # fmt: skip
 WRITTEN_BYTES: Final = 1_000_000
-"""Between two points, however many partitions share them."""
+"""The least between two points, however many partitions share them."""
 
 
 def rows(plan: Plan) -> Iterator[Row]:
@@ -48,8 +49,9 @@ def _measure(plan: Plan, partitions: int) -> list[Counter[str]]:
     with store_in(plan.directory) as store, site_of(3, plan, with_backup(plan, store.settings())) as site:
         topic, points = "points", []
         load = site.load(shape, topic)
+        site.until_saved(-math.inf)
         before, ends = store.counts(), site.ends(topic)
-        for _ in range(1 + plan.times(MERGE_EVERY)):
+        for _ in range(plan.times(MERGE_EVERY)):
             load.produce(TIMEOUT_S, partitions * len(batch_of(shape, "none")))
             earlier, ends = ends, site.ends(topic)
             if any(ends[index] == end for index, end in earlier.items()):
@@ -59,4 +61,4 @@ def _measure(plan: Plan, partitions: int) -> list[Counter[str]]:
             points[-1]["written_bytes"] = (sum(ends.values()) - sum(earlier.values())) * len(batch_of(shape, "none"))
             points[-1]["point_bytes"] = max(store.bucket.glob("points/*/*.point")).stat().st_size
             before = after
-    return points[1:]
+    return points

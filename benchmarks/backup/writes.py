@@ -1,7 +1,8 @@
 """Writes at full speed, by turns to a cluster without a backup and to one with it.
 
 A turn lies between two rounds of the backup, so the store is idle. The nodes' processor time from its end until a complete
-point has its records is then added to the turn, as if that work had displaced the writes.
+point has its records is then added to the turn, as if that work had displaced the writes. What the other cluster uses in the
+same time after its own turn does not count.
 """
 
 from __future__ import annotations
@@ -10,11 +11,13 @@ import math
 import os
 import time
 from collections.abc import Iterator
+from operator import sub
 from statistics import median
 from typing import Final, NamedTuple
 
 from benchmarks.backup.scene import Site, interval_s, site_of, sleep_until, with_backup
 from benchmarks.defaults.turns import SHAPES
+from benchmarks.load.control import TIMEOUT_S
 from benchmarks.load.generator import Load, Sample
 from benchmarks.processes import cpu_s
 from benchmarks.tiers.scene import GIB, Plan, Row
@@ -28,8 +31,10 @@ LOSS_MAX: Final = 0.15
 TURNS: Final = 3
 TURN: Final = 0.2
 """The length of a turn, in intervals of the backup."""
-MARGIN: Final = 0.04
+MARGIN: Final = 0.05
 """So many intervals should lie between the end of a turn and the next cut."""
+_FIRST_BYTES: Final = 500_000
+"""These writes create the files, and do not count."""
 
 
 class Turn(NamedTuple):
@@ -65,33 +70,37 @@ def rows(plan: Plan) -> Iterator[Row]:
     ):
         cut_s = on.until_saved(-math.inf)
         for name, shape in SHAPES.items():
-            turns = []
-            for _ in range(plan.times(TURNS) * plan.turns):
-                turn, cut_s = _turn(plan, store, on, (off.load(shape), on.load(shape)), cut_s)
-                turns.append(turn)
+            turns, count = [], plan.times(TURNS) * plan.turns
+            # Large batches would fill the disk, so each of their turns has new topics.
+            for repeats in [count] if shape.counts_requests else [1] * count:
+                loads = off.load(shape), on.load(shape)
+                for load in loads:
+                    load.produce(TIMEOUT_S, _FIRST_BYTES)
+                for _ in range(repeats):
+                    turns.append(_turn(plan, store, (off, on), loads, cut_s))
+                    cut_s = on.until_saved(cut_s)
+                for load in loads:
+                    load.delete_topic()
+                for each in store.backup_objects():
+                    (store.bucket / each).unlink(missing_ok=True)
             yield _row(name, turns, counts_requests=shape.counts_requests)
 
 
-def _turn(plan: Plan, store: Store, site: Site, loads: tuple[Load, Load], cut_s: float) -> tuple[Turn, float]:
-    """`cut_s` is the time of an earlier cut. Also returns that of the turn's own."""
-    every_s, (off, on) = interval_s(plan), loads
+def _turn(plan: Plan, store: Store, sites: tuple[Site, Site], loads: tuple[Load, Load], cut_s: float) -> Turn:
+    """The first site has no backup. `cut_s` is the time of an earlier cut."""
+    every_s, (off, on) = interval_s(plan), sites
     lead_s = (TURN + MARGIN) * every_s
-    without = _produce(off, TURN * every_s)
-    off.delete_topic()
-    sleep_until(cut_s + every_s * math.ceil((time.monotonic() + lead_s - cut_s) / every_s) - lead_s)
-    sample = _produce(on, TURN * every_s)
-    nodes_s, store_s = site.cpu_s(), cpu_s(store.pid)
-    cut_s = site.until_saved(time.monotonic())
-    turn = Turn(without, sample, site.cpu_s() - nodes_s, cpu_s(store.pid) - store_s)
-    on.delete_topic()
-    for name in store.backup_objects():
-        (store.bucket / name).unlink()
-    return turn, cut_s
-
-
-def _produce(load: Load, seconds: float) -> Sample:
     os.sync()
-    return load.produce(seconds)
+    sleep_until(cut_s + every_s * math.ceil((time.monotonic() + lead_s - cut_s) / every_s) - lead_s)
+    sample = loads[1].produce(TURN * every_s)
+    before = time.monotonic(), on.cpu_s(), cpu_s(store.pid)
+    on.until_saved(before[0])
+    on.brokers.wait_until_idle()  # a merge follows its point
+    waited_s, nodes_s, store_s = map(sub, (time.monotonic(), on.cpu_s(), cpu_s(store.pid)), before)
+    os.sync()
+    without, usual_s = loads[0].produce(TURN * every_s), off.cpu_s()
+    time.sleep(waited_s)
+    return Turn(without, sample, nodes_s - (off.cpu_s() - usual_s), store_s)
 
 
 def _row(name: str, turns: list[Turn], *, counts_requests: bool) -> Row:
