@@ -81,14 +81,17 @@ class _Fill:
             heads = ((at, it) for at, it in sliced(iter_headers(records)) if it.base_offset < job.end)
             spans = [(at, at + it.batch_size) for at, it in heads if it.next_offset > offset]
             records = records[spans[0][0] : spans[-1][1]] if spans else records[:0]
+        is_wide = piece.end - self.partition.log.log_end_offset > SPAN_MAX
         for run in sliced(pieces(records, self._epoch)):
-            self._append_at(read_header(run).base_offset, run)
+            for each in (run[at:][: it.batch_size] for at, it in sliced(iter_headers(run))) if is_wide else [run]:
+                self._append_run(each)
         self.left.remove(piece)
 
-    def _append_at(self, offset: int, run: Content) -> None:
-        """A segment's index cannot span a larger gap, so empty batches bridge it."""
-        while offset - (end := self.partition.log.log_end_offset) > SPAN_MAX:
-            self._append_at(end + SPAN_MAX // 2, filler(end + SPAN_MAX // 2, self._epoch))
+    def _append_run(self, run: Content) -> None:
+        """Empty batches bridge a gap until a segment's index can span the rest, together with the first batch."""
+        first = read_header(run)
+        while (end := self.partition.log.log_end_offset) < min(first.base_offset, first.next_offset - SPAN_MAX):
+            self._append_run(filler(min(end + SPAN_MAX // 2, first.base_offset - 1), self._epoch))
             pause()
         assert self.partition.mirror is not None
         self.partition.append_copied(run, mirror=self.partition.mirror, now_ms=self._clock.now_ms())
@@ -96,7 +99,7 @@ class _Fill:
     def close_log(self, committing: Container[int]) -> None:
         """Has marks."""
         if self.partition.log.log_end_offset < (end := self.job.end):
-            self._append_at(end - 1, filler(end - 1, self._epoch))
+            self._append_run(filler(end - 1, self._epoch))
         for each in sliced(self.partition.log.producers.open_producers()):
             self.partition.end_copied(each, self._clock.now_ms(), commits=self.job.is_whole and each in committing)
 
