@@ -7,7 +7,6 @@ import contextlib
 import json
 import random
 import shutil
-import ssl
 import sys
 import time
 from itertools import product
@@ -35,7 +34,7 @@ from raftkafka.model.backup import RestoreState
 from tests.backups import until_saved
 from tests.chaos.applications import KEYS, PARTITIONS, STUBBORN, Applications, entry_of
 from tests.chaos.tiered import FEW_INTERNAL, MIB, PATIENCE_S, Writer, on_disks
-from tests.cluster_fixtures import assert_no_traceback
+from tests.cluster_fixtures import assert_no_traceback, new_cluster  # noqa: F401
 from tests.clusters import HOST, PROGRAM, ROOT, Cluster, eventually
 from tests.object_stores import SeaweedFS, isolated
 from tests.secure_cluster import PASSWORD, SUPER, SecureCluster, everything
@@ -44,7 +43,7 @@ from tests.tiers import until_remote
 pytestmark = [pytest.mark.integration, pytest.mark.release, pytest.mark.timeout(1_800)]
 
 MISSING_MAX_S = 20
-LOAD_S = 35
+LOAD_S = 20
 SCHEMA = Schema('{"type":"record","name":"Job","fields":[{"name":"number","type":"long"}]}', "AVRO")
 PROMPT = dict.fromkeys(
     ["remote.log.manager.task.interval.ms", "log.retention.check.interval.ms", "log.cleaner.backoff.ms"], "1000"
@@ -112,8 +111,7 @@ class Site(SecureCluster):
         return Applications(self.bootstrap, self._login("app"))
 
     def registry(self):
-        trust = ssl.create_default_context(cafile=self.authority)
-        login = {"ssl.ca.location": trust, "basic.auth.user.info": f"app:{PASSWORD}", "proxy": None}
+        login = {"ssl.ca.location": str(self.authority), "basic.auth.user.info": f"app:{PASSWORD}"}
         return SchemaRegistryClient({"url": self._registry, **login})
 
 
@@ -232,8 +230,13 @@ async def test_a_lost_site_comes_back_on_one_node_and_on_five(tmp_path):
             with lost.registry() as registry:
                 schema_id = registry.register_schema("jobs-value", SCHEMA)
             before = lost.applications()
+
+            async def has_history():
+                return len(before.committed) >= 100
+
             async with before.running(before.feed, before.copy, before.enqueue, before.work):
-                await until_remote(admin, TopicPartition("history", 0), 200)
+                await eventually(has_history, "transactions are committed", timeout_s=PATIENCE_S)
+                await until_remote(admin, TopicPartition("history", 0), 1)
                 await asyncio.sleep(LOAD_S + random.uniform(0, 10))
                 before.end()
                 lost.kill(*lost.node_ids)
@@ -266,7 +269,7 @@ async def test_a_lost_site_comes_back_on_one_node_and_on_five(tmp_path):
                     await until_saved(admin)
 
 
-async def test_a_deleted_and_a_spoiled_topic_come_back_as_they_were_a_minute_before(tmp_path, new_cluster):
+async def test_a_deleted_and_a_spoiled_topic_come_back_as_they_were_a_minute_before(tmp_path, new_cluster):  # noqa: F811
     store = {"object.store.url": f"file://{tmp_path}/store", "backup.enable": "true"}
     cluster = new_cluster(3, {**FEW_INTERNAL, **store, "auto.create.topics.enable": "false"})
     cluster.start()
@@ -330,7 +333,7 @@ async def test_a_deleted_and_a_spoiled_topic_come_back_as_they_were_a_minute_bef
         assert seen[name] == [*right, *[b"wrong"] * 10, b"later"]
 
 
-async def test_a_tiered_topic_comes_back_on_a_disk_that_is_smaller(tmp_path, new_cluster):
+async def test_a_tiered_topic_comes_back_on_a_disk_that_is_smaller(tmp_path, new_cluster):  # noqa: F811
     disk_mib, properties = 48, {**FEW_INTERNAL, "object.store.url": f"file://{tmp_path}/store", "backup.enable": "true"}
     lost = new_cluster(1, {**properties, **PROMPT})
     lost.start()

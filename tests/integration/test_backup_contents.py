@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import asyncio
 import random
-import struct
 
 import pytest
 
+from raftkafka.capture.contents import CapturedPartition, CapturedTopic
+from raftkafka.capture.file import write_header, write_partition
+from raftkafka.capture.frames import BATCHES, writing
 from raftkafka.client import (
     AcknowledgeType,
     Admin,
@@ -20,7 +22,7 @@ from raftkafka.client import (
     ShareConsumer,
     TopicPartition,
 )
-from raftkafka.record.header import iter_headers
+from raftkafka.record.build import encode_values
 from raftkafka.storage.tier.blocks import PART_BYTES
 from raftkafka.testing import Cluster
 from tests.backups import (
@@ -82,40 +84,40 @@ async def test_unusual_topics_come_back_on_one_node(tmp_path):
         assert is_equal
 
 
-async def test_offsets_beyond_32_bits_are_kept_and_a_backup_continues_after_a_pause(tmp_path, new_cluster):
-    store, first = tmp_path / "store", (1 << 33) + 5
-    lost = new_cluster(1, {})
-    lost.start()
-    await lost.ready()
-    await write(lost, "t", range(3))
-    await lost.stop()
-    directory = lost.partition_dir(1, "t")
-    batches = bytearray(next(directory.glob("*.log")).read_bytes())
-    for at, header in list(iter_headers(memoryview(bytes(batches)))):
-        struct.pack_into(">q", batches, at, first + header.base_offset)
-    for each in directory.glob("0*"):
-        each.unlink()
-    (directory / f"{first:020d}.log").write_bytes(batches)
+async def test_offsets_and_gaps_beyond_32_bits_are_kept(tmp_path):
+    start, store = 1 << 40, tmp_path / "store"
+    offsets, end = [start + 5, start + 9, start + (1 << 33)], start + (1 << 34)
+    with writing(str(tmp_path / "capture")) as out:
+        write_header(out, [CapturedTopic(name="t", partitions=1, configs={})], [], [])
+        for offset in offsets:
+            out.write(BATCHES, encode_values([value_of(offset)], timestamp_ms=1, base_offset=offset))
+        write_partition(out, CapturedPartition(topic="t", partition=0, start_offset=start, end_offset=end, records=3))
+    async with Cluster(properties=with_backup(store), load=tmp_path / "capture") as lost, Admin(lost.bootstrap) as admin:
+        await admin.alter_consumer_group_offsets("readers", {T0: offsets[2]})
+        await until_saved(admin)
 
-    for number, is_on in enumerate([True, False, True], 3):
-        lost.configure(1, {**with_backup(store), "backup.enable": str(is_on).lower()})
+    async with Cluster(nodes=3) as new, Admin(new.bootstrap) as admin:
+        await restore(admin, source_in(store))
+        await write(new, "t", [end])
+        assert await contents(new, "t") == [(each, each) for each in (*offsets, end)]
+        assert await new.committed("readers") == {T0: offsets[2]}
+
+
+async def test_a_backup_that_is_switched_off_can_be_restored_and_continues_later(tmp_path, new_cluster):
+    lost = new_cluster(1, with_backup(store := tmp_path / "store"))
+    for number, is_on in enumerate([True, False, True]):
+        lost.configure(1, {"backup.enable": str(is_on).lower()})
         lost.start()
         await lost.ready()
         async with Admin(lost.bootstrap) as admin:
             await write(lost, "t", [number])
-            await admin.alter_consumer_group_offsets("readers", {T0: first + number})
-            if is_on:
-                await until_saved(admin)
-            else:
-                await restore(admin, topic="t", new_name="earlier")
+            await (until_saved(admin) if is_on else restore(admin, topic="t", new_name="earlier"))
         await lost.stop()
 
-    async with Cluster(nodes=3) as new, Admin(new.bootstrap) as admin:
+    async with Cluster() as new, Admin(new.bootstrap) as admin:
+        assert not (await admin.verify_backup(source_in(store))).damaged
         await restore(admin, source_in(store))
-        await write(new, "t", [6])
-        assert await contents(new, "t") == [(first + each, each) for each in range(7)]
-        assert await contents(new, "earlier") == [(first + each, each) for each in range(4)]
-        assert await new.committed("readers") == {T0: first + 5, ("earlier", 0): first + 3}
+        assert (await contents(new, "t"), await contents(new, "earlier")) == (numbered(0, 3), numbered(0, 1))
 
 
 @pytest.mark.parametrize("topic", ["", "t"], ids=["everything", "one topic"])

@@ -12,7 +12,7 @@ from raftkafka.client import AclBinding, AclOperation, AclResourceType, Admin, A
 from raftkafka.model.api.backup import BackupSource, StoreAccess
 from raftkafka.model.backup import RestoreState
 from raftkafka.model.features import BACKUP, FeatureRange
-from raftkafka.node import assembly
+from raftkafka.node.lifecycle import Node
 from raftkafka.testing import Cluster
 from tests.backups import (
     contents,
@@ -67,7 +67,7 @@ async def test_bad_input_is_refused(tmp_path):
     await saved_cluster(store := tmp_path / "store")
     (tmp_path / "file").write_text("no directory")
     source = source_in(store)
-    async with Cluster() as new, Admin(new.bootstrap) as admin:
+    async with Cluster(properties={"object.store.url": ""}) as new, Admin(new.bootstrap) as admin:
         for code, text, wrong in [
             (E.INVALID_REQUEST, "name a backup with --from", BackupSource()),
             (E.INVALID_REQUEST, "the URL", BackupSource(url="ftp://host/backups")),
@@ -140,7 +140,7 @@ async def test_a_user_without_the_right_is_refused(tmp_path):
 
 async def test_a_lower_feature_level_is_refused(tmp_path, monkeypatch):
     await saved_cluster(tmp_path)
-    monkeypatch.setitem(assembly.assemble.__kwdefaults__, "features", FeatureRange(lowest=1, highest=BACKUP - 1))
+    monkeypatch.setitem(Node.__init__.__kwdefaults__, "features", FeatureRange(lowest=1, highest=BACKUP - 1))
     async with Cluster() as new, Admin(new.bootstrap) as admin:
         await assert_refused(admin, E.UNSUPPORTED_VERSION, "run rk cluster upgrade", source_in(tmp_path))
 
