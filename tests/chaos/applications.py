@@ -24,7 +24,7 @@ CALL_S: Final = 5
 
 
 def entry_of(number: int) -> bytes:
-    return Random(number).randbytes(30_000)
+    return Random(number).randbytes(100_000)
 
 
 class Applications:
@@ -46,23 +46,26 @@ class Applications:
 
     @contextlib.asynccontextmanager
     async def running(self, *works: Callable[[], None]):
-        """The block must call `end` before it takes the cluster away."""
+        """The threads are not awaited after the block has called `end`: librdkafka may wait for a lost cluster for ever."""
+        failures = []
 
         def run(work: Callable[[], None]) -> None:
             try:
                 work()
-            except kafka.KafkaException:
-                if not self._ends.is_set():
-                    raise
+            except kafka.KafkaException as error:
+                failures.extend([] if self._ends.is_set() else [error])
 
-        self._ends.clear()
-        async with asyncio.TaskGroup() as group:
-            for each in works:
-                group.create_task(asyncio.to_thread(run, each))
-            try:
-                yield
-            finally:
+        threads = [threading.Thread(target=run, args=[each], daemon=True) for each in works]
+        for each in threads:
+            each.start()
+        try:
+            yield
+            for each in [] if self._ends.is_set() else threads:
                 self.end()
+                await asyncio.to_thread(each.join, PATIENCE_S)
+        finally:
+            self.end()
+            assert not failures
 
     def end(self) -> None:
         self._ends.set()

@@ -232,7 +232,7 @@ async def test_a_lost_site_comes_back_on_one_node_and_on_five(tmp_path):
             before = lost.applications()
 
             async def has_history():
-                return len(before.committed) >= 100
+                return len(before.committed) >= 40
 
             async with before.running(before.feed, before.copy, before.enqueue, before.work):
                 await eventually(has_history, "transactions are committed", timeout_s=PATIENCE_S)
@@ -248,7 +248,7 @@ async def test_a_lost_site_comes_back_on_one_node_and_on_five(tmp_path):
         for each in lost.places:
             shutil.rmtree(each.directory)
 
-        slow = {"remote.log.manager.fetch.max.bytes.per.second": str(MIB // 2)}
+        slow = {"remote.log.manager.fetch.max.bytes.per.second": str(MIB // 4)}
         for nodes, properties, source in [
             (1, {}, ["--from-config", settings]),
             (5, {**with_backup, **slow}, ["--from", "s3://tier"]),

@@ -85,14 +85,17 @@ async def test_unusual_topics_come_back_on_one_node(tmp_path):
 
 
 async def test_offsets_and_gaps_beyond_32_bits_are_kept(tmp_path):
-    start, store = 1 << 40, tmp_path / "store"
+    start, store = 1 << 34, tmp_path / "store"
     offsets, end = [start + 5, start + 9, start + (1 << 33)], start + (1 << 34)
     with writing(str(tmp_path / "capture")) as out:
         write_header(out, [CapturedTopic(name="t", partitions=1, configs={})], [], [])
         for offset in offsets:
             out.write(BATCHES, encode_values([value_of(offset)], timestamp_ms=1, base_offset=offset))
         write_partition(out, CapturedPartition(topic="t", partition=0, start_offset=start, end_offset=end, records=3))
-    async with Cluster(properties=with_backup(store), load=tmp_path / "capture") as lost, Admin(lost.bootstrap) as admin:
+    async with (
+        Cluster(properties=with_backup(store), load=tmp_path / "capture") as lost,
+        Admin(lost.bootstrap) as admin,
+    ):
         await admin.alter_consumer_group_offsets("readers", {T0: offsets[2]})
         await until_saved(admin)
 

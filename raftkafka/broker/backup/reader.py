@@ -1,7 +1,6 @@
 """Reads the backups in a store: their points, and the batches that these refer to.
 
-Layer 3. Invariants: it writes and deletes nothing (O10), and returns no bytes whose checksum is wrong. The methods raise
-StoreError.
+Layer 3. Invariant: it writes and deletes nothing (O10). The methods raise StoreError.
 """
 
 from __future__ import annotations
@@ -12,14 +11,11 @@ from contextlib import suppress
 from functools import partial
 from typing import Final, NamedTuple
 
-from crc32c import crc32c
-
 from raftkafka.broker.tiering.cache import loaded
 from raftkafka.broker.tiering.objects import Objects, key_of
 from raftkafka.broker.turns import in_slices
 from raftkafka.metadata.command_codec import UnknownCommandError
 from raftkafka.model.api.backup_steps import Piece
-from raftkafka.model.errors import CorruptionError
 from raftkafka.model.ids import TopicIdPartition
 from raftkafka.model.settings.values import LogSettings
 from raftkafka.ports.object_store import BadObjectError, Content, ObjectStore, StoreError
@@ -120,15 +116,6 @@ class Reader:
         """Within the node's rate. The caller checks the bytes."""
         await self._objects.downloaded.admit(len(span), self._settings().remote_fetch_bytes_per_s)
         return await self.store.get(name, span)
-
-    async def read(self, piece: Piece) -> Content:
-        def checked(_: str, content: Content) -> Content:
-            if len(content) != piece.size or crc32c(content) != piece.crc:
-                raise CorruptionError("a checksum is wrong")
-            return content
-
-        await self._objects.downloaded.admit(piece.size, self._settings().remote_fetch_bytes_per_s)
-        return await self._objects.get(piece.name, checked, range(piece.position, piece.position + piece.size))
 
 
 def piece_of(prefix: str, it: Extent) -> Piece:

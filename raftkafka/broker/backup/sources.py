@@ -14,7 +14,7 @@ from typing import Final
 from raftkafka.broker.backup.reader import Reader
 from raftkafka.broker.links.site import Site
 from raftkafka.model import cbor
-from raftkafka.model.api.backup import BackupSource
+from raftkafka.model.api.backup import BackupSource, StoreAccess
 from raftkafka.model.backup import Restore
 from raftkafka.model.errors import ApiError, ConfigurationError, ErrorCode
 from raftkafka.model.settings.keys import tiering as keys
@@ -39,6 +39,8 @@ class Sources:
     def reader(self, source: BackupSource) -> Reader:
         """The caller closes it."""
         own, access = self._site.live.file.object_store, source.access
+        if access == StoreAccess(endpoint=own.endpoint, region=own.region, account=own.account):
+            access = None  # a node's own file, with the platform's credentials
         url = (source.url or own.url).rstrip("/")
         if self._own_store is not None and access is None and url == own.url.rstrip("/"):
             return Reader(self._own_store, lambda: self._site.live.log, is_own=True)
