@@ -19,6 +19,7 @@ from pathlib import Path
 from types import FrameType
 from typing import Any, Final
 
+from benchmarks.stalls.backup_orders import BackupOrders
 from benchmarks.stalls.tier_orders import TierOrders
 from raftkafka.adapters.system.clock import SystemClock
 from raftkafka.cli.main import run
@@ -205,6 +206,9 @@ class ProbedNode(Node):
 
     async def order_tier(self, name: str, *arguments: Any) -> Any:
         return await getattr(TierOrders(self.parts), name)(*arguments)
+
+    async def order_backup(self, name: str) -> Any:
+        return await getattr(BackupOrders(self.parts), name)()
 
     async def order_balance(self) -> None:
         await self.parts.controller._balance.restore()

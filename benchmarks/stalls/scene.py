@@ -30,6 +30,8 @@ PATIENCE_MS: Final = 1000 * PATIENCE_S
 LOGINS_AT_ONCE: Final = 50
 OBJECTS: Final = "objects"
 """The folder of the object store."""
+BACKUP: Final = "backup"
+"""The rows that need it get a node of their own, because a backup holds back compaction and the sweep."""
 
 Condition = Callable[[], Awaitable[Any]]
 
@@ -104,8 +106,8 @@ class Scene:
 
     operator: Link
 
-    def __init__(self, directory: Path, size: int) -> None:
-        self.size = size
+    def __init__(self, directory: Path, size: int, *, has_backup: bool = False) -> None:
+        self.size, self.has_backup = size, has_backup
         self.crowd = max(2, size // 10)
         """The number of connections."""
         self.secret = secrets.token_hex(32).encode()
@@ -113,6 +115,8 @@ class Scene:
         (directory / "secret").write_bytes(self.secret)
         shards = min(50, max(1, size // 20))
         settings = {"offsets.topic.num.partitions": shards, "transaction.state.log.num.partitions": shards}
+        if has_backup:
+            settings |= {"backup.enable": "true", "backup.interval.ms": 3_600_000}
         self.node = ProbedProcess(1, directory, None, settings)
         self.second = ProbedProcess(2, directory, self.node, settings)
         self.directory = directory

@@ -15,7 +15,7 @@ from typing import Any, Final
 from benchmarks.stalls.contents import arrange, forget
 from benchmarks.stalls.links import RowFailedError, demand
 from benchmarks.stalls.row import Row
-from benchmarks.stalls.scene import PATIENCE_S, SIZE_MIN, Scene
+from benchmarks.stalls.scene import BACKUP, PATIENCE_S, SIZE_MIN, Scene
 from raftkafka.node.descriptors import raise_limit
 
 TURN_MAX_MS: Final = 50
@@ -60,9 +60,11 @@ class _Stage:
         self._stack = ExitStack()
 
     async def play(self, row: Row) -> Reading:
-        if self._scene is None:
+        has_backup = BACKUP in row.needs
+        if self._scene is None or self._scene.has_backup != has_backup:
+            self.close()
             directory = tempfile.TemporaryDirectory(prefix="raftkafka-stalls-", dir=self._parent)
-            self._scene = Scene(Path(self._stack.enter_context(directory)), self._size)
+            self._scene = Scene(Path(self._stack.enter_context(directory)), self._size, has_backup=has_backup)
             self._stack.callback(self._scene.stop)
             await self._scene.start()
         reading = await _play(row, self._scene)

@@ -28,6 +28,7 @@ FILLS: Final = (
     "links",
     "write_journal",
     "tiers",
+    "backup",
 )
 
 
@@ -58,7 +59,7 @@ def _freeze(found: Release, name: str, target: Path) -> None:
 
 def _archive(cluster: Path, target: Path) -> None:
     with tarfile.open(target, "w:xz", preset=9) as archive:
-        for path in sorted([*cluster.glob("node-*/"), *cluster.glob("objects/")]):
+        for path in sorted([*cluster.glob("node-*/"), *cluster.glob("objects/"), *cluster.glob("times.json")]):
             archive.add(path, path.name, filter=_anonymous)
 
 

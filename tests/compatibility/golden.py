@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from tests.compatibility import samples
-from tests.compatibility.formats import files, groups, metadata, native, raft, shares, tiers, write_journal
+from tests.compatibility.formats import backup, files, groups, metadata, native, raft, shares, tiers, write_journal
 from tests.compatibility.formats.kinds import Format
 from tests.compatibility.lists import ACCEPT
 from tests.compatibility.values import evaluate, render
@@ -27,6 +27,7 @@ FORMATS: Final = (
     *shares.FORMATS,
     *write_journal.FORMATS,
     *tiers.FORMATS,
+    *backup.FORMATS,
 )
 _FOLDER: Final = Path(__file__).parent / "golden"
 _ENTRY: Final = re.compile(r"^\[(written|read)\] (.+)\n((?s:.+?))\n((?:[0-9a-f]+\n)+)", re.MULTILINE)

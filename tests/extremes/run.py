@@ -10,7 +10,12 @@ import logging
 from contextlib import contextmanager
 from typing import NamedTuple
 
-from tests.extremes import coordinator_stories, metadata_stories, tier_stories  # noqa: F401 - they register their stories
+from tests.extremes import (  # noqa: F401 - they register their stories
+    backup_stories,
+    coordinator_stories,
+    metadata_stories,
+    tier_stories,
+)
 from tests.extremes.site import NodeEndedError, Site, described
 from tests.extremes.story import STORIES
 from tests.extremes.values import Values
@@ -25,8 +30,8 @@ class Outcome(NamedTuple):
 
 def run(name: str, seed: int) -> Outcome:
     play, site = STORIES[name], Site(Values(seed))
-    if play.has_store:
-        site.add_store()
+    if play.has_store or play.has_backup:
+        site.add_store(has_backup=play.has_backup)
 
     async def scenario():
         try:

@@ -65,14 +65,15 @@ class Site:
                 authorizer=AuthorizerSettings(class_name="StandardAuthorizer", super_users=("User:ANONYMOUS",)),
             )
 
-    def add_store(self) -> None:
+    def add_store(self, *, has_backup: bool) -> None:
         """Before the start. Segments are uploaded, and leave the disks, within a second."""
-        store = MemoryStore()
+        self.store = MemoryStore()
+        settings = ObjectStoreSettings(url="file:///objects", task_interval_ms=200, delete_delay_ms=8_000)
         for node in self.world.nodes.values():
-            node.object_store = store
+            node.object_store = self.store
             node.settings = replace(
                 node.settings,
-                object_store=ObjectStoreSettings(url="file:///objects", task_interval_ms=200, delete_delay_ms=8_000),
+                object_store=replace(settings, backup_enable=has_backup, backup_interval_ms=1_000),
                 log=replace(node.settings.log, retention_check_interval_ms=200),
             )
 

@@ -10,11 +10,11 @@ from tests.simulation.world import EPOCH_MS
 STORIES = {}
 
 
-def story(apis: str, *, rounds: int = 8, has_store: bool = False):
+def story(apis: str, *, rounds: int = 8, has_store: bool = False, has_backup: bool = False):
     """Each of `apis` must succeed in some round."""
 
     def register(play):
-        play.apis, play.rounds, play.has_store = set(apis.split()), rounds, has_store
+        play.apis, play.rounds, play.has_store, play.has_backup = set(apis.split()), rounds, has_store, has_backup
         STORIES[play.__name__] = play
         return play
 

@@ -17,7 +17,7 @@ VALID = ("true", "false", " TRUE", "-2", "-1", "0", "1", str(LONG_MAX))
 TIMESTAMPS = (*INTEGERS, *range(EARLIEST_NOT_TIERED - 1, -2))
 
 
-async def _offset(site, place, timestamp):
+async def offset_of(site, place, timestamp):
     found = await site.ask("ListOffsets", partitions=place | {"timestamp": timestamp})
     assert found, f"ListOffsets refuses {timestamp}"
     return found.partitions[0].offset
@@ -29,7 +29,7 @@ async def _write(site, place, time_ms):
 
 async def _until_remote(site, place):
     for _ in range(100):
-        if await _offset(site, place, EARLIEST_LOCAL) == await _offset(site, place, LATEST):
+        if await offset_of(site, place, EARLIEST_LOCAL) == await offset_of(site, place, LATEST):
             return
         await asyncio.sleep(0.2)
     raise AssertionError("the records stay on the disk")
@@ -55,7 +55,7 @@ async def tiered_records(site):
     await _until_remote(site, place)
     for timestamp in TIMESTAMPS:
         await site.ask("ListOffsets", partitions=place | {"timestamp": timestamp})
-    assert await _offset(site, place, 5) == 0, "the first record is not found"
+    assert await offset_of(site, place, 5) == 0, "the first record is not found"
     await site.vary("ListOffsets", partitions=place | {"timestamp": 0}, isolation_level=1)
     await site.vary("Fetch", partitions=place | {"fetch_offset": 0}, max_wait_ms=100, but=["max_wait_ms"])
     await site.vary("OffsetForLeaderEpoch", partitions=place | {"leader_epoch": 0})
@@ -77,7 +77,7 @@ async def tiered_configuration(site):
     assert await site.ask("AlterConfigs", resources=configs(TOPIC, name, dict(TIERED))), "the configs cannot be reset"
     await _write(site, place, 5)
     await _until_remote(site, place)
-    assert await _offset(site, place, LATEST_TIERED) + 1 == await _offset(site, place, LATEST), "records are lost"
+    assert await offset_of(site, place, LATEST_TIERED) + 1 == await offset_of(site, place, LATEST), "records are lost"
     await site.ask("DeleteTopics", topics={"name": name})
 
 

@@ -24,7 +24,7 @@ NUMERALS = (
     *("1_0", "1e3", "0x1", "1.", ".5", "nan", "inf", "\u00b2", "\u0663", "0" * 30, "9" * 5_000, "1\n", "1L"),
 )
 
-KEPT = frozenset({"host", "port", "listeners", "bootstrap_servers", "access"})
+KEPT = frozenset({"host", "port", "listeners", "bootstrap_servers", "access", "url"})
 """Addresses are never generated, because nodes connect to them."""
 
 

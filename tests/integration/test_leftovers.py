@@ -3,12 +3,17 @@
 from __future__ import annotations
 
 import asyncio
+import shutil
+import tempfile
 import time
+from pathlib import Path
 
 import pytest
 
 from raftkafka.client import Admin, Consumer, Producer, ShareConsumer, TopicPartition
+from raftkafka.model.backup import RestoreState
 from raftkafka.testing import Cluster
+from tests.backups import restore, source_in, until_saved, with_backup
 from tests.clusters import PATIENCE_S
 from tests.heap import dead_cycles, paths_to, without_collector
 from tests.tiers import TIERED, objects_in, offset_of, until_remote, with_store
@@ -133,3 +138,70 @@ async def test_nothing_is_left_of_a_tiered_topic(tmp_path, monkeypatch):
                 await asyncio.sleep(1)
             assert not dead_cycles(*[f"raftkafka.{each}" for each in (*PACKAGES, "broker.tiering")])
         assert len(await cluster.records(STAYS)) == 3
+
+
+async def begin_waiting(admin: Admin, directory: Path, **options: str) -> str:
+    """Begin a restore from a copy of the store that lacks all batches. Returns its id."""
+    await until_saved(admin)
+    copy = Path(tempfile.mkdtemp(dir=directory.parent))
+    point = max(directory.glob("points/*/*.point"))
+    (target := copy / point.relative_to(directory)).parent.mkdir(parents=True)
+    shutil.copy(point, target)
+    return await admin.restore_backup(source_in(copy), **options)
+
+
+async def test_nothing_is_left_of_a_saved_topic_a_restore_and_a_verification(tmp_path):
+    """The backup forgets a deleted topic with the last point that has it, and a restore with the next one."""
+    store = tmp_path / "objects"
+    properties = PROPERTIES | with_backup(store) | {"backup.retention.ms": "1000"}
+    async with (
+        Cluster(nodes=2, topics={GONE: 2, STAYS: 1}, properties=properties) as cluster,
+        Admin(cluster.bootstrap) as admin,
+    ):
+        nodes = [each.node.parts for each in cluster._nodes._running.values()]
+        topic_ids = {nodes[0].store.image.topic_ids[GONE]}
+
+        def is_gone(each: object) -> bool:
+            return GONE in each if isinstance(each, str) else isinstance(each, bytes) and each in topic_ids
+
+        def holders() -> set[str]:
+            return paths_to(nodes, is_gone, not_through=BOUNDED)
+
+        with without_collector():
+            async with Producer(cluster.bootstrap) as producer:
+                for topic in (GONE, STAYS):
+                    await producer.send_and_wait(topic, b"value")
+            restore_id = await begin_waiting(admin, store, topic=GONE, new_name=f"{GONE}-cancelled")
+            assert (await admin.verify_backup()).checked_bytes
+            assert all(any(name in each for each in holders()) for name in ("Rounds", "Restorer"))
+            await admin.cancel_restore(restore_id)
+            await restore(admin, topic=GONE, new_name=f"{GONE}-restored")
+            await cluster.records(f"{GONE}-restored", at_least=1)
+            topic_ids.add(nodes[0].store.image.topic_ids[f"{GONE}-restored"])
+            await admin.delete_topics([GONE, f"{GONE}-restored"])
+            await begin_waiting(admin, store, topic=STAYS, new_name="waits")
+            deadline = time.monotonic() + PATIENCE_S
+            while left := holders():
+                assert time.monotonic() < deadline, "\n".join(sorted(left))
+                await asyncio.sleep(1)
+            assert not dead_cycles(*[f"raftkafka.{each}" for each in (*PACKAGES, "broker.backup", "broker.tiering")])
+        assert (await admin.describe_backup()).restore.state is RestoreState.RUNNING
+
+
+async def test_a_node_stops_its_rounds_its_restore_and_its_verification(tmp_path, monkeypatch):
+    store, before, is_verifying = tmp_path / "objects", asyncio.all_tasks(), asyncio.Event()
+
+    async def verify_forever(*_: object, **named: object) -> None:
+        is_verifying.set()
+        await asyncio.Event().wait()
+
+    monkeypatch.setattr("raftkafka.broker.backup.verifying.Verification.run", verify_forever)
+    async with Cluster(topics=[STAYS], properties=with_backup(store)) as cluster, Admin(cluster.bootstrap) as admin:
+        async with Producer(cluster.bootstrap) as producer:
+            await producer.send_and_wait(STAYS, b"value")
+        await begin_waiting(admin, store, topic=STAYS, new_name="waits")
+        verifying = asyncio.create_task(admin.verify_backup())
+        await is_verifying.wait()
+        verifying.cancel()
+        await asyncio.wait([verifying])
+    assert asyncio.all_tasks() <= before

@@ -7,6 +7,7 @@ import uuid
 from dataclasses import replace
 from typing import Any, NamedTuple
 
+from raftkafka.model.api.backup import BackupSource
 from raftkafka.model.api.links import SourceAccess
 from raftkafka.model.api.upkeep import UpkeepAction
 from raftkafka.model.zookeeper.ops import Delete
@@ -94,6 +95,8 @@ BY_ACTION = {
     ],
     "POST /upkeep": [{"action": each, "brokers": (NO_SUCH_NODE,)} for each in ("drain", "remove")],
     "POST /upkeep/plan": [{"action": "balance", "brokers": ()}, {"action": "drain"}, {"action": "remove"}],
+    # A source is never generated, because the nodes would read it.
+    **_each("ListBackups VerifyBackup RestoreBackup", {"source": BackupSource(), "restore_id": "hers"}),
     "PromoteLink": {"topics": (), "quiet_ms": 0, "wait_ms": 100},
     "UnregisterBroker": {"broker_id": NO_SUCH_NODE},
     "AlterClientQuotas": {"key": "producer_byte_rate", "value": 1e9},

@@ -6,6 +6,7 @@ from typing import Final
 
 from benchmarks.stalls.rows import (
     admin,
+    backups,
     consumer_groups,
     groups,
     http,
@@ -43,5 +44,5 @@ _APIS: Final = (
     schemas,
 )
 _ROWS: Final = [row for module in (*_APIS, jobs, tier_logs, tiers, topics, replication, upkeep) for row in module.ROWS]
-ROWS: Final = sorted(_ROWS, key=lambda row: "wide" in row.needs) + mirrors.ROWS
-"""The rows of links come last, because they leave a link running."""
+ROWS: Final = sorted(_ROWS, key=lambda row: "wide" in row.needs) + mirrors.ROWS + backups.ROWS
+"""The rows of links are the last on their node, because they leave a link running."""
