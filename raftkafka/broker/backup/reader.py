@@ -93,9 +93,8 @@ class Reader:
     async def ledger_names(self, prefix: str, point_id: PointId) -> list[str]:
         """Empty if the point itself is damaged."""
         with suppress(BadObjectError):
-            return [
-                names.name_of(prefix, it, names.LEDGER) for it in (await self._head(prefix, point_id))[0].ledger.parts
-            ]
+            point, _ = await self._head(prefix, point_id)
+            return [names.name_of(prefix, it, names.LEDGER) for it in point.ledger.parts]
         return []
 
     async def pieces(
@@ -116,6 +115,11 @@ class Reader:
         for extent in trail.extents(trail.count_until(offset)):
             if extent.size:
                 yield piece_of(prefix, extent)
+
+    async def get(self, name: str, span: range) -> Content:
+        """Within the node's rate. The caller checks the bytes."""
+        await self._objects.downloaded.admit(len(span), self._settings().remote_fetch_bytes_per_s)
+        return await self.store.get(name, span)
 
     async def read(self, piece: Piece) -> Content:
         def checked(_: str, content: Content) -> Content:
