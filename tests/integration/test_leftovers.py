@@ -6,6 +6,7 @@ import asyncio
 import shutil
 import tempfile
 import time
+from collections.abc import AsyncIterator
 from pathlib import Path
 
 import pytest
@@ -142,7 +143,6 @@ async def test_nothing_is_left_of_a_tiered_topic(tmp_path, monkeypatch):
 
 async def begin_waiting(admin: Admin, directory: Path, **options: str) -> str:
     """Begin a restore from a copy of the store that lacks all batches. Returns its id."""
-    await until_saved(admin)
     copy = Path(tempfile.mkdtemp(dir=directory.parent))
     point = max(directory.glob("points/*/*.point"))
     (target := copy / point.relative_to(directory)).parent.mkdir(parents=True)
@@ -153,7 +153,7 @@ async def begin_waiting(admin: Admin, directory: Path, **options: str) -> str:
 async def test_nothing_is_left_of_a_saved_topic_a_restore_and_a_verification(tmp_path):
     """The backup forgets a deleted topic with the last point that has it, and a restore with the next one."""
     store = tmp_path / "objects"
-    properties = PROPERTIES | with_backup(store) | {"backup.retention.ms": "1000"}
+    properties = PROPERTIES | with_backup(store) | {"backup.retention.ms": "600000"}
     async with (
         Cluster(nodes=2, topics={GONE: 2, STAYS: 1}, properties=properties) as cluster,
         Admin(cluster.bootstrap) as admin,
@@ -171,6 +171,7 @@ async def test_nothing_is_left_of_a_saved_topic_a_restore_and_a_verification(tmp
             async with Producer(cluster.bootstrap) as producer:
                 for topic in (GONE, STAYS):
                     await producer.send_and_wait(topic, b"value")
+            await until_saved(admin)
             restore_id = await begin_waiting(admin, store, topic=GONE, new_name=f"{GONE}-cancelled")
             assert (await admin.verify_backup()).checked_bytes
             assert all(any(name in each for each in holders()) for name in ("Rounds", "Restorer"))
@@ -179,6 +180,8 @@ async def test_nothing_is_left_of_a_saved_topic_a_restore_and_a_verification(tmp
             await cluster.records(f"{GONE}-restored", at_least=1)
             topic_ids.add(nodes[0].store.image.topic_ids[f"{GONE}-restored"])
             await admin.delete_topics([GONE, f"{GONE}-restored"])
+            await until_saved(admin)
+            await cluster.advance(3_600)
             await begin_waiting(admin, store, topic=STAYS, new_name="waits")
             deadline = time.monotonic() + PATIENCE_S
             while left := holders():
@@ -191,14 +194,15 @@ async def test_nothing_is_left_of_a_saved_topic_a_restore_and_a_verification(tmp
 async def test_a_node_stops_its_rounds_its_restore_and_its_verification(tmp_path, monkeypatch):
     store, before, is_verifying = tmp_path / "objects", asyncio.all_tasks(), asyncio.Event()
 
-    async def verify_forever(*_: object, **named: object) -> None:
+    async def never_downloaded(*_: object) -> AsyncIterator[object]:
         is_verifying.set()
-        await asyncio.Event().wait()
+        yield await asyncio.Event().wait()
 
-    monkeypatch.setattr("raftkafka.broker.backup.verifying.Verification.run", verify_forever)
+    monkeypatch.setattr("raftkafka.broker.backup.verifying.downloaded", never_downloaded)
     async with Cluster(topics=[STAYS], properties=with_backup(store)) as cluster, Admin(cluster.bootstrap) as admin:
         async with Producer(cluster.bootstrap) as producer:
             await producer.send_and_wait(STAYS, b"value")
+        await until_saved(admin)
         await begin_waiting(admin, store, topic=STAYS, new_name="waits")
         verifying = asyncio.create_task(admin.verify_backup())
         await is_verifying.wait()

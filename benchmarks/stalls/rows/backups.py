@@ -21,7 +21,7 @@ from benchmarks.stalls.contents import (
 )
 from benchmarks.stalls.links import breadth, demand
 from benchmarks.stalls.row import Row, ask, in_protocols, job, nothing
-from benchmarks.stalls.scene import BACKUP, OBJECTS, PATIENCE_MS, Scene, until
+from benchmarks.stalls.scene import BACKUP, OBJECTS, PATIENCE_MS, Scene
 from raftkafka.broker.backup.asking import JOBS_MAX
 from raftkafka.broker.backup.positions import PARTS_MAX
 from raftkafka.broker.task_kinds import TaskKind
@@ -140,18 +140,23 @@ async def _restore(scene: Scene, protocol: str) -> None:
     demand(min(report["groups"], report["acls"], report["users"]) >= scene.size, f"the restore reports {report}")
 
 
+async def _topic_ids(scene: Scene) -> dict[str, bytes]:
+    return {each["name"]: each["topic_id"] for each in (await scene.operator.ask(Metadata()))["topics"]}
+
+
 @asynccontextmanager
 async def _waiting_restore(scene: Scene) -> AsyncIterator[str]:
     """Yields the id of a restore that has created its topics, and finds no batches. It is cancelled afterwards."""
 
     async def has_topics() -> bool:
-        return {each["name"] for each in (await scene.operator.ask(Metadata()))["topics"]} >= scene.topics.keys()
+        scene.topic_ids.update(found := await _topic_ids(scene))
+        return found.keys() >= scene.topics.keys()
 
     request = await _lose_topics(scene)
     hidden = [each.rename(each.with_suffix(".hidden")) for each in (scene.directory / OBJECTS).rglob(f"*{DATA}")]
     await scene.operator.ask(request)
-    await until(has_topics)
-    await adopt_topics(scene, scene.topics)
+    await scene.rest()
+    await scene.until_idle_and(has_topics)
     yield request.restore_id
     await scene.operator.ask(CancelRestore(restore_id=request.restore_id))
     for each in hidden:
@@ -162,8 +167,7 @@ async def _cancel(scene: Scene, protocol: str) -> None:
     async with _waiting_restore(scene) as restore_id:
         [link] = await scene.links(protocol, 1)
         await scene.measure([(link, [CancelRestore(restore_id=restore_id)])])
-        left = {each["name"] for each in (await scene.operator.ask(Metadata()))["topics"]}
-        demand(left.isdisjoint(scene.topics), "topics of the restore are left")
+        demand((await _topic_ids(scene)).keys().isdisjoint(scene.topics), "topics of the restore are left")
 
 
 async def _fill(scene: Scene, _: str) -> None:
@@ -177,8 +181,10 @@ async def _fill(scene: Scene, _: str) -> None:
             for part in _in_parts(scene.partitions(), JOBS_MAX):
                 jobs = tuple([steps.FillJob(**each, **whole) for each in part])
                 request = steps.FillLogs(broker_id=1, restore_id=restore_id, jobs=jobs, committing=())
-                while {each["end"] for each in (logs := (await link.ask(request))["logs"])} != {1}:
+                logs = (await link.ask(request))["logs"]
+                while any(each["end"] != 1 for each in logs):
                     demand(not any(each["problem"] for each in logs), f"a log cannot be filled: {logs[:3]}")
+                    logs = (await link.ask(request))["logs"]
 
 
 async def _restore_groups(scene: Scene, _: str) -> None:

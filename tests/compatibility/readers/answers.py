@@ -1,8 +1,8 @@
 """The output of commands: exit codes, and names and types in the documents that `--json` prints.
 
 The commands run against an in-process cluster of two nodes, which has a group with a member, a partition being
-reassigned, quotas, and records with keys and headers. A second cluster is the source of a link. So a field is in the
-list only if a script can see it.
+reassigned, quotas, and records with keys and headers. A second cluster is the source of a link, and a third has a backup.
+So a field is in the list only if a script can see it.
 """
 
 from __future__ import annotations
@@ -25,6 +25,7 @@ from raftkafka.cli import man
 from raftkafka.cli.main import main
 from raftkafka.client import Admin, Consumer, OffsetAndMetadata
 from raftkafka.testing import BlockingCluster
+from tests.backups import until_saved, with_backup
 from tests.clusters import eventually
 from tests.compatibility.archives import FROZEN, Archive
 
@@ -105,6 +106,17 @@ link delete move --json
 link promote move --quiet-ms 0 --json
 link delete move --delete-topics --json
 """
+_WITH_A_BACKUP: Final = """
+backup list --json
+backup list --from EMPTY --json
+backup verify --json
+backup restore --json
+backup restore --topic saved --as copy --dry-run --json
+backup restore --topic saved --as copy --json
+backup restore --topic missing --json
+backup status --json
+backup cancel --json
+"""
 _WHEN_IT_HAS_STOPPED: Final = """
 lint SERVER --json
 lint SERVER WRONG --json
@@ -183,6 +195,11 @@ def facts() -> Found:
                     if line == "link status --json":
                         asyncio.run(_link_at_rest(cluster.bootstrap))
                     yield from _answer(f"rk {line}", ["--bootstrap-server", cluster.bootstrap], words)
+        with BlockingCluster(topics=["saved"], properties=with_backup(directory / "objects")) as cluster:
+            words["EMPTY"] = f"file://{directory / 'cluster'}"
+            asyncio.run(_saved(cluster.bootstrap))
+            for line in _lines(_WITH_A_BACKUP):
+                yield from _answer(f"rk {line}", ["--bootstrap-server", cluster.bootstrap], words)
         with patch.object(man, "page", side_effect=KeyboardInterrupt):
             yield from (
                 (name.replace("man", "COMMAND, interrupted"), code) for name, code in _answer("rk man", [], words)
@@ -251,6 +268,11 @@ async def _link_at_rest(bootstrap: str) -> None:
             return link.lag == 0 and not link.problems and [each.problem for each in link.topics] == [None]
 
         await eventually(is_at_rest, "the link has copied its topic")
+
+
+async def _saved(bootstrap: str) -> None:
+    async with Admin(bootstrap) as admin:
+        await until_saved(admin)
 
 
 def _answer(line: str, more: Sequence[str], words: Mapping[str, str]) -> Found:

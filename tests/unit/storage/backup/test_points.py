@@ -18,7 +18,8 @@ from tests.unit.storage.backup.trails import trail
 
 A, B, C = [TopicIdPartition(b"t" * 16, each) for each in range(3)]
 KEPT = [PointId(1, 1_000, 0, True), PointId(20, 2_000, (1 << 64) - 1, False)]
-POINT = Point(3, KEPT, {b"d" * 16: Departed("gone", 1, True)}, [7], Ledger([(2, 9)]), {}, Image.empty())
+IMAGE = replace(Image.empty(), cluster_id="c", broker_configs={ALL_BROKERS: {"log.retention.ms": "1"}})
+POINT = Point(3, KEPT, {b"d" * 16: Departed("gone", 1, True)}, [7], Ledger([(2, 9)]), {}, IMAGE)
 NAME = POINT.id.name("prefix")
 
 
@@ -48,12 +49,13 @@ def test_a_point_comes_back_as_it_was():
 
 
 def test_a_point_has_no_secrets_of_links_and_brokers():
-    link = Link(name="east", settings=LinkSettings(bootstrap_servers="source"), sealed_access=b"secret")
-    configs = {ALL_BROKERS: {"log.retention.ms": "1"}, 1: {"ssl.key.password": "secret"}}
+    source = {"security_protocol": "SSL", "source_cluster_id": "far", "settings": LinkSettings(bootstrap_servers="far")}
+    link = Link(name="east", sealed_access=b"secret", **source)
+    configs = {**IMAGE.broker_configs, 1: {"ssl.key.password": "secret"}}
     point = POINT._replace(image=replace(POINT.image, links={"east": link}, broker_configs=configs))
     image = points.decode(NAME, points.encode(NAME, point, b""))[0].image
     assert image.links == {"east": replace(link, sealed_access=b"")}
-    assert image.broker_configs == {ALL_BROKERS: configs[ALL_BROKERS]}
+    assert image.broker_configs == IMAGE.broker_configs
 
 
 def test_damage_and_another_name_are_noticed():
