@@ -23,6 +23,7 @@ SEEDS = {
     "zookeeper": "--seeds 100",
     "journal": "--seeds 2000",
     "tiers": "--seeds 200",
+    "backup": "--seeds 200",
     "everything": "--seeds 50",
 }
 _FRESH = "--first $RAFTKAFKA_SEED"

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from tests.simulation import mutations as cluster
 from tests.simulation import zookeeper_mutations as zookeeper
+from tests.simulation.backup import mutations as backup
 from tests.simulation.consumer_groups import mutations as groups
 from tests.simulation.containment import mutations as containment
 from tests.simulation.everything import mutations as everything
@@ -30,6 +31,7 @@ HUNTS = {
     "zookeeper": zookeeper.HUNTS,
     "journal": journal.HUNTS,
     "tiers": tiers.HUNTS,
+    "backup": backup.HUNTS,
     "everything": everything.HUNTS,
 }
 SCENARIOS = {name: each.scenario for name, each in HUNTS.items()}

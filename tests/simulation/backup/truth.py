@@ -1,0 +1,99 @@
+"""What the source has committed, taken from the writes to its disks. Compaction and retention remove nothing from it."""
+
+from __future__ import annotations
+
+import contextlib
+from collections import defaultdict
+from collections.abc import Iterator
+from dataclasses import dataclass, field
+from itertools import pairwise
+from typing import Any
+
+from raftkafka.broker.partitions.partition import Partition
+from raftkafka.model.ids import TopicIdPartition
+from tests.simulation.disk import SimFile
+from tests.simulation.loop import OWNER
+from tests.simulation.observers import replaced_on
+from tests.simulation.tiers.lines import Batch, batches_in, within
+from tests.simulation.world import World
+
+Mark = tuple[int, int]
+
+
+def mark_of(batch: Batch) -> Mark:
+    """Identifies a batch in its partition. The checksum does not cover the leader epoch, which a restore changes."""
+    return batch.start, batch.header.crc
+
+
+@dataclass(eq=False)
+class Log:
+    """A log that may lose records is a tree: `follows` has the predecessors of each batch that any leader has committed."""
+
+    topic: str
+    index: int
+    may_lose: bool
+    batches: list[Batch] = field(default_factory=list)
+    follows: dict[Mark, set[Mark]] = field(default_factory=dict)
+    end: int = 0
+
+    def __str__(self) -> str:
+        return f"{self.topic}-{self.index}"
+
+
+class Truth:
+    """The `frail` topics have unclean elections."""
+
+    def __init__(self, world: World, topics: tuple[str, ...], frail: tuple[str, ...]) -> None:
+        self._world, self._topics, self._frail = world, topics, frail
+        self.logs: dict[TopicIdPartition, Log] = {}
+        self._written: dict[tuple[str, str], list[Batch]] = defaultdict(list)
+
+    def ends(self) -> dict[TopicIdPartition, int]:
+        return {key: each.end for key, each in self.logs.items()}
+
+    @contextlib.contextmanager
+    def observing(self) -> Iterator[None]:
+        hosts = {node.host for node in self._world.nodes.values()}
+
+        def appending(original: Any) -> Any:
+            def append(file: SimFile, buffers: Any, *others: Any, **named: Any) -> Any:
+                result = original(file, buffers, *others, **named)
+                self._appended(file, buffers)
+                return result
+
+            return append
+
+        def leading(original: Any) -> Any:
+            return lambda it, *given, **named: (original(it, *given, **named), self._advance(it))[0]
+
+        with (
+            replaced_on(hosts, SimFile, "append", appending),
+            replaced_on(hosts, Partition, "watermark_moved", lambda it: lambda own: (self._advance(own), it(own))[1]),
+            replaced_on(hosts, Partition, "lead", leading),
+        ):
+            yield
+
+    def _appended(self, file: SimFile, buffers: Any) -> None:
+        if file.path.endswith(".log") and (name := file.path.split("/")[2]).rpartition("-")[0] in self._topics:
+            own = self._written[file.process.host, name]
+            for batch in batches_in(b"".join(buffers)):
+                while own and own[-1].end > batch.start:
+                    own.pop()
+                own.append(batch)
+
+    def _advance(self, partition: Partition) -> None:
+        key, owner = partition.topic_partition, OWNER.get()
+        if partition.leader is None or partition.topic not in self._topics or owner is None:
+            return
+        if (log := self.logs.get(key)) is None:
+            log = self.logs[key] = Log(partition.topic, key.partition, partition.topic in self._frail)
+        own, start = self._written[owner.host, str(log)], partition.log.log_start_offset
+        if log.may_lose:
+            committed = within(own, start, partition.high_watermark)
+            for each in committed:
+                log.follows.setdefault(mark_of(each), set())
+            for one, two in pairwise(committed):
+                log.follows[mark_of(two)].add(mark_of(one))
+        elif new := within(own, max(log.end, start), partition.high_watermark):
+            log.batches += new
+            log.end = new[-1].end
