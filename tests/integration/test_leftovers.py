@@ -182,6 +182,7 @@ async def test_nothing_is_left_of_a_saved_topic_a_restore_and_a_verification(tmp
             await admin.delete_topics([GONE, f"{GONE}-restored"])
             await until_saved(admin)
             await cluster.advance(3_600)
+            await until_saved(admin)
             await begin_waiting(admin, store, topic=STAYS, new_name="waits")
             deadline = time.monotonic() + PATIENCE_S
             while left := holders():

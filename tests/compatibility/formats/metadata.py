@@ -9,6 +9,7 @@ from raftkafka.metadata import command_codec, commands, image, links, snapshot, 
 from raftkafka.metadata.znodes import commands as znode_commands
 from raftkafka.metadata.znodes import tree
 from raftkafka.metadata.znodes.sorted_map import SortedMap
+from raftkafka.model.backup import Backup
 from raftkafka.model.ids import PartitionIndex
 from raftkafka.model.tiers import Head
 from tests.compatibility import samples
@@ -38,6 +39,7 @@ def _image(variant: int) -> image.Image:
     )
     topic = replace(topic, partitions=tuple([replace(each, head=_valid(each.head)) for each in topic.partitions]))
     topic = replace(topic, mirror=replace(topic.mirror, source_topic_id=b"source_topic_id-"))
+    made["backup"] = _with_small_counts(made["backup"])
     root, leaf = replace(node, acl=tree.OPEN_ACL, owner=0), replace(node, owner=session.session_id)
     return image.Image(
         brokers={broker.node_id: broker},
@@ -55,6 +57,13 @@ def _image(variant: int) -> image.Image:
 def _valid(head: Head) -> Head:
     """The snapshot refuses an epoch of more than 31 bits."""
     return replace(head, start_epoch=head.start_epoch % 1_000_000, last_epoch=head.last_epoch % 1_000_000)
+
+
+def _with_small_counts(backup: Backup) -> Backup:
+    """The snapshot refuses a count of more than 31 bits."""
+    report = backup.restore.report
+    counts = {each: getattr(report, each) % 1_000_000 for each in ("topics", "partitions", "groups", "users", "acls")}
+    return replace(backup, restore=replace(backup.restore, report=replace(report, **counts)))
 
 
 def _classes(*modules: Any) -> dict[str, Any]:

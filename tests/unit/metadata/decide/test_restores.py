@@ -70,7 +70,10 @@ def test_a_restore_needs_the_feature_level_and_no_other_restore():
 
 
 def test_a_tiered_topic_stays_tiered_only_with_a_store():
-    image, saved = new_cluster().image, {"remote.storage.enable": "true", "local.retention.ms": "1", "retention.ms": "9"}
+    image, saved = (
+        new_cluster().image,
+        {"remote.storage.enable": "true", "local.retention.ms": "1", "retention.ms": "9"},
+    )
     with_store = replace(SETTINGS, object_store=ObjectStoreSettings(url="file:///objects"))
     assert restores.configs_for(image, with_store, "t", saved) == saved
     assert restores.configs_for(image, SETTINGS, "t", saved) == {"retention.ms": "9"}
@@ -129,7 +132,11 @@ def test_cancelling_deletes_only_the_marked_topics_and_may_be_repeated():
     cluster.create("own", (1,))
     cluster.apply(*restores.cancelled(cluster.image, "first"))
     restore = cluster.image.backup.restore
-    assert (list(cluster.image.topic_ids), restore.state, restore.sealed_source) == (["own"], RestoreState.CANCELLED, b"")
+    assert (list(cluster.image.topic_ids), restore.state, restore.sealed_source) == (
+        ["own"],
+        RestoreState.CANCELLED,
+        b"",
+    )
     assert restores.cancelled(cluster.image, "first") == []
 
 

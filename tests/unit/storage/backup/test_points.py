@@ -60,6 +60,10 @@ def test_a_point_has_no_secrets_of_links_and_brokers():
 
 def test_damage_and_another_name_are_noticed():
     content = points.encode(NAME, POINT, b"trails")
-    for name, found in ((NAME, content[:-1]), (NAME, content.replace(b"trails", b"trials")), (KEPT[0].name("prefix"), content)):
+    for name, found in (
+        (NAME, content[:-1]),
+        (NAME, content.replace(b"trails", b"trials")),
+        (KEPT[0].name("prefix"), content),
+    ):
         with pytest.raises(CorruptionError):
             points.decode(name, found)
