@@ -12,6 +12,7 @@ from raftkafka.metadata.image import Image
 from raftkafka.model.api import Request
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import NO_NODE, NodeId, TopicIdPartition
+from raftkafka.model.kafka_types import fitted
 from raftkafka.model.slices import sliced
 from raftkafka.ports.consensus import NotLeaderError, OutcomeUnknownError
 from raftkafka.ports.peer import PeerUnavailableError
@@ -77,7 +78,7 @@ def by_leader(image: Image, keys: Iterable[TopicIdPartition]) -> dict[NodeId, li
 
 
 def text_of(error: Exception) -> str:
-    return error.message if isinstance(error, ApiError) else str(error)
+    return fitted(error.message if isinstance(error, ApiError) else str(error))
 
 
 def named(image: Image, key: TopicIdPartition) -> str:

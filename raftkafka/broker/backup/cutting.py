@@ -1,7 +1,8 @@
 """A node's part in a cut: it holds its commits, and notes where its logs end.
 
 Layer 3. Invariants (O11): the ends of `__consumer_offsets` are noted before all others, and both within the hold. Compaction
-stays below the ends of the cut before, so it removes nothing that the backup has yet to read.
+stays below what was stable at the cut before, so it removes nothing that the backup has yet to read, and no value because of
+a transaction that a restore aborts.
 """
 
 from __future__ import annotations
@@ -59,6 +60,8 @@ class Cutter:
     def brake_of(self, partition: Partition) -> Brake:
         if not isinstance(brake := partition.log.cleanup.brake, Brake):
             brake = partition.log.cleanup.brake = Brake(self._now, self._patience_s)
+        if partition.leader is not None:
+            partition.log.cleanup.copied_until = partition.leader.epoch_start_offset
         return brake
 
     async def step(self, request: CutLogs) -> CutLogsResponse:
@@ -80,9 +83,9 @@ class Cutter:
                 continue
             # Until then, an earlier leader may have confirmed records above this watermark.
             if each.high_watermark >= leader.epoch_start_offset:
-                logs.append(_row(each))
                 if each.log.config.compacts:
-                    self.brake_of(each).cut(each.high_watermark)
+                    self.brake_of(each).cut(each.last_stable_offset)
+                logs.append(_row(each))
 
     def _release(self) -> CutLogsResponse:
         logs, shards = self._logs, [each for each in self._shards if each.log.is_led]

@@ -41,11 +41,8 @@ def rewritten(trail: Trail, log: CutLog, now_s: int) -> range:
     if exact:
         size, shared = trail.size_from(0), trail.first_shared()
         has_shrunk = size + EXTENT_BYTES * exact > 2 * log.size_bytes + OWN_BYTES
-        if (
-            has_shrunk
-            or (size > log.size_bytes and is_old(0))
-            or (shared < min(exact, trail.length) and is_old(shared))
-        ):
+        is_stale = (size > log.size_bytes and is_old(0)) or (shared < min(exact, trail.length) and is_old(shared))
+        if has_shrunk or is_stale:
             return range(trail.length)
     last = exact
     while (first := trail.first_shared(last)) < trail.length:

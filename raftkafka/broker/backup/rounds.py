@@ -32,14 +32,12 @@ from raftkafka.metadata.image import Image
 from raftkafka.model.backup import Saved
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.features import BACKUP
-from raftkafka.model.ids import TopicIdPartition
 from raftkafka.model.slices import sliced
 from raftkafka.ports.object_store import BadObjectError, StoreError
 from raftkafka.ports.peer import MERGES, SAVES
 from raftkafka.storage.backup import names, points, thinning
 from raftkafka.storage.backup.names import PointId
 from raftkafka.storage.backup.points import NO_TRAIL, Ledger, Point, Trails
-from raftkafka.storage.backup.trail import Trail
 from raftkafka.storage.tier import formats
 from raftkafka.storage.tier.blocks import PART_BYTES
 
@@ -139,11 +137,13 @@ class Rounds:
         ids = [each for each in listed if each.number != saved.number or each.name(prefix) == saved.point]
         if ids := [each for each in ids if saved.point or each.number > saved.number]:
             try:
-                self.newest = (await self._reader.catalog(prefix, ids)).newest
+                _, known, newest = await self._reader.catalog(prefix, ids)
+                # If the last points cannot be read, they stay all the same, and those that they have dropped may be gone.
+                self.newest = newest._replace(kept=[*{it.number: it for it in sorted({*known} & {*ids})}.values()])
                 # Copied disks have the prefix, but other records in the same leader epochs.
-                is_ours = self.newest.image.cluster_id == self._site.store.image.cluster_id
-                if is_ours and self.newest.id.number >= saved.number:
-                    point = await self._reader.point(prefix, self.newest.id)
+                is_ours = newest.image.cluster_id == self._site.store.image.cluster_id
+                if is_ours and newest.id == ids[-1] and newest.id.number >= saved.number:
+                    point = await self._reader.point(prefix, newest.id)
                     self._trails, self._ledger = point.trails, point.ledger
             except BadObjectError as error:
                 _log.error("the backup uploads everything again, because %s", error)
@@ -151,6 +151,7 @@ class Rounds:
 
     async def _round(self) -> str | None:
         """Why its point is not complete, if so."""
+        began_ms = self._clock.now_ms()
         await in_slices(self._replace_rows)
         for hold_s in HOLDS_S:
             cut = await take_cut(self._site, self._services, hold_s)
@@ -170,7 +171,7 @@ class Rounds:
                     written_at, uploads.generation = self._now(), self._number + 1
         finally:
             self._trails = uploads.trails
-        await in_slices(_date, uploads.trails, cut.time_ms)
+        self._trails = await in_slices(_dated, uploads.trails, began_ms)
         problem = cut.problem or uploads.problem
         await self._write(cut, self._trails, is_complete=problem is None)
         if self._merging is None and not self._number % MERGE_EVERY:
@@ -248,7 +249,5 @@ class Rounds:
             raise ApiError(ErrorCode.NOT_CONTROLLER, "another controller has committed a point")
 
 
-def _date(trails: dict[TopicIdPartition, Trail], time_ms: int) -> None:
-    for key, trail in sliced(trails.items()):
-        if trail.is_whole:
-            trails[key] = trail._replace(since_ms=time_ms)
+def _dated(trails: Trails, time_ms: int) -> Trails:
+    return {key: each._replace(since_ms=time_ms) if each.is_whole else each for key, each in sliced(trails.items())}

@@ -66,12 +66,11 @@ class Uploads:
         except ApiError as error:
             response = SaveLogsResponse(problem=error.message)
         logs = response.logs or [SavedLog(problem=response.problem)] * len(keys)
+        await in_slices(self._take_all, keys, logs)
 
-        def take_all() -> None:
-            for key, saved in sliced(zip(keys, logs, strict=False)):
-                self._take(key, saved)
-
-        await in_slices(take_all)
+    def _take_all(self, keys: Sequence[TopicIdPartition], logs: Sequence[SavedLog]) -> None:
+        for key, saved in sliced(zip(keys, logs, strict=False)):
+            self._take(key, saved)
 
     def _job(self, key: TopicIdPartition) -> SaveJob:
         trail, now_ms = self.trails[key], self._clock.now_ms()

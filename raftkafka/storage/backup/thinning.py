@@ -37,12 +37,15 @@ def thinned(
     gone = list(departed.values())[-DEPARTED_MAX:]
     last_ones = {complete[at - 1] for each in gone if (at := bisect_left(complete, (each.number + 1,)))}
     kept, taken = [], set[tuple[bool, int, int]]()
+    expired = max([each.number for each in points if points[-1].time_ms - each.time_ms > retention_ms], default=0)
     for each in points:
         age_ms = points[-1].time_ms - each.time_ms
+        # A point from a clock that was ahead expires with the next one, because it would keep all later garbage.
+        is_expired = age_ms > retention_ms or (age_ms < 0 and each.number < expired)
         shift = max(age_ms // SPACING, 1).bit_length() - 1
         span = each.is_complete, shift, each.time_ms >> shift
         is_needed = each in (points[-1], *complete[-1:], in_use)
-        if is_needed or (age_ms <= retention_ms and (span not in taken or each in last_ones)):
+        if is_needed or (not is_expired and (span not in taken or each in last_ones)):
             kept.append(each)
             taken.add(span)
     return kept

@@ -53,11 +53,14 @@ class LogCleanup:
         self.brake: Callable[[], int] | None = None
         """Tells an offset that compaction must not pass, because a backup has yet to read the records there."""
         self._reach = segments.active.base_offset
+        self.copied_until = 0
+        """The batches below may come from another replica that had compacted them."""
 
     @property
     def reach(self) -> Offset:
         """Compaction has neither changed a batch from this offset on, nor removed a record because of one."""
-        return Offset(min(self._reach, self._segments.active.base_offset) if self._state.config.compacts else 0)
+        own = min(self._reach, self._segments.active.base_offset)
+        return Offset(max(own, self.copied_until) if self._state.config.compacts else 0)
 
     def cleanable(self, *, high_watermark: Offset, now_ms: TimestampMs) -> Cleanable | None:
         """The range to compact, or None if nothing is dirty or the log must not be changed."""
