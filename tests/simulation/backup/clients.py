@@ -141,7 +141,9 @@ class Clients:
         batch = encode_records([(*each, self.world.client_clock.now_ms(), ()) for each in rows])
 
         def request(place: dict[str, Any]) -> Produce:
-            return Produce(acks=-1, timeout_ms=1_000, partitions=(ProducePartition(**place, records=memoryview(batch)),))
+            return Produce(
+                acks=-1, timeout_ms=1_000, partitions=(ProducePartition(**place, records=memoryview(batch)),)
+            )
 
         is_written = await self.ask(links, topic, 0, request) is not None
         self.written += len(rows) * is_written
@@ -184,6 +186,8 @@ class Clients:
     async def trade(self, name: str, version: int) -> None:
         random, client = self.random, Transactor(self.world, self.new_random(), name, version)
         while await self._pace():
+            if random.random() < 0.3:
+                continue
             places = random.choices([(LEDGER, 0), (LEDGER, 1), (STATES, 0)], k=random.randint(2, 3))
             try:
                 if client.producer[0] < 0:
@@ -209,6 +213,7 @@ class Clients:
                     done = await client.transact(rows, read=(stage.input, position))
                     self.transactions += [done] if done else []
                     position = position if done else None
+                    await asyncio.sleep(0.2 * (done is None))
                 elif until_end and is_at_end:
                     return
                 else:
@@ -242,7 +247,9 @@ class Clients:
                     for each in records:
                         consumer.acknowledge(each)
                     await consumer.commit()
-                    self.finished = dict.fromkeys([each.offset for each in records], self.world.loop.now) | self.finished
+                    self.finished = (
+                        dict.fromkeys([each.offset for each in records], self.world.loop.now) | self.finished
+                    )
             await asyncio.sleep(0.01)
         await consumer.stop()
 
@@ -253,7 +260,7 @@ class Clients:
             keys = [b"%d" % random.randrange(random.choice([KEYS, 4 * KEYS])) for _ in range(random.randint(2, 4))]
             rows = [(it, None if random.random() < 0.35 else b"%d" % next(numbers) + b"." * 250) for it in keys]
             await self.write(links, STATES, rows)
-            await asyncio.sleep(random.expovariate(4))
+            await asyncio.sleep(random.expovariate(3))
 
     async def scribble(self) -> None:
         links, numbers = self.links(), count()

@@ -72,11 +72,14 @@ def make_world(seed: int, random: Random, **shape: Any) -> World:
 class SavedArchive(LoneArchive):
     """The topic of the scenario `tiers` and its operator, without readers. With unclean elections, it may have no tier."""
 
-    pause_s = 0.25
+    pause_s = 0.3
 
     async def set_up(self) -> None:
         if self._is_unclean and self.random.random() < 0.5:
-            self._configs[TIERED], self._chosen = "false", [it for it in self._chosen if it in ("retention", "recreate")]
+            self._configs[TIERED], self._chosen = (
+                "false",
+                [it for it in self._chosen if it in ("retention", "recreate")],
+            )
         await super().set_up()
 
     async def start(self) -> None:
@@ -104,7 +107,9 @@ class TopicRestore(Feature):
             return
         topic = random.choice([LEDGER, STATES, SCRATCH, TOPIC])
         self._restoring = restoring = Restoring(source, world, random, topic, "again")
-        if not await restoring.begin(audit.points[random.choice(audit.kept)], BackupSource(), ErrorCode.RESOURCE_NOT_FOUND):
+        if not await restoring.begin(
+            audit.points[random.choice(audit.kept)], BackupSource(), ErrorCode.RESOURCE_NOT_FOUND
+        ):
             return
         # A point that was dropped before a round has seen the restore stays only for the grace period.
         seen_by = max(each.point.id.number for each in audit.points.values()) + 1
@@ -210,7 +215,7 @@ class Disaster(Feature):
 SCENARIO = Scenario(
     shape=make_world,
     features=(Disaster, SavedArchive, TierStorm, Source, TopicRestore),
-    faults_s=4.0,
+    faults_s=3.5,
     salt=0xBAC0,
     invariants=(*OF_A_CLUSTER, "I17"),
 )

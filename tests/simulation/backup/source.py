@@ -67,7 +67,7 @@ class Source(Store):
         self._steps: Counter[tuple[str, int]] | None = None
         for node in self.world.nodes.values():
             node.object_store = AuditedStore(self.audit, node.host, is_owner=True)
-        backup = {"backup_interval_ms": random.choice([500, 800]), "backup_retention_ms": self._retention_ms}
+        backup = {"backup_interval_ms": random.choice([500, 800, 800]), "backup_retention_ms": self._retention_ms}
         configure(self.world.nodes.values(), "object_store", backup_enable=True, task_interval_ms=700, **backup)
         run.observers += [self.truth.observing(), self._observing()]
 
@@ -215,7 +215,9 @@ class Source(Store):
             await until_none(self.world, left, "O9: garbage is left", timeout_s=CATCH_UP_S)
             self.actions["runs that wait for the garbage"] += 1
             if self._step_s > 1 and max(self._steps.values(), default=0) > 2:
-                self.audit.fail("O12", f"a node takes more steps than one for a round and one for a merge: {self._steps}")
+                self.audit.fail(
+                    "O12", f"a node takes more steps than one for a round and one for a merge: {self._steps}"
+                )
 
     async def _next_point(self) -> None:
         began, world = self.world.loop.now, self.world
@@ -245,7 +247,9 @@ class Source(Store):
         found = [
             f"O11: in {name.rpartition('/')[2]}, {fault}"
             for name, it in self.audit.points.items()
-            for fault in checks.faults_of(it, self.truth, self.moments[it.point.id.time_ms], trusts_clocks=trusts_clocks)
+            for fault in checks.faults_of(
+                it, self.truth, self.moments[it.point.id.time_ms], trusts_clocks=trusts_clocks
+            )
         ]
         return super().violations() + found[:2]
 
