@@ -8,11 +8,7 @@ from typing import Final
 import click
 
 EXAMPLES: Final[Mapping[str, Sequence[str]]] = {
-    "rk": (
-        "rk up",
-        "rk produce orders --file orders.txt",
-        "rk consume orders --from-beginning",
-    ),
+    "rk": ("rk up", "rk produce orders --file orders.txt", "rk consume orders --from-beginning"),
     "rk up": ("rk up", "rk up --nodes 3", "rk up --nodes 3 --secure", "rk up --load incident.rkcap"),
     "rk broker": ("rk broker server.properties", "rk broker --check server.properties"),
     "rk topic alter": ("rk topic alter orders --partitions 6",),
@@ -112,6 +108,11 @@ EXAMPLES: Final[Mapping[str, Sequence[str]]] = {
     "rk link promote": ("rk link promote old", "rk link promote old --topic orders", "rk link promote old --force"),
     "rk link salvage": ("rk link salvage failover.txt --bootstrap-server east1:9092 --promoted west1:9092",),
     "rk link delete": ("rk link delete old", "rk link delete old --delete-topics"),
+    "rk backup status": ("rk backup status", "rk backup status --wait"),
+    "rk backup list": ("rk backup list", "rk backup list --from s3://backups/kafka --from-config store.properties"),
+    "rk backup verify": ("rk backup verify", "rk backup verify --from-config server.properties --at 1h"),
+    "rk backup restore": ("rk backup restore --from s3://backups", "rk backup restore --topic orders --as old --at 5m"),
+    "rk backup cancel": ("rk backup cancel",),
     "rk restore begin": ("rk restore begin server-1.properties",),
     "rk restore follow": ("rk restore follow server.properties",),
     "rk restore join": ("rk restore join server-2.properties --cluster-id 6a4f0c1be0d14f5c9f3a6a0a5b1f7d2e",),

@@ -4,16 +4,18 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
 import click
 
-from raftkafka.cli.admin import admin_of, client_of
+from raftkafka.cli.admin import client_of, with_admin
 from raftkafka.cli.conflicts import one_value_each
-from raftkafka.cli.options import bootstrap_option, json_option, timeout_option
+from raftkafka.cli.options import cluster_options
 from raftkafka.cli.output import as_json, line, say, table
 
 if TYPE_CHECKING:
+    from raftkafka.client.admin.admin import Admin
     from raftkafka.model.api.cluster import TopicMetadata
 
 _TIER_COLUMNS = {"LOCAL-START": "local_start_offset", "REMOTE-BYTES": "remote_bytes", "TO-UPLOAD": "waiting_bytes"}
@@ -34,9 +36,7 @@ def topic() -> None:
     help="Default: the brokers' default.replication.factor.",
 )
 @click.option("--config", metavar="KEY=VALUE", multiple=True, help="A topic config; may be repeated.")
-@bootstrap_option
-@timeout_option
-@json_option
+@cluster_options
 def create(
     name: str,
     partitions: int | None,
@@ -50,44 +50,22 @@ def create(
 
     Its name has up to 249 characters: letters, digits, '.', '_' and '-'.
     """
-    from raftkafka.cli.session import run
-
     configs = _configs(config)
-
-    async def create_topic() -> None:
-        async with admin_of(bootstrap_server, timeout_ms) as admin:
-            created = await admin.create_topic(
-                name, num_partitions=partitions or -1, replication_factor=replication_factor or -1, configs=configs
-            )
-        if json:
-            as_json(
-                {
-                    "topic": created.name,
-                    "topic_id": created.topic_id.hex(),
-                    "partitions": created.num_partitions,
-                    "replication_factor": created.replication_factor,
-                }
-            )
-        else:
-            line(f"Created topic {created.name}.")
-
-    run(create_topic())
+    shape = {"num_partitions": partitions or -1, "replication_factor": replication_factor or -1}
+    created = with_admin(bootstrap_server, timeout_ms, lambda admin: admin.create_topic(name, configs=configs, **shape))
+    if json:
+        counts = {"partitions": created.num_partitions, "replication_factor": created.replication_factor}
+        as_json({"topic": created.name, "topic_id": created.topic_id.hex(), **counts})
+    else:
+        line(f"Created topic {created.name}.")
 
 
 @topic.command("list")
 @click.option("--internal", is_flag=True, help="Show internal topics too.")
-@bootstrap_option
-@timeout_option
-@json_option
+@cluster_options
 def list_(internal: bool, bootstrap_server: str, timeout_ms: int, json: bool) -> None:
     """List the names of all topics."""
-    from raftkafka.cli.session import run
-
-    async def list_topics() -> list[str]:
-        async with admin_of(bootstrap_server, timeout_ms) as admin:
-            return await admin.list_topics(include_internal=internal)
-
-    names = run(list_topics())
+    names = with_admin(bootstrap_server, timeout_ms, lambda admin: admin.list_topics(include_internal=internal))
     if json:
         as_json({"topics": names})
     else:
@@ -97,9 +75,7 @@ def list_(internal: bool, bootstrap_server: str, timeout_ms: int, json: bool) ->
 
 @topic.command("describe")
 @click.argument("topics", metavar="[TOPIC]...", nargs=-1)
-@bootstrap_option
-@timeout_option
-@json_option
+@cluster_options
 def describe(topics: Sequence[str], bootstrap_server: str, timeout_ms: int, json: bool) -> None:
     """Show leaders, replicas, in-sync replicas, offsets and sizes.
 
@@ -110,6 +86,8 @@ def describe(topics: Sequence[str], bootstrap_server: str, timeout_ms: int, json
     from raftkafka.cli.session import run, told_when_slow
     from raftkafka.client.admin.extents import offsets_of, sizes_of, tiers_of
     from raftkafka.model.api.offsets import EARLIEST, LATEST
+    from raftkafka.model.backup import RestoreState
+    from raftkafka.model.errors import ApiError
 
     async def describe_topics() -> list[dict[str, Any]]:
         servers, admin = client_of(bootstrap_server, timeout_ms)
@@ -118,8 +96,17 @@ def describe(topics: Sequence[str], bootstrap_server: str, timeout_ms: int, json
                 names = list(topics) or await admin.list_topics()
                 found, wait_s = await admin.describe_topics(names) if names else [], timeout_ms / 5_000
             offsets = [offsets_of(admin, found, each, wait_s) for each in (EARLIEST, LATEST)]
-            figures = await asyncio.gather(*offsets, sizes_of(admin, found, wait_s), tiers_of(admin, found, wait_s))
-            return [_described(each, *figures) for each in found]
+            sizes = sizes_of(admin, found, wait_s), tiers_of(admin, found, wait_s)
+            starts, ends, *figures = await asyncio.gather(*offsets, *sizes)
+            if len(ends) < len(starts):  # a topic that is being restored has no end, and hides those of its leaders
+                with suppress(ApiError, TimeoutError):
+                    last = (await asyncio.wait_for(admin.describe_backup(), wait_s)).restore
+                    if last is not None and last.state is RestoreState.RUNNING:
+                        say(f"{last.new_name or 'the cluster'} is being restored; see `rk backup status`")
+                        ends = await offsets_of(
+                            admin, [it for it in found if last.new_name not in ("", it.name)], LATEST, wait_s
+                        )
+            return [_described(each, starts, ends, *figures) for each in found]
 
     found = run(describe_topics())
     if json:
@@ -158,23 +145,16 @@ def describe(topics: Sequence[str], bootstrap_server: str, timeout_ms: int, json
     required=True,
     help="The new total, which must exceed the current count.",
 )
-@bootstrap_option
-@timeout_option
-@json_option
+@cluster_options
 def alter(name: str, partitions: int, bootstrap_server: str, timeout_ms: int, json: bool) -> None:
     """Add partitions to a topic.
 
     Existing records do not move, but keys may map to other partitions afterwards.
     """
-    from raftkafka.cli.session import run
+    from raftkafka.model.api.partitions import NewPartitions
 
-    async def grow() -> None:
-        from raftkafka.model.api.partitions import NewPartitions
-
-        async with admin_of(bootstrap_server, timeout_ms) as admin:
-            await admin.create_partitions([NewPartitions(name=name, count=partitions)])
-
-    run(grow())
+    wanted = [NewPartitions(name=name, count=partitions)]
+    with_admin(bootstrap_server, timeout_ms, lambda admin: admin.create_partitions(wanted))
     if json:
         as_json({"topic": name, "partitions": partitions})
     else:
@@ -183,18 +163,10 @@ def alter(name: str, partitions: int, bootstrap_server: str, timeout_ms: int, js
 
 @topic.command("delete")
 @click.argument("topics", metavar="TOPIC...", nargs=-1, required=True)
-@bootstrap_option
-@timeout_option
-@json_option
+@cluster_options
 def delete(topics: Sequence[str], bootstrap_server: str, timeout_ms: int, json: bool) -> None:
     """Delete topics with all their records."""
-    from raftkafka.cli.session import run
-
-    async def delete_topics() -> None:
-        async with admin_of(bootstrap_server, timeout_ms) as admin:
-            await admin.delete_topics(list(topics))
-
-    run(delete_topics())
+    with_admin(bootstrap_server, timeout_ms, lambda admin: admin.delete_topics(list(topics)))
     if json:
         as_json({"deleted": list(topics)})
     else:
@@ -212,26 +184,22 @@ def delete(topics: Sequence[str], bootstrap_server: str, timeout_ms: int, json: 
     required=True,
     help="Delete records below this offset; -1 deletes all committed records.",
 )
-@bootstrap_option
-@timeout_option
-@json_option
+@cluster_options
 def delete_records(
     name: str, partition: int | None, before: int, bootstrap_server: str, timeout_ms: int, json: bool
 ) -> None:
     """Delete the records below an offset."""
-    from raftkafka.cli.session import run
     from raftkafka.client import TopicPartition
 
-    async def delete_them() -> dict[TopicPartition, int]:
-        async with admin_of(bootstrap_server, timeout_ms) as admin:
-            if partition is not None:
-                wanted = [TopicPartition(name, partition)]
-            else:
-                (described,) = await admin.describe_topics([name])
-                wanted = [TopicPartition(name, int(each.partition)) for each in described.partitions]
-            return await admin.delete_records(dict.fromkeys(wanted, before))
+    async def delete_them(admin: Admin) -> dict[TopicPartition, int]:
+        if partition is not None:
+            wanted = [TopicPartition(name, partition)]
+        else:
+            (described,) = await admin.describe_topics([name])
+            wanted = [TopicPartition(name, int(each.partition)) for each in described.partitions]
+        return await admin.delete_records(dict.fromkeys(wanted, before))
 
-    starts = run(delete_them())
+    starts = with_admin(bootstrap_server, timeout_ms, delete_them)
     if json:
         as_json(
             {
