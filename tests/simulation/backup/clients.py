@@ -185,10 +185,8 @@ class Clients:
 
     async def trade(self, name: str, version: int) -> None:
         random, client = self.random, Transactor(self.world, self.new_random(), name, version)
-        while await self._pace():
-            if random.random() < 0.3:
-                continue
-            places = random.choices([(LEDGER, 0), (LEDGER, 1), (STATES, 0)], k=random.randint(2, 3))
+        while await self._pace() if client.history.given else self.is_working:
+            places = random.sample([(LEDGER, 0), (LEDGER, 1), (STATES, 0)], k=random.choice([2, 2, 3]))
             try:
                 if client.producer[0] < 0:
                     await client.init()
@@ -208,7 +206,7 @@ class Clients:
                     await client.init()
                     position = max(0, await self.position(links, stage.group, stage.input, 0))
                 records, position, is_at_end = await self._poll(links, stage, position)
-                if records:
+                if records and (until_end or self.random.random() < 0.5 or await self._pace()):
                     rows = [(stage.output, 0, each.value) for each in records]
                     done = await client.transact(rows, read=(stage.input, position))
                     self.transactions += [done] if done else []
@@ -228,8 +226,9 @@ class Clients:
             records, end, _ = await self._poll(links, PRINTER, position)
             if not records:
                 position = end
-            elif await self.write(links, PRINTER.output, [(None, b"<" + each.value) for each in records]):
-                row = api.OffsetCommitPartition(partition=PRINTER.index, committed_offset=(position := end))
+            elif await self._pace() and await self.write(links, PRINTER.output, [(None, b"<" + records[0].value)]):
+                position = records[0].offset + 1
+                row = api.OffsetCommitPartition(partition=PRINTER.index, committed_offset=position)
                 topics = (api.OffsetCommitTopic(name=PRINTER.input, partitions=(row,)),)
                 await self._ask_group(links, PRINTER.group, api.OffsetCommit(group_id=PRINTER.group, topics=topics))
 
@@ -242,6 +241,7 @@ class Clients:
         while self.is_working:
             with suppress(RaftKafkaError):
                 if records := await consumer.poll(1_000):
+                    await self._pace()
                     while not await self.write(links, WORKER.output, [(None, b"<" + it.value) for it in records]):
                         pass
                     for each in records:

@@ -100,7 +100,7 @@ def put_an_object_for_each_partition() -> Bug:
 
     def make(original: Any) -> Any:
         async def add(self: Any, content: Any) -> tuple[int, int]:
-            return await self._put(content), 0
+            return await self._put(content, self._new_token())
 
         return add
 

@@ -171,10 +171,13 @@ class Source(Store):
             change = {ConfigResource(ResourceType.GROUP, WORKER.group): earliest}
             await self.run.client(insist(lambda: self._admin.alter_configs(change)))
 
-    async def _create(self, name: str) -> None:
+    def _configs_of(self, name: str) -> dict[str, str]:
         compacted = {"cleanup.policy": "compact", "segment.bytes": "1024", "min.cleanable.dirty.ratio": "0.01"}
         compacted["delete.retention.ms"] = str(self.random.choice([1, 1, 400, 1_500]))
-        options = {"num_partitions": 1 + (name == LEDGER), "configs": compacted if name == STATES else {}}
+        return compacted if name == STATES else {}
+
+    async def _create(self, name: str) -> None:
+        options = {"num_partitions": 1 + (name == LEDGER), "configs": self._configs_of(name)}
         await insist(lambda: self._admin.create_topic(name, **options), ErrorCode.TOPIC_ALREADY_EXISTS)
 
     async def start(self) -> None:
