@@ -12,7 +12,9 @@ from unittest.mock import patch
 
 from raftkafka.broker.backup import fills, merging, rounds, saving
 from raftkafka.broker.backup.cutting import Cutter
+from raftkafka.broker.tiering import objects
 from raftkafka.broker.tiering.problems import Work
+from raftkafka.broker.transactions.marking import MarkerWriter
 from raftkafka.client import ConfigResource
 from raftkafka.model.api.configs import AlterableConfig, ResourceType
 from raftkafka.model.errors import ErrorCode
@@ -84,6 +86,8 @@ class Source(Store):
                 (merging, "EXTENT_BYTES", 300),
                 (merging, "AGE_S", random.choice([3, 86_400])),
                 (rounds, "MERGE_EVERY", random.choice([2, 3])),
+                (objects, "PUT_PAUSES_S", random.choice([(), objects.PUT_PAUSES_S])),
+                (rounds, "HOLDS_S", random.choice([(0.25,), (0.05, 0.25), rounds.HOLDS_S])),
                 (rounds, "LEDGER_MIN_BYTES", 3_000),
                 (rounds, "LEDGER_SHARE", 1),
                 (rounds, "PART_BYTES", 1_500),
@@ -95,7 +99,8 @@ class Source(Store):
             for owner, name, observe in (
                 (rounds, "take_cut", self._cut),
                 (rounds, "merge", self._merge),
-                (Cutter, "step", self._cut_step),
+                (Cutter, "step", partial(self._delayed, self._skew_s)),
+                (MarkerWriter, "write", partial(self._delayed, random.choice([0.01, 0.2, 0.4]))),
                 (saving.Saver, "save", self._save),
             ):
                 stack.enter_context(replaced_on(self._hosts, owner, name, lambda it, own=observe: partial(own, it)))
@@ -129,20 +134,20 @@ class Source(Store):
             if (Work.BACKUP, None) not in node.parts.tiering.problems.current:
                 self.audit.fail("O13", "a round has ended without a complete point, and no problem is reported")
 
-    async def _cut_step(self, original: Any, *given: Any) -> Any:
-        """The request and its response are slow, so that whole transactions fit between the nodes' steps."""
-        await asyncio.sleep(self.random.choice([0, self.random.uniform(0, self._skew_s)]))
+    async def _delayed(self, most_s: float, original: Any, *given: Any) -> Any:
+        """Some requests are slow, so that a transaction fits between the steps of a cut, and a cut between its markers."""
+        await asyncio.sleep(self.random.choice([0, self.random.uniform(0, most_s)]))
         return await original(*given)
 
     async def _save(self, original: Any, saver: Any, request: Any) -> Any:
         """O12. Of two objects in a row, only one can be small."""
-        host, token = OWNER.get().host, STEP.set(objects := {})
+        host, token = OWNER.get().host, STEP.set(put := {})
         try:
             response = await original(saver, request)
         finally:
-            if OWNER.get() is not None and STEP.get() is objects:
+            if OWNER.get() is not None and STEP.get() is put:
                 STEP.reset(token)
-        sizes = list(objects.values())
+        sizes = list(put.values())
         if len(sizes) > 1 + 2 * sum(sizes) // OWN_BYTES:
             self.audit.fail("O12", f"{host} puts objects of {sizes} bytes in one step")
         if self._steps is not None:
