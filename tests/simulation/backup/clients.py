@@ -17,6 +17,7 @@ from typing import Any, Final, NamedTuple
 
 from raftkafka.client import ShareConsumer
 from raftkafka.model.api import committed_offsets as api
+from raftkafka.model.api.backup_steps import CutStep
 from raftkafka.model.api.fetch import READ_COMMITTED, Fetch, FetchPartition
 from raftkafka.model.api.groups import KEY_TYPE_GROUP
 from raftkafka.model.api.produce import Produce, ProducePartition
@@ -104,11 +105,11 @@ class Clients:
         self.transactions: list[bytes] = []
         self.finished: dict[int, float] = {}
         self.written = self.read = 0
-        self._cut = asyncio.Event()
+        self._moments: dict[CutStep | None, asyncio.Event] = defaultdict(asyncio.Event)
 
-    def announce_cut(self) -> None:
-        self._cut.set()
-        self._cut = asyncio.Event()
+    def announce(self, step: CutStep | None) -> None:
+        """A node has taken this step of a cut. None comes a little before the cut."""
+        self._moments.pop(step, asyncio.Event()).set()
 
     def new_random(self) -> Random:
         return Random(self.random.getrandbits(64))
@@ -116,12 +117,12 @@ class Clients:
     def links(self) -> Links:
         return Links(self.world, Kind(False, 2), self.new_random())
 
-    async def _pace(self) -> bool:
-        """Wait until about the next cut. False if the work is over."""
+    async def _pace(self, step: CutStep | None = None) -> bool:
+        """Wait until about the next cut, or one of its steps. False if the work is over."""
         with suppress(TimeoutError):
             async with asyncio.timeout(self.random.uniform(0.4, 1.5)):
-                await self._cut.wait()
-        await asyncio.sleep(self.random.uniform(0, 0.1))
+                await self._moments[step].wait()
+        await asyncio.sleep(self.random.uniform(0, 0.1 if step is None else 0.01))
         return self.is_working
 
     # Requests
@@ -226,7 +227,9 @@ class Clients:
             records, end, _ = await self._poll(links, PRINTER, position)
             if not records:
                 position = end
-            elif await self._pace() and await self.write(links, PRINTER.output, [(None, b"<" + records[0].value)]):
+            elif await self._pace(CutStep.OFFSETS) and await self.write(
+                links, PRINTER.output, [(None, b"<" + records[0].value)]
+            ):
                 position = records[0].offset + 1
                 row = api.OffsetCommitPartition(partition=PRINTER.index, committed_offset=position)
                 topics = (api.OffsetCommitTopic(name=PRINTER.input, partitions=(row,)),)
@@ -241,7 +244,7 @@ class Clients:
         while self.is_working:
             with suppress(RaftKafkaError):
                 if records := await consumer.poll(1_000):
-                    await self._pace()
+                    await self._pace(CutStep.OFFSETS)
                     while not await self.write(links, WORKER.output, [(None, b"<" + it.value) for it in records]):
                         pass
                     for each in records:

@@ -72,7 +72,11 @@ def make_world(seed: int, random: Random, **shape: Any) -> World:
 class SavedArchive(LoneArchive):
     """The topic of the scenario `tiers` and its operator, without readers. With unclean elections, it may have no tier."""
 
-    pause_s = 0.3
+    def __init__(self, run: Run) -> None:
+        super().__init__(run)
+        # One replica is away, then the other, and the new leader's records must overtake the saved ones.
+        self.pause_s = 0.1 if self._is_unclean else 0.3
+        run.faults_s += 2.5 * self._is_unclean
 
     async def set_up(self) -> None:
         if self._is_unclean and self.random.random() < 0.5:

@@ -63,7 +63,7 @@ class Source(Store):
         self._hosts = {node.host: node for node in self.world.nodes.values()}
         self._retention_ms = random.choice([1_000, 2_500, HOUR_MS])
         self._step_s = random.choice([0.001, 5.0])
-        self._skew_s = random.choice([0.01, 0.05, 0.05])
+        self._skew_s = random.choice([0.01, 0.05, 0.08])
         self._last_cuts: dict[object, Any] = {}
         self._unowned: set[int] = set()
         self._steps: Counter[tuple[str, int]] | None = None
@@ -99,7 +99,7 @@ class Source(Store):
             for owner, name, observe in (
                 (rounds, "take_cut", self._cut),
                 (rounds, "merge", self._merge),
-                (Cutter, "step", partial(self._delayed, self._skew_s)),
+                (Cutter, "step", self._cut_step),
                 (MarkerWriter, "write", partial(self._delayed, random.choice([0.01, 0.2, 0.4]))),
                 (saving.Saver, "save", self._save),
             ):
@@ -110,7 +110,7 @@ class Source(Store):
 
     async def _cut(self, original: Any, *given: Any) -> Any:
         self._check_problem(self._last_cuts.pop(task := asyncio.current_task(), None))
-        self.clients.announce_cut()
+        self.clients.announce(None)
         await asyncio.sleep(self.random.uniform(0, 0.08))
         before = self.world.loop.now, self.truth.ends(), list(self.clients.transactions)
         has_lost = self._rival.has_won and self._rival._noticed_at < self.world.loop.now
@@ -138,6 +138,11 @@ class Source(Store):
         """Some requests are slow, so that a transaction fits between the steps of a cut, and a cut between its markers."""
         await asyncio.sleep(self.random.choice([0, self.random.uniform(0, most_s)]))
         return await original(*given)
+
+    async def _cut_step(self, original: Any, cutter: Cutter, request: Any) -> Any:
+        response = await self._delayed(self._skew_s, original, cutter, request)
+        self.clients.announce(request.step)
+        return response
 
     async def _save(self, original: Any, saver: Any, request: Any) -> Any:
         """O12. Of two objects in a row, only one can be small."""
