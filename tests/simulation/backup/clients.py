@@ -17,6 +17,7 @@ from typing import Any, Final, NamedTuple
 
 from raftkafka.client import ShareConsumer
 from raftkafka.model.api import committed_offsets as api
+from raftkafka.model.api.backup_steps import CutStep
 from raftkafka.model.api.fetch import READ_COMMITTED, Fetch, FetchPartition
 from raftkafka.model.api.groups import KEY_TYPE_GROUP
 from raftkafka.model.api.produce import Produce, ProducePartition
@@ -104,11 +105,11 @@ class Clients:
         self.transactions: list[bytes] = []
         self.finished: dict[int, float] = {}
         self.written = self.read = 0
-        self._cut = asyncio.Event()
+        self._moments: dict[CutStep | None, asyncio.Event] = defaultdict(asyncio.Event)
 
-    def announce_cut(self) -> None:
-        self._cut.set()
-        self._cut = asyncio.Event()
+    def announce(self, step: CutStep | None) -> None:
+        """A node has taken this step of a cut. None comes a little before the cut."""
+        self._moments.pop(step, asyncio.Event()).set()
 
     def new_random(self) -> Random:
         return Random(self.random.getrandbits(64))
@@ -116,12 +117,12 @@ class Clients:
     def links(self) -> Links:
         return Links(self.world, Kind(False, 2), self.new_random())
 
-    async def _pace(self) -> bool:
-        """Wait until about the next cut. False if the work is over."""
+    async def _pace(self, step: CutStep | None = None) -> bool:
+        """Wait until about the next cut, or one of its steps. False if the work is over."""
         with suppress(TimeoutError):
             async with asyncio.timeout(self.random.uniform(0.4, 1.5)):
-                await self._cut.wait()
-        await asyncio.sleep(self.random.uniform(0, 0.1))
+                await self._moments[step].wait()
+        await asyncio.sleep(self.random.uniform(0, 0.1 if step is None else 0.01))
         return self.is_working
 
     # Requests
@@ -141,7 +142,9 @@ class Clients:
         batch = encode_records([(*each, self.world.client_clock.now_ms(), ()) for each in rows])
 
         def request(place: dict[str, Any]) -> Produce:
-            return Produce(acks=-1, timeout_ms=1_000, partitions=(ProducePartition(**place, records=memoryview(batch)),))
+            return Produce(
+                acks=-1, timeout_ms=1_000, partitions=(ProducePartition(**place, records=memoryview(batch)),)
+            )
 
         is_written = await self.ask(links, topic, 0, request) is not None
         self.written += len(rows) * is_written
@@ -183,8 +186,8 @@ class Clients:
 
     async def trade(self, name: str, version: int) -> None:
         random, client = self.random, Transactor(self.world, self.new_random(), name, version)
-        while await self._pace():
-            places = random.choices([(LEDGER, 0), (LEDGER, 1), (STATES, 0)], k=random.randint(2, 3))
+        while await self._pace() if client.history.given else self.is_working:
+            places = random.sample([(LEDGER, 0), (LEDGER, 1), (STATES, 0)], k=random.choice([2, 2, 3]))
             try:
                 if client.producer[0] < 0:
                     await client.init()
@@ -204,11 +207,12 @@ class Clients:
                     await client.init()
                     position = max(0, await self.position(links, stage.group, stage.input, 0))
                 records, position, is_at_end = await self._poll(links, stage, position)
-                if records:
+                if records and (until_end or self.random.random() < 0.5 or await self._pace()):
                     rows = [(stage.output, 0, each.value) for each in records]
                     done = await client.transact(rows, read=(stage.input, position))
                     self.transactions += [done] if done else []
                     position = position if done else None
+                    await asyncio.sleep(0.2 * (done is None))
                 elif until_end and is_at_end:
                     return
                 else:
@@ -223,8 +227,11 @@ class Clients:
             records, end, _ = await self._poll(links, PRINTER, position)
             if not records:
                 position = end
-            elif await self.write(links, PRINTER.output, [(None, b"<" + each.value) for each in records]):
-                row = api.OffsetCommitPartition(partition=PRINTER.index, committed_offset=(position := end))
+            elif await self._pace(CutStep.OFFSETS) and await self.write(
+                links, PRINTER.output, [(None, b"<" + records[0].value)]
+            ):
+                position = records[0].offset + 1
+                row = api.OffsetCommitPartition(partition=PRINTER.index, committed_offset=position)
                 topics = (api.OffsetCommitTopic(name=PRINTER.input, partitions=(row,)),)
                 await self._ask_group(links, PRINTER.group, api.OffsetCommit(group_id=PRINTER.group, topics=topics))
 
@@ -237,12 +244,15 @@ class Clients:
         while self.is_working:
             with suppress(RaftKafkaError):
                 if records := await consumer.poll(1_000):
+                    await self._pace(CutStep.OFFSETS)
                     while not await self.write(links, WORKER.output, [(None, b"<" + it.value) for it in records]):
                         pass
                     for each in records:
                         consumer.acknowledge(each)
                     await consumer.commit()
-                    self.finished = dict.fromkeys([each.offset for each in records], self.world.loop.now) | self.finished
+                    self.finished = (
+                        dict.fromkeys([each.offset for each in records], self.world.loop.now) | self.finished
+                    )
             await asyncio.sleep(0.01)
         await consumer.stop()
 
@@ -253,7 +263,7 @@ class Clients:
             keys = [b"%d" % random.randrange(random.choice([KEYS, 4 * KEYS])) for _ in range(random.randint(2, 4))]
             rows = [(it, None if random.random() < 0.35 else b"%d" % next(numbers) + b"." * 250) for it in keys]
             await self.write(links, STATES, rows)
-            await asyncio.sleep(random.expovariate(4))
+            await asyncio.sleep(random.expovariate(3))
 
     async def scribble(self) -> None:
         links, numbers = self.links(), count()

@@ -100,7 +100,7 @@ def put_an_object_for_each_partition() -> Bug:
 
     def make(original: Any) -> Any:
         async def add(self: Any, content: Any) -> tuple[int, int]:
-            return await self._put(content), 0
+            return await self._put(content, self._new_token())
 
         return add
 
@@ -116,14 +116,14 @@ HUNTS = Hunts(
     SCENARIO,
     Hunt(cut_without_a_hold, "O11", ("reset",)),
     Hunt(cut_the_offsets_last, "O11", ("reset",)),
-    Hunt(forget_committing_producers, "O11"),
-    Hunt(restore_without_commit_markers, "O11", ("slow_disks",)),
+    Hunt(forget_committing_producers, "O11", ("reset",)),
+    Hunt(restore_without_commit_markers, "O11", ("reset",)),
     Hunt(compact_what_is_not_saved, "O11", ("store_down", "store_slow")),
     Hunt(continue_another_leaders_trail, "O11", ("reset",), seed_step=UNCLEAN_EVERY),
     Hunt(sweep_by_the_newest_point, "O9"),
     Hunt(sweep_the_tier_of_points, "O9"),
     Hunt(write_points_without_the_prefix, "O10", ("rival",)),
     Hunt(put_an_object_for_each_partition, "O12"),
-    Hunt(hide_a_failed_round, "O13"),
+    Hunt(hide_a_failed_round, "O13", ("store_down",)),
     seeds_max=100,
 )

@@ -12,7 +12,9 @@ from unittest.mock import patch
 
 from raftkafka.broker.backup import fills, merging, rounds, saving
 from raftkafka.broker.backup.cutting import Cutter
+from raftkafka.broker.tiering import objects
 from raftkafka.broker.tiering.problems import Work
+from raftkafka.broker.transactions.marking import MarkerWriter
 from raftkafka.client import ConfigResource
 from raftkafka.model.api.configs import AlterableConfig, ResourceType
 from raftkafka.model.errors import ErrorCode
@@ -61,13 +63,13 @@ class Source(Store):
         self._hosts = {node.host: node for node in self.world.nodes.values()}
         self._retention_ms = random.choice([1_000, 2_500, HOUR_MS])
         self._step_s = random.choice([0.001, 5.0])
-        self._skew_s = random.choice([0.01, 0.05, 0.05])
+        self._skew_s = random.choice([0.01, 0.05, 0.08])
         self._last_cuts: dict[object, Any] = {}
         self._unowned: set[int] = set()
         self._steps: Counter[tuple[str, int]] | None = None
         for node in self.world.nodes.values():
             node.object_store = AuditedStore(self.audit, node.host, is_owner=True)
-        backup = {"backup_interval_ms": random.choice([500, 800]), "backup_retention_ms": self._retention_ms}
+        backup = {"backup_interval_ms": random.choice([500, 800, 800]), "backup_retention_ms": self._retention_ms}
         configure(self.world.nodes.values(), "object_store", backup_enable=True, task_interval_ms=700, **backup)
         run.observers += [self.truth.observing(), self._observing()]
 
@@ -84,6 +86,8 @@ class Source(Store):
                 (merging, "EXTENT_BYTES", 300),
                 (merging, "AGE_S", random.choice([3, 86_400])),
                 (rounds, "MERGE_EVERY", random.choice([2, 3])),
+                (objects, "PUT_PAUSES_S", random.choice([(), objects.PUT_PAUSES_S])),
+                (rounds, "HOLDS_S", random.choice([(0.25,), (0.05, 0.25), rounds.HOLDS_S])),
                 (rounds, "LEDGER_MIN_BYTES", 3_000),
                 (rounds, "LEDGER_SHARE", 1),
                 (rounds, "PART_BYTES", 1_500),
@@ -96,6 +100,7 @@ class Source(Store):
                 (rounds, "take_cut", self._cut),
                 (rounds, "merge", self._merge),
                 (Cutter, "step", self._cut_step),
+                (MarkerWriter, "write", partial(self._delayed, random.choice([0.01, 0.2, 0.4]))),
                 (saving.Saver, "save", self._save),
             ):
                 stack.enter_context(replaced_on(self._hosts, owner, name, lambda it, own=observe: partial(own, it)))
@@ -105,7 +110,7 @@ class Source(Store):
 
     async def _cut(self, original: Any, *given: Any) -> Any:
         self._check_problem(self._last_cuts.pop(task := asyncio.current_task(), None))
-        self.clients.announce_cut()
+        self.clients.announce(None)
         await asyncio.sleep(self.random.uniform(0, 0.08))
         before = self.world.loop.now, self.truth.ends(), list(self.clients.transactions)
         has_lost = self._rival.has_won and self._rival._noticed_at < self.world.loop.now
@@ -129,20 +134,25 @@ class Source(Store):
             if (Work.BACKUP, None) not in node.parts.tiering.problems.current:
                 self.audit.fail("O13", "a round has ended without a complete point, and no problem is reported")
 
-    async def _cut_step(self, original: Any, *given: Any) -> Any:
-        """The request and its response are slow, so that whole transactions fit between the nodes' steps."""
-        await asyncio.sleep(self.random.choice([0, self.random.uniform(0, self._skew_s)]))
+    async def _delayed(self, most_s: float, original: Any, *given: Any) -> Any:
+        """Some requests are slow, so that a transaction fits between the steps of a cut, and a cut between its markers."""
+        await asyncio.sleep(self.random.choice([0, self.random.uniform(0, most_s)]))
         return await original(*given)
+
+    async def _cut_step(self, original: Any, cutter: Cutter, request: Any) -> Any:
+        response = await self._delayed(self._skew_s, original, cutter, request)
+        self.clients.announce(request.step)
+        return response
 
     async def _save(self, original: Any, saver: Any, request: Any) -> Any:
         """O12. Of two objects in a row, only one can be small."""
-        host, token = OWNER.get().host, STEP.set(objects := {})
+        host, token = OWNER.get().host, STEP.set(put := {})
         try:
             response = await original(saver, request)
         finally:
-            if OWNER.get() is not None and STEP.get() is objects:
+            if OWNER.get() is not None and STEP.get() is put:
                 STEP.reset(token)
-        sizes = list(objects.values())
+        sizes = list(put.values())
         if len(sizes) > 1 + 2 * sum(sizes) // OWN_BYTES:
             self.audit.fail("O12", f"{host} puts objects of {sizes} bytes in one step")
         if self._steps is not None:
@@ -171,10 +181,13 @@ class Source(Store):
             change = {ConfigResource(ResourceType.GROUP, WORKER.group): earliest}
             await self.run.client(insist(lambda: self._admin.alter_configs(change)))
 
-    async def _create(self, name: str) -> None:
+    def _configs_of(self, name: str) -> dict[str, str]:
         compacted = {"cleanup.policy": "compact", "segment.bytes": "1024", "min.cleanable.dirty.ratio": "0.01"}
         compacted["delete.retention.ms"] = str(self.random.choice([1, 1, 400, 1_500]))
-        options = {"num_partitions": 1 + (name == LEDGER), "configs": compacted if name == STATES else {}}
+        return compacted if name == STATES else {}
+
+    async def _create(self, name: str) -> None:
+        options = {"num_partitions": 1 + (name == LEDGER), "configs": self._configs_of(name)}
         await insist(lambda: self._admin.create_topic(name, **options), ErrorCode.TOPIC_ALREADY_EXISTS)
 
     async def start(self) -> None:
@@ -215,7 +228,9 @@ class Source(Store):
             await until_none(self.world, left, "O9: garbage is left", timeout_s=CATCH_UP_S)
             self.actions["runs that wait for the garbage"] += 1
             if self._step_s > 1 and max(self._steps.values(), default=0) > 2:
-                self.audit.fail("O12", f"a node takes more steps than one for a round and one for a merge: {self._steps}")
+                self.audit.fail(
+                    "O12", f"a node takes more steps than one for a round and one for a merge: {self._steps}"
+                )
 
     async def _next_point(self) -> None:
         began, world = self.world.loop.now, self.world
@@ -245,7 +260,9 @@ class Source(Store):
         found = [
             f"O11: in {name.rpartition('/')[2]}, {fault}"
             for name, it in self.audit.points.items()
-            for fault in checks.faults_of(it, self.truth, self.moments[it.point.id.time_ms], trusts_clocks=trusts_clocks)
+            for fault in checks.faults_of(
+                it, self.truth, self.moments[it.point.id.time_ms], trusts_clocks=trusts_clocks
+            )
         ]
         return super().violations() + found[:2]
 
