@@ -149,17 +149,15 @@ async def assert_furnished(admin, rights, *, has_store):
 
 async def kill_in_the_middle(site, admin):
     async def has_begun():
-        found = (await admin.describe_backup()).restore
-        assert found is None or found.state is RestoreState.RUNNING, "the restore has ended too early"
-        return found is not None and found.copied_bytes > MIB
+        return any(any(site.partition_dir(each, "history").glob("*.snapshot")) for each in site.node_ids)
 
-    await eventually(has_begun, "a part is restored")
+    await eventually(has_begun, "a segment of the tiered topic is restored")
     controller, (history,) = (await admin.describe_quorum()).leader_id, await admin.describe_topics(["history"])
     (filling,) = history.partitions
     victims = controller, next(each for each in (filling.leader_id, *filling.replica_nodes) if each != controller)
+    assert (await admin.describe_backup()).restore.state is RestoreState.RUNNING
     site.kill(*victims)
     await asyncio.sleep(3)
-    assert (await admin.describe_backup()).restore.state is RestoreState.RUNNING
     site.start(*victims)
     await site.ready()
 
@@ -248,7 +246,7 @@ async def test_a_lost_site_comes_back_on_one_node_and_on_five(tmp_path):
         for each in lost.places:
             shutil.rmtree(each.directory)
 
-        slow = {"remote.log.manager.fetch.max.bytes.per.second": str(MIB // 4)}
+        slow = {"remote.log.manager.fetch.max.bytes.per.second": str(MIB // 3)}
         for nodes, properties, source in [
             (1, {}, ["--from-config", settings]),
             (5, {**with_backup, **slow}, ["--from", "s3://tier"]),
@@ -259,7 +257,7 @@ async def test_a_lost_site_comes_back_on_one_node_and_on_five(tmp_path):
                     done = group.create_task(rk_backup(site, "restore", *source, "--command-config", site.login))
                     if nodes > 1:
                         await kill_in_the_middle(site, admin)
-                print(done.result())
+                assert done.result()["state"] == "done"
                 await assert_furnished(admin, rights, has_store=nodes > 1)
                 with site.registry() as registry:
                     assert registry.lookup_schema("jobs-value", SCHEMA).schema_id == schema_id

@@ -56,10 +56,8 @@ async def listed(reader: Reader, cluster: str) -> ListBackupsResponse:
         with suppress(BadObjectError):
             size = await in_slices(size_of, await reader.point(prefix, newest.id), topics)
         points = tuple([ListedPoint(time_ms=each.time_ms, is_complete=each.is_complete) for each in ids])
-        cluster_id = newest.image.cluster_id
-        backups.append(
-            ListedBackup(prefix=prefix, cluster_id=cluster_id, topics=len(topics), size_bytes=size, points=points)
-        )
+        cluster_id, count = newest.image.cluster_id, len(topics)
+        backups.append(ListedBackup(prefix=prefix, cluster_id=cluster_id, topics=count, size_bytes=size, points=points))
     return ListBackupsResponse(backups=tuple(backups))
 
 
@@ -80,9 +78,7 @@ def choose(found: Sequence[Catalog], image: Image, topic: str | None, at_ms: int
     found = [each for each in found if each.prefix == own and topic != ""] or found
     if len(found) > 1:
         known = some([f"{each.prefix} (until {time_of(each.ids[-1])})" for each in found])
-        raise ApiError(
-            ErrorCode.INVALID_REQUEST, f"several clusters have a backup there; choose with --cluster: {known}"
-        )
+        raise ApiError(ErrorCode.INVALID_REQUEST, f"several clusters have backups; choose with --cluster: {known}")
     return found[0]
 
 
@@ -142,9 +138,6 @@ def _differences(site: Site, point: Point, topics: Sequence[Topic], *, is_all: b
     image, saved, brokers = site.store.image, point.image, mirror_replicas.broker_count(site.store.image)
     behind = {key.topic_id for key, trail in sliced(point.trails.items()) if not trail.is_whole}
 
-    def loses_tier(topic: Topic) -> bool:
-        return why_not_tiered(image, site.live.file, topic.name, topic.configs) is not None
-
     if not point.id.is_complete:
         yield "the point is partial: transactions may be torn, and groups may be ahead of their output"
     for text, names in {
@@ -153,7 +146,7 @@ def _differences(site: Site, point: Point, topics: Sequence[Topic], *, is_all: b
             it.name for it in sliced(topics) if mirror_replicas.fewest_replicas(it) > brokers
         ],
         "topics that cannot be tiered here, and need room on the disks": [
-            it.name for it in sliced(topics) if loses_tier(it)
+            it.name for it in sliced(topics) if why_not_tiered(image, site.live.file, it.name, it.configs)
         ],
         "mirrors that become ordinary topics": [it.name for it in topics if it.is_mirrored],
         "links that are not restored": list(saved.links) * is_all,

@@ -7,7 +7,6 @@ from __future__ import annotations
 
 from asyncio.tasks import sleep
 from collections.abc import AsyncGenerator, Callable, Sequence
-from contextlib import suppress
 from functools import partial
 from typing import Final, NamedTuple
 
@@ -47,7 +46,7 @@ class Reader:
         self._objects = Objects(store, cache_bytes=1, prefix=str, settings=settings)
         self._ledger = Ledger()
 
-    async def close(self) -> None:
+    async def aclose(self) -> None:
         await self._objects.lists.stop()
         if not self.is_own:
             self.store.close()
@@ -85,13 +84,6 @@ class Reader:
             base = await in_slices(points.decode_trails, b"".join(found), {}) if parts else {}
             ledger = self._ledger = Ledger(parts, base)
         return point._replace(ledger=ledger, trails=await in_slices(points.decode_trails, trails, ledger.trails))
-
-    async def ledger_names(self, prefix: str, point_id: PointId) -> list[str]:
-        """Empty if the point itself is damaged."""
-        with suppress(BadObjectError):
-            point, _ = await self._head(prefix, point_id)
-            return [names.name_of(prefix, it, names.LEDGER) for it in point.ledger.parts]
-        return []
 
     async def pieces(
         self, prefix: str, key: TopicIdPartition, trail: Trail, offset: int

@@ -11,7 +11,7 @@ from asyncio.tasks import sleep
 from collections.abc import Iterator
 from dataclasses import replace
 from functools import partial
-from typing import Final
+from typing import Final, cast
 
 from raftkafka.broker.backup import choosing
 from raftkafka.broker.backup.asking import text_of
@@ -108,8 +108,8 @@ class Restorer:
         found = describe(self.restore)
         if (fills := self._fills) is not None:
             (problem, is_stuck), done = fills.problem(), sum([each.is_done for each in fills.logs.values()])
-            found = replace(found, finished_partitions=done, problem=problem, is_stuck=is_stuck)
-            found = replace(found, copied_bytes=fills.copied_bytes())
+            copied = fills.copied_bytes()
+            found = replace(found, copied_bytes=copied, finished_partitions=done, problem=problem, is_stuck=is_stuck)
         if (failure := self._failure) is not None:
             return replace(found, problem=text_of(failure), is_stuck=isinstance(failure, BadObjectError))
         return found
@@ -134,9 +134,8 @@ class Restorer:
 
     async def _attempt(self, reader: Reader) -> None:
         site, restore = self._site, self.restore
-        parsed = names.parse_point(restore.point)
-        assert parsed is not None
-        prefix, point = parsed[0], await reader.point(*parsed)
+        prefix, point_id = cast("tuple[str, names.PointId]", names.parse_point(restore.point))
+        point = await reader.point(prefix, point_id)
         while await in_slices(lambda: any(_created(site, site.store.image, point.image, restore))):
             await self._commit(lambda image: _created(site, image, point.image, restore))
             await sleep(RETRY_MIN_S)

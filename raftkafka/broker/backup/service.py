@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable, Callable
 from dataclasses import replace
-from typing import Any
+from typing import Any, cast
 
 from raftkafka.broker import background
 from raftkafka.broker.backup import choosing
@@ -23,7 +23,6 @@ from raftkafka.broker.requests.services import Services
 from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.broker.tiering.tiering import Tiering
 from raftkafka.broker.turns import in_slices
-from raftkafka.metadata.changes import Changes
 from raftkafka.metadata.decide import restores
 from raftkafka.metadata.image import Image
 from raftkafka.model.api import Response, response_of
@@ -46,7 +45,7 @@ class Backups:
         self._restorer: Restorer | None = None
         self._restoring = background.Tasks()
         self._verifications = Verifications(site, self._sources)
-        site.store.subscribe(self._on_change)
+        site.store.subscribe(lambda image, changes: self._follow(image) if changes.backup else None)
 
     def begin(self) -> None:
         """This node is the controller."""
@@ -70,10 +69,6 @@ class Backups:
         stopping = self._tasks.stop(), self._restoring.stop(), *self._verifications.cancel()
         await asyncio.gather(*stopping, return_exceptions=True)
         await self._sources.close()
-
-    def _on_change(self, image: Image, changes: Changes) -> None:
-        if changes.backup:
-            self._follow(image)
 
     def _follow(self, image: Image) -> None:
         running = image.backup.running if self._is_active else None
@@ -110,8 +105,7 @@ class Backups:
                 raise ApiError(ErrorCode.NOT_CONTROLLER, "this node is no longer the controller") from error
             refusal = error if isinstance(error, ApiError) else ApiError(ErrorCode.KAFKA_STORAGE_ERROR, str(error))
             kind: Any = response_of(type(request))
-            response: Response = kind(error_code=refusal.code, error_message=fitted(refusal.message))
-            return response
+            return cast("Response", kind(error_code=refusal.code, error_message=fitted(refusal.message)))
 
     async def _serve(self, site: Site, request: api.BackupRequest) -> Response:
         match request:

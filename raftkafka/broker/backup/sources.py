@@ -6,8 +6,8 @@ that names another endpoint must bring its key.
 
 from __future__ import annotations
 
-from collections.abc import AsyncIterator, Callable
-from contextlib import asynccontextmanager
+from collections.abc import Callable
+from contextlib import aclosing
 from dataclasses import replace
 from typing import Final
 
@@ -37,7 +37,6 @@ class Sources:
         self._of_restore: tuple[str, Reader] | None = None
 
     def reader(self, source: BackupSource) -> Reader:
-        """The caller closes it."""
         own, access = self._site.live.file.object_store, source.access
         if access == StoreAccess(endpoint=own.endpoint, region=own.region, account=own.account):
             access = None  # a node's own file, with the platform's credentials
@@ -53,21 +52,14 @@ class Sources:
                 raise ConfigurationError("this cluster has no object.store.url; name a backup with --from")
             keys.check(settings)
             if not (has_key or url.startswith("file:") or (access is None and url[:3] == own.url[:3])):
-                raise ConfigurationError(
-                    f"the nodes have no key for {url}; give object.store.secret.key with --from-config"
-                )
+                raise ConfigurationError(f"the nodes have no key for {url}; give one with --from-config")
             store = self._open_store(settings, "" if access is None else access.authorities)
         except ConfigurationError as error:
             raise ApiError(ErrorCode.INVALID_REQUEST, str(error)) from None
         return Reader(store, lambda: self._site.live.log, is_own=False)
 
-    @asynccontextmanager
-    async def opened(self, source: BackupSource) -> AsyncIterator[Reader]:
-        reader = self.reader(source)
-        try:
-            yield reader
-        finally:
-            await reader.close()
+    def opened(self, source: BackupSource) -> aclosing[Reader]:
+        return aclosing(self.reader(source))
 
     def sealed(self, source: BackupSource) -> bytes:
         return self._site.sources.encrypt(cbor.encode(_SOURCE.encode(source)))
@@ -76,9 +68,7 @@ class Sources:
         """It stays open until the restore ends."""
         if self._of_restore is None or self._of_restore[0] != restore.restore_id:
             if (plain := self._site.sources.decrypt(restore.sealed_source)) is None:
-                raise ApiError(
-                    ErrorCode.INVALID_REQUEST, "the cluster secret has changed; cancel the restore and repeat it"
-                )
+                raise ApiError(ErrorCode.INVALID_REQUEST, "the cluster secret has changed; cancel and restore again")
             self._of_restore = restore.restore_id, self.reader(_SOURCE.decode(cbor.decode(plain, size_max=len(plain))))
         return self._of_restore[1]
 
@@ -88,4 +78,4 @@ class Sources:
 
     async def close(self) -> None:
         if self._of_restore is not None:
-            await self._of_restore[1].close()
+            await self._of_restore[1].aclose()

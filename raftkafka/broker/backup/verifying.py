@@ -27,7 +27,7 @@ from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import Offset, TopicIdPartition
 from raftkafka.model.slices import sliced
 from raftkafka.ports.object_store import BadObjectError, StoreError
-from raftkafka.storage.backup.names import PointId
+from raftkafka.storage.backup.names import PointId, name_of
 from raftkafka.storage.backup.points import NO_TRAIL, Trails
 from raftkafka.storage.backup.trail import ROW, Trail, overlap
 
@@ -85,7 +85,7 @@ class _Verification:
         self._tiers: dict[tuple[TopicIdPartition, str, Offset, Offset], set[str]] = {}
         self._blocks: dict[tuple[str, int], str | None] = {}
         self._damaged: set[str] = set()
-        """The names of the damaged objects that a new upload can replace."""
+        """The names of the damaged objects that a new upload can replace. Any damage also replaces the ledger."""
 
     def fail(self, text: str) -> None:
         self.failure = ApiError(ErrorCode.UNKNOWN_SERVER_ERROR, text)
@@ -120,12 +120,13 @@ class _Verification:
                 last = ids[-1] if request.at_ms < 0 else choosing.choose_point(ids, request.at_ms)
                 self._points = len(ids) if request.at_ms < 0 else 1
                 await self._check([each for each in ids if each <= last], until_sound=request.at_ms >= 0)
-                if any(self._needs.values()):
-                    # The objects of a point that was dropped meanwhile are rightly missing.
-                    kept = {*(await choosing.catalogs(self._reader, self._prefix))[0].ids}
-                    self._needs = {each: own for each, own in self._needs.items() if each in kept or not own}
-                if rounds is not None and self._prefix == site.store.image.claim.prefix and self._reader.is_own:
-                    rounds.forget(self._damaged)
+                if not any(self._needs.values()):
+                    return
+                # The objects of a point that was dropped meanwhile are rightly missing.
+                kept = {*(await choosing.catalogs(self._reader, self._prefix))[0].ids}
+                self._needs = {each: own for each, own in self._needs.items() if each in kept or not own}
+                if rounds and rounds.newest and self._prefix == site.store.image.claim.prefix and self._reader.is_own:
+                    rounds.forget([*self._damaged, *[name_of(self._prefix, it) for it in rounds.newest.ledger.parts]])
         except (ApiError, StoreError) as error:
             self.failure = error
 
@@ -136,7 +137,6 @@ class _Verification:
                 point = await self._reader.point(self._prefix, point_id)
             except BadObjectError as error:
                 self._needs[point_id] = {str(error)}
-                self._damaged.update(await self._reader.ledger_names(self._prefix, point_id))
                 continue
             wanted = await in_slices(self._unchecked, point.trails, checked)
             for (key, row), piece, problem in await self._read(wanted):

@@ -36,13 +36,8 @@ _KEEPING: Final = ("cleanup.policy", "retention.bytes", "retention.ms")
 
 def restorable(saved: Image, name: str = "") -> list[Topic]:
     """The topics of a point's image, or only the one of this name."""
-    return [
-        each
-        for each in sliced(saved.topics.values())
-        if name in ("", each.name)
-        and each.name not in INTERNAL_TOPICS
-        and not (each.mirror and each.mirror.is_restoring)
-    ]
+    named = [it for it in sliced(saved.topics.values()) if name in ("", it.name) and it.name not in INTERNAL_TOPICS]
+    return [each for each in sliced(named) if not (each.mirror and each.mirror.is_restoring)]
 
 
 def check(image: Image, request: RestoreBackup) -> None:
@@ -96,9 +91,8 @@ def configs_for(image: Image, settings: Settings, name: str, saved: Mapping[str,
     configs = {key: value for key, value in saved.items() if follows(key)}
     if why_not_tiered(image, settings, name, configs) is None:
         return configs
-    return {
-        key: it for key, it in configs.items() if key not in TOPIC_CONFIGS or TOPIC_CONFIGS[key].since_level != TIERING
-    }
+    of_tiering = {key for key, each in TOPIC_CONFIGS.items() if each.since_level == TIERING}
+    return {key: value for key, value in configs.items() if key not in of_tiering}
 
 
 def positioned(image: Image, topic_ids: Iterable[TopicId]) -> list[Command]:
