@@ -125,8 +125,8 @@ def lacking(image: Image, saved: Image) -> Iterator[Command]:
 def opened(image: Image, saved: Image, filled: Mapping[TopicIdPartition, FilledLog]) -> Sequence[Command]:
     """Open all marked topics, or none if a leader has changed since it has reported. New producers get unused ids."""
     below, found = range_above(max(saved.next_producer_id, image.next_producer_id) - 1), list[Command]()
-    for topic in topics_of(image, RESTORE_MARK):
-        logs = [filled.get(TopicIdPartition(topic.topic_id, each.index)) for each in topic.partitions]
+    for topic in sliced(topics_of(image, RESTORE_MARK)):
+        logs = [filled.get(TopicIdPartition(topic.topic_id, each.index)) for each in sliced(topic.partitions)]
         epochs = tuple([each.leader_epoch for each in topic.partitions])
         if topic.mirror is None or tuple([each and each.leader_epoch for each in logs]) != epochs:
             return ()
@@ -147,6 +147,6 @@ def cancelled(image: Image, restore_id: str) -> list[Command]:
     restore = image.backup.restore
     if restore is None or restore.restore_id != restore_id or restore.state is RestoreState.DONE:
         raise ApiError(ErrorCode.RESOURCE_NOT_FOUND, "no such restore is running")
-    deletions = [commands.DeleteTopic(topic_id=each.topic_id) for each in topics_of(image, RESTORE_MARK)]
+    deletions = [commands.DeleteTopic(topic_id=each.topic_id) for each in sliced(topics_of(image, RESTORE_MARK))]
     ended = replace(restore, state=RestoreState.CANCELLED, sealed_source=b"")
     return [*deletions, commands.SetRestore(restore=ended)] if image.backup.running else []
