@@ -30,9 +30,8 @@ class Uploads:
     """
 
     def __init__(self, site: Site, clock: Clock, *, generation: int, purpose: str, are_rewrites: bool = False) -> None:
-        self._site, self._clock, self._purpose = site, clock, purpose
+        self._site, self._clock, self._purpose, self._are_rewrites = site, clock, purpose, are_rewrites
         self.generation = generation
-        self._are_rewrites = are_rewrites
         self._failures: Counter[TopicIdPartition] = Counter()
         self._overtaken: set[TopicIdPartition] = set()
         self.trails: dict[TopicIdPartition, Trail] = {}
