@@ -30,9 +30,8 @@ class Uploads:
     """
 
     def __init__(self, site: Site, clock: Clock, *, generation: int, purpose: str, are_rewrites: bool = False) -> None:
-        self._site, self._clock, self._purpose = site, clock, purpose
+        self._site, self._clock, self._purpose, self._are_rewrites = site, clock, purpose, are_rewrites
         self.generation = generation
-        self._are_rewrites = are_rewrites
         self._failures: Counter[TopicIdPartition] = Counter()
         self._overtaken: set[TopicIdPartition] = set()
         self.trails: dict[TopicIdPartition, Trail] = {}
@@ -66,12 +65,11 @@ class Uploads:
         except ApiError as error:
             response = SaveLogsResponse(problem=error.message)
         logs = response.logs or [SavedLog(problem=response.problem)] * len(keys)
+        await in_slices(self._take_all, keys, logs)
 
-        def take_all() -> None:
-            for key, saved in sliced(zip(keys, logs, strict=False)):
-                self._take(key, saved)
-
-        await in_slices(take_all)
+    def _take_all(self, keys: Sequence[TopicIdPartition], logs: Sequence[SavedLog]) -> None:
+        for key, saved in sliced(zip(keys, logs, strict=False)):
+            self._take(key, saved)
 
     def _job(self, key: TopicIdPartition) -> SaveJob:
         trail, now_ms = self.trails[key], self._clock.now_ms()

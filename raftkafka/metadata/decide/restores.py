@@ -36,13 +36,8 @@ _KEEPING: Final = ("cleanup.policy", "retention.bytes", "retention.ms")
 
 def restorable(saved: Image, name: str = "") -> list[Topic]:
     """The topics of a point's image, or only the one of this name."""
-    return [
-        each
-        for each in sliced(saved.topics.values())
-        if name in ("", each.name)
-        and each.name not in INTERNAL_TOPICS
-        and not (each.mirror and each.mirror.is_restoring)
-    ]
+    named = [it for it in sliced(saved.topics.values()) if name in ("", it.name) and it.name not in INTERNAL_TOPICS]
+    return [each for each in sliced(named) if not (each.mirror and each.mirror.is_restoring)]
 
 
 def check(image: Image, request: RestoreBackup) -> None:
@@ -96,9 +91,8 @@ def configs_for(image: Image, settings: Settings, name: str, saved: Mapping[str,
     configs = {key: value for key, value in saved.items() if follows(key)}
     if why_not_tiered(image, settings, name, configs) is None:
         return configs
-    return {
-        key: it for key, it in configs.items() if key not in TOPIC_CONFIGS or TOPIC_CONFIGS[key].since_level != TIERING
-    }
+    of_tiering = {key for key, each in TOPIC_CONFIGS.items() if each.since_level == TIERING}
+    return {key: value for key, value in configs.items() if key not in of_tiering}
 
 
 def positioned(image: Image, topic_ids: Iterable[TopicId]) -> list[Command]:
@@ -131,8 +125,8 @@ def lacking(image: Image, saved: Image) -> Iterator[Command]:
 def opened(image: Image, saved: Image, filled: Mapping[TopicIdPartition, FilledLog]) -> Sequence[Command]:
     """Open all marked topics, or none if a leader has changed since it has reported. New producers get unused ids."""
     below, found = range_above(max(saved.next_producer_id, image.next_producer_id) - 1), list[Command]()
-    for topic in topics_of(image, RESTORE_MARK):
-        logs = [filled.get(TopicIdPartition(topic.topic_id, each.index)) for each in topic.partitions]
+    for topic in sliced(topics_of(image, RESTORE_MARK)):
+        logs = [filled.get(TopicIdPartition(topic.topic_id, each.index)) for each in sliced(topic.partitions)]
         epochs = tuple([each.leader_epoch for each in topic.partitions])
         if topic.mirror is None or tuple([each and each.leader_epoch for each in logs]) != epochs:
             return ()
@@ -153,6 +147,6 @@ def cancelled(image: Image, restore_id: str) -> list[Command]:
     restore = image.backup.restore
     if restore is None or restore.restore_id != restore_id or restore.state is RestoreState.DONE:
         raise ApiError(ErrorCode.RESOURCE_NOT_FOUND, "no such restore is running")
-    deletions = [commands.DeleteTopic(topic_id=each.topic_id) for each in topics_of(image, RESTORE_MARK)]
+    deletions = [commands.DeleteTopic(topic_id=each.topic_id) for each in sliced(topics_of(image, RESTORE_MARK))]
     ended = replace(restore, state=RestoreState.CANCELLED, sealed_source=b"")
     return [*deletions, commands.SetRestore(restore=ended)] if image.backup.running else []
