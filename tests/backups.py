@@ -7,9 +7,12 @@ import time
 from collections.abc import Iterator
 from pathlib import Path
 
-from raftkafka.client import Admin, Producer
+import pytest
+
+from raftkafka.client import Admin, ApiError, Producer
 from raftkafka.model.api.backup import BackupSource, DescribedRestore
 from raftkafka.model.backup import RestoreReport, RestoreState
+from raftkafka.testing import Cluster
 from tests.clusters import eventually
 from tests.tiers import with_store
 
@@ -94,3 +97,28 @@ async def contents(cluster, topic: str) -> list[tuple[int, int]]:
 
 def numbered(first: int, end: int) -> list[tuple[int, int]]:
     return [(each, each) for each in range(first, end)]
+
+
+async def saved_cluster(directory, properties=None, *, first=0):
+    """Leave the backup of a cluster with ten records in the topic `t`. Return the cluster's id."""
+    async with (
+        Cluster(properties=properties or with_backup(directory), topics=["t"]) as lost,
+        Admin(lost.bootstrap) as admin,
+    ):
+        await write(lost, "t", range(first, first + 10))
+        await until_saved(admin)
+        return (await admin.describe_cluster()).cluster_id
+
+
+async def assert_refused(admin, code, text, source=None, **options):
+    async def state():
+        last = (await admin.describe_backup()).restore
+        return sorted(await admin.list_topics(include_internal=True)), last and (last.restore_id, last.state)
+
+    before = await state()
+    with pytest.raises(ApiError) as refusal:
+        await admin.restore_backup(source or BackupSource(), **options)
+    message = refusal.value.message
+    assert (refusal.value.code, text in message, "\n" in message) == (code, True, False), message
+    assert await state() == before
+    return message

@@ -51,6 +51,7 @@ async def configs_of(admin, resource):
     return {each.name: each.value for each in (await admin.describe_configs([resource]))[resource]}
 
 
+@pytest.mark.release
 async def test_unusual_topics_come_back_on_one_node(tmp_path):
     codecs, large = ("gzip", "snappy", "lz4", "zstd"), random.randbytes(PART_BYTES + 1_000)
     async with Cluster(nodes=3, properties=with_backup(tmp_path)) as lost, Admin(lost.bootstrap) as admin:
@@ -106,6 +107,7 @@ async def test_offsets_and_gaps_beyond_32_bits_are_kept(tmp_path):
         assert await new.committed("readers") == {T0: offsets[2]}
 
 
+@pytest.mark.release
 async def test_a_backup_that_is_switched_off_can_be_restored_and_continues_later(tmp_path, new_cluster):
     lost = new_cluster(1, with_backup(store := tmp_path / "store"))
     for number, is_on in enumerate([True, False, True]):

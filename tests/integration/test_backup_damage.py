@@ -100,7 +100,7 @@ async def test_a_cluster_uploads_again_what_its_verification_finds_damaged(tmp_p
         await write(cluster, "t", range(10))
         await until_saved(admin)
         monkeypatch.setattr(rounds, "LEDGER_MIN_BYTES", 1 << 30)
-        for number, pattern in enumerate(["*.data", "*.ledger"]):
+        for number, pattern in enumerate(["*.ledger", "*.data"]):
             await until_saved(admin)
             for each in tmp_path.glob(f"*/backup/{pattern}"):
                 each.unlink()

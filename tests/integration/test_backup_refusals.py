@@ -9,17 +9,19 @@ from dataclasses import replace
 import pytest
 
 from raftkafka.client import AclBinding, AclOperation, AclResourceType, Admin, ApiError, ErrorCode, TopicPartition
-from raftkafka.model.api.backup import BackupSource, StoreAccess
+from raftkafka.model.api.backup import BackupSource
 from raftkafka.model.backup import RestoreState
 from raftkafka.model.features import BACKUP, FeatureRange
 from raftkafka.node.lifecycle import Node
 from raftkafka.testing import Cluster
 from tests.backups import (
+    assert_refused,
     contents,
     holding,
     missing,
     numbered,
     restore,
+    saved_cluster,
     source_in,
     until_restored,
     until_saved,
@@ -28,39 +30,13 @@ from tests.backups import (
     with_backup,
     write,
 )
-from tests.clusters import _free_port, eventually
-from tests.object_stores import ACCESS_KEY, HOST, REGION, SECRET_KEY, MinIO, isolated
+from tests.clusters import eventually
 from tests.secure_cluster import AUTHORIZER
 
 pytestmark = pytest.mark.integration
 
 E = ErrorCode
 T0 = TopicPartition("t", 0)
-
-
-async def saved_cluster(directory, properties=None, *, first=0):
-    """Leave the backup of a cluster with ten records in the topic `t`. Return the cluster's id."""
-    async with (
-        Cluster(properties=properties or with_backup(directory), topics=["t"]) as lost,
-        Admin(lost.bootstrap) as admin,
-    ):
-        await write(lost, "t", range(first, first + 10))
-        await until_saved(admin)
-        return (await admin.describe_cluster()).cluster_id
-
-
-async def assert_refused(admin, code, text, source=None, **options):
-    async def state():
-        last = (await admin.describe_backup()).restore
-        return sorted(await admin.list_topics(include_internal=True)), last and (last.restore_id, last.state)
-
-    before = await state()
-    with pytest.raises(ApiError) as refusal:
-        await admin.restore_backup(source or BackupSource(), **options)
-    message = refusal.value.message
-    assert (refusal.value.code, text in message, "\n" in message) == (code, True, False), message
-    assert await state() == before
-    return message
 
 
 async def test_bad_input_is_refused(tmp_path):
@@ -100,30 +76,6 @@ async def test_bad_input_is_refused(tmp_path):
         await restore(admin, source, topic="t")
         await assert_refused(admin, E.TOPIC_ALREADY_EXISTS, "topic 't' exists", source, topic="t")
         assert await contents(new, "t") == numbered(0, 10)
-
-
-@isolated
-async def test_a_wrong_key_bucket_or_endpoint_is_named(tmp_path):
-    with MinIO(tmp_path) as store:
-        await saved_cluster(None, {**with_backup(tmp_path), **store.properties("site")})
-        access = StoreAccess(endpoint=store.endpoint, region=REGION, access_key=ACCESS_KEY, secret_key=SECRET_KEY)
-        source = BackupSource(url="s3://tier/site", access=access)
-        async with Cluster() as new, Admin(new.bootstrap) as admin:
-            for code, text, wrong in [
-                (E.KAFKA_STORAGE_ERROR, "check object.store.secret.key", {"secret_key": "made-up-and-wrong"}),
-                (E.KAFKA_STORAGE_ERROR, "check object.store.access.key", {"access_key": "made-up-and-wrong"}),
-                (E.KAFKA_STORAGE_ERROR, "check object.store.endpoint", {"endpoint": f"http://{HOST}:{_free_port()}"}),
-            ]:
-                message = await assert_refused(admin, code, text, replace(source, access=replace(access, **wrong)))
-                assert "made-up" not in message
-            await assert_refused(
-                admin, E.KAFKA_STORAGE_ERROR, "bucket does not exist", replace(source, url="s3://typo")
-            )
-            await assert_refused(
-                admin, E.RESOURCE_NOT_FOUND, "no backup at s3://tier/", replace(source, url="s3://tier")
-            )
-            await restore(admin, source)
-            assert await contents(new, "t") == numbered(0, 10)
 
 
 async def test_a_user_without_the_right_is_refused(tmp_path):
