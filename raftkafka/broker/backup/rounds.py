@@ -28,6 +28,7 @@ from raftkafka.broker.tiering.problems import Work
 from raftkafka.broker.tiering.tiering import Tiering
 from raftkafka.broker.turns import in_slices
 from raftkafka.metadata.commands import NoteSaved
+from raftkafka.metadata.decide import restores
 from raftkafka.metadata.image import Image
 from raftkafka.model.backup import Saved
 from raftkafka.model.errors import ApiError, ErrorCode
@@ -229,8 +230,9 @@ class Rounds:
             in_use=None if restored is None else restored[1],
         )
         point = Point(self._merging or number + 1, kept, departed, cut.committing, self._ledger, trails, cut.image)
+        stored = point._replace(image=restores.with_defaults(cut.image, site.live.file))
         packed = await in_slices(points.encode_trails, trails, self._ledger.trails)
-        await objects.put(name := point_id.name(prefix), await in_slices(points.encode, name, point, packed))
+        await objects.put(name := point_id.name(prefix), await in_slices(points.encode, name, stored, packed))
         self._number, self.newest, self._since_ledger = number, point, self._since_ledger + len(packed)
         complete_ms = next((each.time_ms for each in reversed(kept) if each.is_complete), 0)
         await self._commit(Saved(number=number, point=name, time_ms=cut.time_ms, complete_ms=complete_ms))

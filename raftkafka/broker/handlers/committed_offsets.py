@@ -150,6 +150,8 @@ class CommittedOffsetsHandler:
     def _fetch(self, wanted: OffsetFetchGroup, *, require_stable: bool) -> OffsetFetchGroupResponse:
         try:
             check_group_id(wanted.group_id, may_be_empty=True)
+            if self._store.image.backup.running and _awaits_offsets(self._store.image, wanted):
+                raise ApiError(ErrorCode.COORDINATOR_LOAD_IN_PROGRESS)
             return self._coordinator.shard_of(wanted.group_id).fetch(wanted, require_stable=require_stable)
         except ApiError as error:
             return OffsetFetchGroupResponse(group_id=wanted.group_id, error_code=error.code)
@@ -204,12 +206,18 @@ def _size_of(group: OffsetFetchGroupResponse) -> int:
     return size
 
 
+def _awaits_offsets(image: Image, wanted: OffsetFetchGroup) -> bool:
+    """Whether a restore has yet to store the offsets in one of the topics. A consumer would reset its position."""
+    topics = filter(None, (image.topic_by_name(each.name) for each in sliced(wanted.topics or ())))
+    return any(it.mirror is not None and it.mirror.is_restoring and not it.mirror.epoch for it in topics)
+
+
 def _why_not(image: Image, topic: OffsetCommitTopic, each: OffsetCommitPartition) -> ErrorCode:
     known = image.topic_by_name(topic.name)
     if topic.topic_id != NO_TOPIC_ID and (known is None or known.topic_id != topic.topic_id):
         # The topic was deleted, even if a new one has its name.
         return ErrorCode.UNKNOWN_TOPIC_ID
-    if known is None or not 0 <= each.partition < len(known.partitions):
+    if known is None or not 0 <= each.partition < len(known.partitions) or (known.mirror and known.mirror.is_restoring):
         return ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
     return _NONE if each.committed_offset > NO_OFFSET else ErrorCode.INVALID_REQUEST
 
