@@ -63,7 +63,7 @@ class _Fill:
         try:
             yield
         except (ApiError, StoreError, CorruptionError) as error:
-            self.failure = self.failure or error
+            self.failure = self.failure or error.with_traceback(None)  # its frames refer to this job
 
     async def committed(self, end: int, deadline: float) -> None:
         if self.partition.high_watermark < (end := min(end, self.partition.log.log_end_offset)):

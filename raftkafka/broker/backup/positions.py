@@ -33,6 +33,7 @@ from raftkafka.metadata.image import Topic
 from raftkafka.model.api.backup_steps import GroupPositions, Position, RestoreGroups, RestoreGroupsResponse
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import NO_NODE, NO_TOPIC_ID, NodeId, TimestampMs, TopicId, TopicIdPartition
+from raftkafka.model.kafka_types import fitted
 from raftkafka.model.slices import sliced, unpaused
 from raftkafka.model.topics import OFFSETS_TOPIC
 from raftkafka.ports.object_store import StoreError
@@ -132,6 +133,8 @@ async def send_positions(site: Site, groups: Sequence[GroupPositions]) -> set[st
 
 async def store_positions(services: Services, request: RestoreGroups) -> RestoreGroupsResponse:
     def begin(group: GroupPositions) -> ErrorCode | asyncio.Future[ErrorCode]:
+        if fitted(group.group_id) != group.group_id:
+            return ErrorCode.INVALID_COMMIT_OFFSET_SIZE
         store = _reset if group.is_share_group else _commit
         try:
             return store(services, services.groups.shard_of(group.group_id), group)

@@ -41,6 +41,8 @@ class Saver:
         self._places = asyncio.Semaphore(PUTS)
 
     async def save(self, request: SaveLogs) -> SaveLogsResponse:
+        if not 0 <= request.generation < 1 << 32:
+            return SaveLogsResponse(problem="the generation does not fit into an extent")
         try:
             await self.tiering.owner.check_store()
             async with Puts(self.tiering.objects, self._places) as puts:
