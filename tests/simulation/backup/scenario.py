@@ -94,6 +94,11 @@ class SavedArchive(LoneArchive):
     async def strike(self) -> None:
         self._work.append(self.run.client(self._operate()))
 
+    async def delete_below(self, links: Any, key: Any, offset: int) -> None:
+        # Without a tier, no head follows the deletion, as after a switch.
+        self.watch.lines[key].era += self._configs[TIERED] == "false"
+        await super().delete_below(links, key, offset)
+
     async def finish(self) -> None:
         await self.store.until_uploaded()
 
