@@ -1,25 +1,20 @@
 """Reads the backups in a store: their points, and the batches that these refer to.
 
-Layer 3. Invariants: it writes and deletes nothing (O10), and returns no bytes whose checksum is wrong. The methods raise
-StoreError.
+Layer 3. Invariant: it writes and deletes nothing (O10). The methods raise StoreError.
 """
 
 from __future__ import annotations
 
 from asyncio.tasks import sleep
 from collections.abc import AsyncGenerator, Callable, Sequence
-from contextlib import suppress
 from functools import partial
 from typing import Final, NamedTuple
-
-from crc32c import crc32c
 
 from raftkafka.broker.tiering.cache import loaded
 from raftkafka.broker.tiering.objects import Objects, key_of
 from raftkafka.broker.turns import in_slices
 from raftkafka.metadata.command_codec import UnknownCommandError
 from raftkafka.model.api.backup_steps import Piece
-from raftkafka.model.errors import CorruptionError
 from raftkafka.model.ids import TopicIdPartition
 from raftkafka.model.settings.values import LogSettings
 from raftkafka.ports.object_store import BadObjectError, Content, ObjectStore, StoreError
@@ -51,7 +46,7 @@ class Reader:
         self._objects = Objects(store, cache_bytes=1, prefix=str, settings=settings)
         self._ledger = Ledger()
 
-    async def close(self) -> None:
+    async def aclose(self) -> None:
         await self._objects.lists.stop()
         if not self.is_own:
             self.store.close()
@@ -90,13 +85,6 @@ class Reader:
             ledger = self._ledger = Ledger(parts, base)
         return point._replace(ledger=ledger, trails=await in_slices(points.decode_trails, trails, ledger.trails))
 
-    async def ledger_names(self, prefix: str, point_id: PointId) -> list[str]:
-        """Empty if the point itself is damaged."""
-        with suppress(BadObjectError):
-            point, _ = await self._head(prefix, point_id)
-            return [names.name_of(prefix, it, names.LEDGER) for it in point.ledger.parts]
-        return []
-
     async def pieces(
         self, prefix: str, key: TopicIdPartition, trail: Trail, offset: int
     ) -> AsyncGenerator[Piece, None]:
@@ -120,15 +108,6 @@ class Reader:
         """Within the node's rate. The caller checks the bytes."""
         await self._objects.downloaded.admit(len(span), self._settings().remote_fetch_bytes_per_s)
         return await self.store.get(name, span)
-
-    async def read(self, piece: Piece) -> Content:
-        def checked(_: str, content: Content) -> Content:
-            if len(content) != piece.size or crc32c(content) != piece.crc:
-                raise CorruptionError("a checksum is wrong")
-            return content
-
-        await self._objects.downloaded.admit(piece.size, self._settings().remote_fetch_bytes_per_s)
-        return await self._objects.get(piece.name, checked, range(piece.position, piece.position + piece.size))
 
 
 def piece_of(prefix: str, it: Extent) -> Piece:
