@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 from random import Random
 
-from raftkafka.metadata.image import PartitionState
+from raftkafka.metadata.image import Image, PartitionState
 from raftkafka.model.settings.values import ControllerSettings, FlushPolicy, LogSettings, ReplicaSettings
 from tests.simulation.disk import Directory
 from tests.simulation.history import ClientPartition
@@ -70,6 +70,8 @@ class Cluster(World):
         """The reassignments that the operator has asked for; None cancels one."""
         self.makeshift: dict[ClientPartition, tuple[frozenset[int], frozenset[int]]] = {}
         """The first replicas of each partition, and the brokers that were not running when it got them."""
+        self.balanced: dict[int, Image] = {}
+        """The metadata at the end of the last balance that gave each broker its share."""
         self.overruled_at = 0.0
         """When the operator last placed replicas by hand or stopped a balance, which may leave the shares uneven."""
         self.joined_at: dict[int, float] = {}

@@ -230,6 +230,8 @@ class Observer:
             self.cluster.tell(f"== goals: {new}")
         if new.balancing and not old.balancing:
             self._count("balance begun", sorted(after.brokers))
+        if old.balancing and not new.balancing:
+            self.cluster.balanced |= dict.fromkeys(after.active().intersection(new.sharing), after)
         for node_id in set(new.draining) - set(old.draining):
             self._count("drain begun", node_id)
         for node_id in set(new.removing) - set(old.removing):

@@ -6,6 +6,8 @@ from collections import Counter
 from collections.abc import Callable, Collection, Iterator
 from math import inf
 
+from raftkafka.metadata.image import PartitionState
+from tests.simulation.history import ClientPartition
 from tests.simulation.upkeep.cluster import Cluster
 
 
@@ -107,18 +109,28 @@ def _machines_shared(cluster: Cluster) -> Iterator[str]:
 def _shares_missing(cluster: Cluster) -> Iterator[str]:
     """A new node lacks its share if it could take a replica from a node that has at least two more, without leaving the
     partition on fewer racks or machines."""
-    partitions = cluster.partitions()
-    held = Counter(node_id for state in partitions.values() for node_id in state.replicas)
     domains = (cluster.machine_of, lambda node_id: cluster.nodes[node_id].settings.rack)
     for new in sorted(takers(cluster).intersection(cluster.newcomers)):
         if cluster.overruled_at > cluster.joined_at[new]:
             continue
+        partitions = _balanced_partitions(cluster, new)
+        held = Counter(node_id for state in partitions.values() for node_id in state.replicas)
         for partition, state in partitions.items():
             for old in state.replicas:
                 moved = {*state.replicas, new} - {old}
                 as_spread = all(_count(each, moved) >= _count(each, state.replicas) for each in domains)
                 if new not in state.replicas and held[old] - held[new] >= 2 and as_spread:
                     yield f"node{new} has {held[new]} replicas and could take {partition} from node{old} with {held[old]}"
+
+
+def _balanced_partitions(cluster: Cluster, node_id: int) -> dict[ClientPartition, PartitionState]:
+    """The partitions of the node's last balance, as they are placed now. No creation or deletion starts a balance."""
+    now = cluster.newest_image
+    return {
+        (topic.name, int(each.index)): each
+        for topic_id, topic in cluster.balanced.get(node_id, now).topics.items()
+        for each in now.topics.get(topic_id, topic).partitions[: len(topic.partitions)]
+    }
 
 
 def _count(domain_of: Callable[[int], object], nodes: Collection[int]) -> int:
