@@ -14,9 +14,9 @@ from unittest.mock import patch
 
 from raftkafka.broker.membership.metadata_store import MetadataStore
 from raftkafka.broker.partitions.partition import Partition
+from raftkafka.listeners.clients.connection import ServerConnection
 from raftkafka.metadata.command_codec import decode
 from raftkafka.metadata.commands import FenceBroker
-from raftkafka.listeners.clients.connection import ServerConnection
 from raftkafka.model.errors import ApiError, CorruptionError
 from raftkafka.model.ids import NodeId, TopicIdPartition
 from raftkafka.record.header import crc_ok, iter_headers

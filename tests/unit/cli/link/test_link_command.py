@@ -11,7 +11,6 @@ from unittest.mock import call, create_autospec
 
 import pytest
 
-from raftkafka.cli.link import command
 from raftkafka.cli.main import main
 from raftkafka.client import Admin
 from raftkafka.model.api.links import (
@@ -66,7 +65,7 @@ def admin(monkeypatch, tmp_path):
     scripted.check_link.return_value = CheckLinkResponse(source_cluster_id="K")
     scripted.create_link.return_value = CreateLinkResponse(source_cluster_id="K", topic_count=1, findings=(USERS,))
     scripted.describe_links.return_value = (LINK,)
-    monkeypatch.setattr(command, "client_of", lambda servers, _: (servers, contextlib.nullcontext(scripted)))
+    monkeypatch.setattr("raftkafka.cli.admin.client_of", lambda servers, _: (servers, contextlib.nullcontext(scripted)))
     return scripted
 
 
