@@ -208,11 +208,8 @@ class Assessment:
             nodes, oldest = {each.node_id for each in problems}, max(problems, key=lambda each: each.age_ms)
             kind, detail = RiskKind.STORE_FAILING, f"{oldest.work}: {oldest.text}"
             risks.append(Risk(kind=kind, action=Action.CHECK_STORE, waits_for=tuple(sorted(nodes)), detail=detail))
-        if (
-            backup
-            and backup.is_enabled
-            and (backup.problem or not 0 <= backup.complete_age_ms <= 3 * backup.interval_ms + 30_000)
-        ):
+        is_late = backup and backup.is_enabled and not 0 <= backup.complete_age_ms <= 3 * backup.interval_ms + 30_000
+        if backup and (backup.problem or is_late):
             detail = "; ".join(filter(None, (last_point_text(backup), backup.problem)))
             risks.append(Risk(kind=RiskKind.BACKUP_OLD, action=Action.CHECK_BACKUP, detail=detail))
         return Assessment(risks=tuple(risks), by_node=self.by_node)

@@ -117,6 +117,7 @@ async def test_a_backup_that_is_switched_off_can_be_restored_and_continues_later
         async with Admin(lost.bootstrap) as admin:
             await write(lost, "t", [number])
             await (until_saved(admin) if is_on else restore(admin, topic="t", new_name="earlier"))
+            assert ("backup.enable=false" in ((await admin.describe_backup()).problem or "")) != is_on
         await lost.stop()
 
     async with Cluster() as new, Admin(new.bootstrap) as admin:
@@ -211,3 +212,31 @@ async def test_a_deleted_queue_comes_back_under_its_running_worker_and_producer(
         assert (await sent).offset == 6
         assert await work(3) == [1, 4, 6]
         assert await contents(cluster, "t") == numbered(0, 7)
+
+
+async def test_the_plan_names_a_topic_that_retention_will_empty(tmp_path):
+    async with Cluster(properties=with_backup(tmp_path)) as lost, Admin(lost.bootstrap) as admin:
+        await lost.create_topic("brief", configs={"retention.ms": "1"})
+        await lost.create_topic("keys", configs={"retention.ms": "1", "cleanup.policy": "compact"})
+        await lost.create_topic("lasting")
+        await until_saved(admin)
+
+    async with Cluster() as new, Admin(new.bootstrap) as admin:
+        assert (await restore(admin, source_in(tmp_path))).notes == ("topics that retention will empty: brief",)
+
+
+async def test_a_restore_waits_while_the_disk_is_nearly_full(tmp_path, monkeypatch):
+    async with Cluster(properties=with_backup(tmp_path), topics=["t"]) as cluster, Admin(cluster.bootstrap) as admin:
+        await write(cluster, "t", range(3))
+        await until_saved(admin)
+
+        async def waits():
+            return "nearly full" in ((await admin.describe_backup()).restore.problem or "")
+
+        with monkeypatch.context() as patch:
+            patch.setattr("raftkafka.broker.logs.disk_space.margin_bytes", lambda total: total)
+            restore_id = await admin.restore_backup(topic="t", new_name="copy")
+            await eventually(waits, "the restore says why it waits")
+            await write(cluster, "t", [3])
+        await admin.wait_for_restore(restore_id)
+        assert await contents(cluster, "copy") == numbered(0, 3)

@@ -155,7 +155,9 @@ async def test_the_successor_of_a_cluster_shares_its_url_and_has_points_of_its_o
         await until_saved(admin)
 
         (old,) = await admin.list_backups(BackupSource(cluster=lost))
-        assert (await restore(admin, topic="t", new_name="old", at_ms=old.points[-1].time_ms)).cluster_id == lost
+        report = await restore(admin, topic="t", new_name="old", at_ms=old.points[-1].time_ms)
+        assert report.cluster_id == lost
+        assert any("another cluster's backup" in each for each in report.notes)
         await restore(admin, topic="t", new_name="new")
         assert (await contents(new, "old"), await contents(new, "new")) == (numbered(0, 10), numbered(0, 11))
     for each in (store / old.prefix, store / "points" / old.prefix):

@@ -21,18 +21,12 @@ STEP_TIMEOUT_S: Final = 180.0
 """A step waits for a store, which may need several attempts."""
 JOBS_MAX: Final = 2_000
 
-_Response = TypeVar("_Response")
+_T = TypeVar("_T")
 
 
 async def ask(
-    site: Site,
-    node_id: NodeId,
-    request: Request,
-    kind: type[_Response],
-    purpose: str,
-    *,
-    timeout_s: float = STEP_TIMEOUT_S,
-) -> _Response:
+    site: Site, node_id: NodeId, request: Request, kind: type[_T], purpose: str, *, timeout_s: float = STEP_TIMEOUT_S
+) -> _T:
     """Raises ApiError, at the latest when the node is fenced."""
     if node_id == NO_NODE:
         raise ApiError(ErrorCode.LEADER_NOT_AVAILABLE, "it has no leader")

@@ -5,7 +5,7 @@ Layer 3. The functions raise StoreError, or ApiError with one line for the opera
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from datetime import UTC, datetime
 from typing import Final
@@ -13,9 +13,10 @@ from typing import Final
 from raftkafka.broker.backup.reader import Catalog, Reader
 from raftkafka.broker.links.site import Site
 from raftkafka.broker.turns import in_slices
-from raftkafka.metadata.decide import mirror_replicas, restores
+from raftkafka.metadata.decide import restores
+from raftkafka.metadata.decide.mirror_replicas import broker_count, fewest_replicas
 from raftkafka.metadata.decide.tiered_configs import why_not_tiered
-from raftkafka.metadata.image import Image, Topic
+from raftkafka.metadata.image import ALL_BROKERS, Image, Topic
 from raftkafka.model.api.backup import ListBackupsResponse, ListedBackup, ListedPoint, RestoreBackup
 from raftkafka.model.backup import RestoreReport
 from raftkafka.model.errors import ApiError, ErrorCode
@@ -106,6 +107,8 @@ async def plan(site: Site, reader: Reader, request: RestoreBackup) -> tuple[str,
             raise _missing(f"the backup has no topic {name!r} at {time_of(chosen)}")
         point = await reader.point(prefix, last_ones.pop())
         notes = ["the topic was deleted, and this is the last point that has it"]
+    if name and prefix != site.store.image.claim.prefix and site.store.image.backup.saved.point:
+        notes.append("the topic comes from another cluster's backup; --cluster chooses the backup")
     if last_ones:
         notes.append(f"an earlier topic of this name was deleted after {time_of(last_ones[-1])}; --at selects it")
     if (newest := choose_point(ids, request.at_ms, allows_partial=True)) != chosen == point.id:
@@ -135,24 +138,29 @@ def _report(site: Site, point: Point, request: RestoreBackup, notes: Sequence[st
 
 
 def _differences(site: Site, point: Point, topics: Sequence[Topic], *, is_all: bool) -> Iterator[str]:
-    image, saved, brokers = site.store.image, point.image, mirror_replicas.broker_count(site.store.image)
+    image, saved, brokers = site.store.image, point.image, broker_count(site.store.image)
     behind = {key.topic_id for key, trail in sliced(point.trails.items()) if not trail.is_whole}
+    # The image's time is recent in a cluster that is new or has a backup.
+    age_ms, defaults = image.time_ms - point.id.time_ms, saved.broker_configs.get(ALL_BROKERS, {})
 
+    def those(test: Callable[[Topic], object]) -> list[str]:
+        return [each.name for each in sliced(topics) if test(each)]
+
+    def has_expired(configs: Mapping[str, str]) -> bool:
+        return "delete" in configs.get("cleanup.policy", "") and 0 <= int(configs.get("retention.ms", -1)) < age_ms
+
+    untiered = those(lambda it: why_not_tiered(image, site.live.file, it.name, it.configs))
+    users = {it.user for it in sliced(image.credentials) if is_all and it in saved.credentials}
     if not point.id.is_complete:
         yield "the point is partial: transactions may be torn, and groups may be ahead of their output"
     for text, names in {
-        "topics that lack their newest records": [it.name for it in topics if it.topic_id in behind],
-        f"topics that get only {brokers} of their replicas": [
-            it.name for it in sliced(topics) if mirror_replicas.fewest_replicas(it) > brokers
-        ],
-        "topics that cannot be tiered here, and need room on the disks": [
-            it.name for it in sliced(topics) if why_not_tiered(image, site.live.file, it.name, it.configs)
-        ],
-        "mirrors that become ordinary topics": [it.name for it in topics if it.is_mirrored],
+        "topics that lack their newest records": those(lambda it: it.topic_id in behind),
+        f"topics that get only {brokers} of their replicas": those(lambda it: fewest_replicas(it) > brokers),
+        "topics that cannot be tiered here, and need room on the disks": untiered,
+        "topics that retention will empty": those(lambda it: has_expired({**defaults, **it.configs})),
+        "mirrors that become ordinary topics": those(lambda it: it.is_mirrored),
         "links that are not restored": list(saved.links) * is_all,
-        "users who exist here, and keep their passwords": sorted(
-            {it.user for it in sliced(image.credentials) if is_all and it in saved.credentials}
-        ),
+        "users who exist here, and keep their passwords": sorted(users),
     }.items():
         if names:
             yield f"{text}: {some(names)}"

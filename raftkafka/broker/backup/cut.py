@@ -65,6 +65,6 @@ def _judged(time_ms: int, image: Image, answers: Sequence[CutLogsResponse]) -> C
         if image.topics[key.topic_id].name != TRANSACTIONS_TOPIC:
             logs[key] = row
         if row is None and problem is None:
-            late = f"is not ready on node {state.leader}, or that node is too slow"
+            late = f"lacks in-sync replicas or is not ready on node {state.leader}, or that node is too slow"
             problem = f"{named(image, key)} {'has no leader' if state.leader < 0 else late}"
     return Cut(time_ms, image, logs, [one for each in answers for one in each.committing], problem)

@@ -75,6 +75,9 @@ class _Fill:
         """Has marks."""
         if isinstance(content, StoreError):
             raise content
+        # A tiered log makes room by itself.
+        if not (self.partition.log.config.is_tiered or self.partition.space.takes_copy(piece.size)):
+            raise ApiError(ErrorCode.KAFKA_STORAGE_ERROR, "its leader's disk is nearly full, or has replicas to mend")
         records, job = memoryview(bytearray(content)), self.job
         offset = max(job.start, self.partition.log.log_end_offset)
         if piece.start < offset or piece.end > job.end:

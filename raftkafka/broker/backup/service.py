@@ -32,6 +32,8 @@ from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.kafka_types import fitted
 from raftkafka.ports.object_store import StoreError
 
+_OFF: Final = "the controller has backup.enable=false, and deletes the last point after its backup.retention.ms"
+
 
 class Backups:
     def __init__(self, services: Services, site: Site, tiering: Tiering | None, open_store: OpenStore) -> None:
@@ -125,6 +127,7 @@ class Backups:
         backup, settings = self._site.store.image.backup, self._site.live.file.object_store
         saved, now_ms = backup.saved, self._services.clock.now_ms()
         last = None if backup.restore is None else describe(backup.restore)
+        problem = None if self._rounds is None else self._rounds.problem
         return api.DescribeBackupResponse(
             is_enabled=settings.backup_enable,
             url=settings.url if settings.is_enabled else "",
@@ -132,6 +135,6 @@ class Backups:
             retention_ms=settings.backup_retention_ms,
             age_ms=max(0, now_ms - saved.time_ms) if saved.point else -1,
             complete_age_ms=max(0, now_ms - saved.complete_ms) if saved.complete_ms else -1,
-            problem=None if self._rounds is None else self._rounds.problem,
+            problem=_OFF if saved.point and not settings.backup_enable else problem,
             restore=last if self._restorer is None else self._restorer.described(),
         )

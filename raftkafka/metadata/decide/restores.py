@@ -61,7 +61,7 @@ def check(image: Image, request: RestoreBackup) -> None:
         text = f"topic {name!r} exists; delete it first, or restore it under another name with --as"
         raise ApiError(ErrorCode.TOPIC_ALREADY_EXISTS, text)
     if not topic and (found := restorable(image)):
-        text = f"this cluster has topics, such as {found[0].name!r}; restore into an empty cluster, or one topic with --topic"
+        text = f"this cluster has topics, such as {found[0].name!r}; use nodes with empty directories, or --topic"
         raise ApiError(ErrorCode.TOPIC_ALREADY_EXISTS, text)
 
 

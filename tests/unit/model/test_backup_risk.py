@@ -26,6 +26,7 @@ def test_a_backup_that_is_off_or_on_time_is_no_risk(backup):
     [
         ({"complete_age_ms": -1}, "there is no complete point"),
         ({"complete_age_ms": 600_000}, "the last complete point is 10 minutes old"),
+        ({"is_enabled": False, "problem": "it is off"}, "the last complete point is 60.0 s old; it is off"),
         ({"problem": "t-0 has no leader"}, "the last complete point is 60.0 s old; t-0 has no leader"),
     ],
 )
