@@ -78,11 +78,9 @@ class Cutter:
 
     def _note_ends(self, logs: list[CutLog], *, of_offsets: bool) -> None:
         for each in sliced(self._replicas):
-            leader = each.leader
-            if leader is None or each.topic == TRANSACTIONS_TOPIC or (each.topic == OFFSETS_TOPIC) != of_offsets:
-                continue
+            is_due = each.topic != TRANSACTIONS_TOPIC and (each.topic == OFFSETS_TOPIC) == of_offsets
             # Until then, an earlier leader may have confirmed records above this watermark.
-            if each.high_watermark >= leader.epoch_start_offset:
+            if is_due and each.leader is not None and each.high_watermark >= each.leader.epoch_start_offset:
                 if each.log.config.compacts:
                     self.brake_of(each).cut(each.last_stable_offset)
                 logs.append(_row(each))

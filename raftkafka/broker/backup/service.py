@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable, Callable
 from dataclasses import replace
-from typing import Any, cast
+from typing import Any, Final, cast
 
 from raftkafka.broker import background
 from raftkafka.broker.backup import choosing
