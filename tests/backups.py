@@ -7,8 +7,6 @@ import time
 from collections.abc import Iterator
 from pathlib import Path
 
-import pytest
-
 from raftkafka.client import Admin, ApiError, Producer
 from raftkafka.model.api.backup import BackupSource, DescribedRestore
 from raftkafka.model.backup import RestoreReport, RestoreState
@@ -111,6 +109,8 @@ async def saved_cluster(directory, properties=None, *, first=0):
 
 
 async def assert_refused(admin, code, text, source=None, **options):
+    import pytest  # here, because a release's environment runs the rest of this module without it
+
     async def state():
         last = (await admin.describe_backup()).restore
         return sorted(await admin.list_topics(include_internal=True)), last and (last.restore_id, last.state)
