@@ -192,6 +192,7 @@ class Load(NamedTuple):
     node: str
     idle: bool
     connections: int
+    """Without those from hosts that have lost power. Each loss leaves some, which only the idle timeout ends."""
     held_bytes: int
     waiting_commits: int
     waiting_fetches: int

@@ -37,6 +37,7 @@ class SimTransport(asyncio.Transport):
         self.remote: SimTransport
         self.closing = False  # this side will neither send nor read any more
         self.gone = False  # the kernel has released the socket
+        self.is_orphaned = False  # the other host has lost power, and has not told this one
         self.unsent: deque[bytes] = deque()
         self.unsent_bytes = 0
         self.window = WINDOW_BYTES
@@ -403,6 +404,8 @@ class SimNetwork:
             self.ends.pop(end, None)
             if tells_remote:
                 self._reset_later(end.remote)
+            else:
+                end.remote.is_orphaned = True
 
     def power_on(self, host: str) -> None:
         """The host is reachable again and answers data on its old connections with resets."""

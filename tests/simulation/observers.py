@@ -14,6 +14,7 @@ from unittest.mock import patch
 
 from raftkafka.broker.membership.metadata_store import MetadataStore
 from raftkafka.broker.partitions.partition import Partition
+from raftkafka.listeners.clients.connection import ServerConnection
 from raftkafka.metadata.command_codec import decode
 from raftkafka.metadata.commands import FenceBroker
 from raftkafka.model.errors import ApiError, CorruptionError
@@ -228,12 +229,14 @@ def look_at_loads(world: World, *, idle: bool = False) -> None:
         if not node.is_up or running is None or running._parts is None or process is None:
             continue
         partitions = list(running.parts.replicas)
+        orphans = [end.protocol for end in world.network.ends if end.is_orphaned and end.owner is process]
+        unnoticed = sum(isinstance(each, ServerConnection) for each in orphans)
         world.history.loads.append(
             Load(
                 at=world.loop.now,
                 node=node.host,
                 idle=idle,
-                connections=sum(server.connections for server in running.parts.servers),
+                connections=sum(server.connections for server in running.parts.servers) - unnoticed,
                 held_bytes=sum(server.held_bytes for server in running.parts.servers),
                 waiting_commits=sum(len(partition.waiting_commits) for partition in partitions),
                 waiting_fetches=sum(len(partition.waiting_fetches) for partition in partitions),

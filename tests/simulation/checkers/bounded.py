@@ -26,7 +26,7 @@ IDLE_MAX = {
     "open_files": 600,
     "tasks": 60,
 }
-"""Followers' fetches still wait at leaders, and connections from hosts that lost power stay until the idle timeout."""
+"""Followers' fetches still wait at leaders."""
 
 
 def check(history: History) -> Iterator[str]:
