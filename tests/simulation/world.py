@@ -345,7 +345,8 @@ class World:
             try:
                 await scenario
             finally:
-                looking.cancel()
+                if not looking.cancel():
+                    looking.result()  # an exception has ended the checks early
 
         with observers.observing(self), injecting(self), _logging_to(self):
             self.loop.run(everything())
