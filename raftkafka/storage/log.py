@@ -238,8 +238,12 @@ class Log:
 
     @property
     def is_saved(self) -> bool:
-        """True if all records and epochs are durable, though perhaps only in the journal."""
-        return self.recovery_point >= self.log_end_offset
+        """True if all records and epochs are durable, though perhaps only in the journal, and so is the active segment.
+
+        An empty one may lack the sync of its name or its truncation. A start after a clean stop relies on both (I1).
+        """
+        active = self._segments.active
+        return self.recovery_point >= self.log_end_offset and active.cut_is_synced and not active.is_new
 
     def files_to_sync(self) -> tuple[list[File], Offset]:
         """The unsynced files, oldest first, and the log end that their sync covers. Only one sync may run at a time."""

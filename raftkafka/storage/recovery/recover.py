@@ -212,6 +212,9 @@ async def _recover(
     found.epochs.truncate_from_start(found.log_start_offset)
     for segment in segments[first:]:
         segment.flushed_size = segment.size if clean else 0
+    if not clean and found.flushed_offset == end and (limit is not None or recovery_point < end):
+        # No record asks for a sync, but a truncation or deleted records may have reached only the page cache.
+        active.cut_is_synced = False
     saved_epochs.truncate_from_end(Offset(end))
     saved_epochs.truncate_from_start(found.log_start_offset)
     if found.corruption is None and saved_epochs != history:

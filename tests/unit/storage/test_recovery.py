@@ -390,3 +390,48 @@ async def test_what_a_failed_sync_left_in_the_cache_is_not_believed(logs):
     log = await logs.open(disk)
     assert log.log_end_offset == 1
     assert await logs.read_all(log) == [kept]
+
+
+async def restart_cleanly(logs, disk, log):
+    """Sync only what `LogDirs.close` does. The page cache stays."""
+    if not log.is_saved:
+        await logs.flush(log, disk)
+    log.close()
+    return await logs.open(disk, clean=True, recovery_point=log.recovery_point, log_start_offset=log.log_start_offset)
+
+
+async def test_a_segment_that_retention_began_before_a_clean_stop_keeps_later_records(logs, disk):
+    log = await logs.open(disk, retention_ms=1)
+    logs.append(log, b"expired")
+    await logs.flush(log, disk)
+    assert log.cleanup.delete_old_segments(now_ms=9_000, high_watermark=1) == 1
+    log = await restart_cleanly(logs, disk, log)
+    acknowledged = logs.append(log, b"acknowledged")
+    await logs.flush(log, disk)
+    disk.crash()
+    assert await logs.read_all(await logs.open(disk, recovery_point=1, log_start_offset=1)) == [acknowledged]
+
+
+@pytest.mark.parametrize("is_killed", [False, True])
+async def test_a_clean_stop_syncs_a_truncation_that_has_emptied_the_active_segment(logs, disk, is_killed):
+    log = await logs.open(disk)
+    logs.append(log, b"kept")
+    log.cleanup.close_active(at_least=1)
+    logs.append(log, b"truncated")
+    await logs.flush(log, disk)
+    log.truncation.truncate_to(1)
+    if is_killed:
+        log = await logs.open(disk, recovery_point=2)
+    await restart_cleanly(logs, disk, log)
+    disk.crash()
+    assert (await logs.open(disk, recovery_point=1)).log_end_offset == 1
+
+
+async def test_a_clean_stop_syncs_the_deleted_records_that_a_killed_process_has_left(logs, disk):
+    """The journal continues the segment after them."""
+    log = await logs.open(disk)
+    await logs.flush(log, disk)
+    deleted = logs.append(log, b"deleted")
+    await restart_cleanly(logs, disk, await logs.open(disk, log_start_offset=1))
+    disk.crash()
+    assert disk.read_file(LOG) == deleted
