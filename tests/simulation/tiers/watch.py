@@ -122,7 +122,7 @@ class Watch:
     def _elected(self, host: str, partition: Partition, line: Line) -> None:
         start, end = partition.log.log_start_offset, partition.log.log_end_offset
         own = {each.raw for each in within(self._logs[host, line.name], start, end)}
-        agreed = min([end, *[each.start for each in within(line.batches, start, end) if each.raw not in own]])
+        agreed = min([end, *[each.start for each in within(line.batches, start, line.end) if each.raw not in own]])
         if agreed < (line.head.end if line.head.manifest else 0):
             self.fail("O3", f"{host} leads {line.name} with a log that leaves {line.head} at {agreed}")
         if agreed < line.end and not self.may_lose:
