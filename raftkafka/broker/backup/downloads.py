@@ -11,6 +11,7 @@ from typing import Final, TypeVar
 from crc32c import crc32c
 
 from raftkafka.broker.backup.reader import Reader
+from raftkafka.broker.fetch.records import keep_freed_buffers
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.api.backup_steps import Piece
 from raftkafka.ports.object_store import BadObjectError, Content, StoreError
@@ -29,6 +30,7 @@ async def downloaded(
 ) -> AsyncGenerator[tuple[_T, Piece, Content | StoreError], None]:
     """The content or the failure of each piece, in order. `wanted` is read lazily. The caller closes the generator."""
     ahead, left, size = deque[tuple[_T, Piece, _Reading, int]](), iter(wanted), 0
+    keep_freed_buffers()
     try:
         while True:
             # A group may grow until its task begins, so many pieces are taken at once.
