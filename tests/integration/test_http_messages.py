@@ -151,8 +151,13 @@ async def test_a_stream_counts_what_it_skips(shared_single: Cluster, browser: Br
         with browser.stream("/topics/t/follow?key=k") as events:
             await going(events, producer)
             await asyncio.gather(*[producer.send("t", b"v", key=b"k", partition=0) for _ in range(30_000)])
-            skipped = await until(events, "skipped", 1, got)
-            assert len(await until(events, "message", 30_000 - skipped[0]["count"], got)) < 30_000
+
+            async def is_accounted_for() -> bool:
+                """A stream skips again if it falls behind again."""
+                shown, skipped = [await until(events, name, 1, got) for name in ("message", "skipped")]
+                return len(shown) + sum(each["count"] for each in skipped) == 30_000
+
+            await eventually(is_accounted_for, "every message is shown or counted as skipped")
 
 
 async def test_filters_see_decoded_text_and_count_what_they_cannot_see(
