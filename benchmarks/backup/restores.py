@@ -6,6 +6,7 @@ import asyncio
 import os
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import ExitStack
 from pathlib import Path
 from statistics import median
 from tempfile import TemporaryDirectory
@@ -25,8 +26,8 @@ from raftkafka.storage.backup.names import DATA
 from tests.object_stores import SeaweedFS
 
 COLUMNS: Final = (
-    "store", "nodes and replicas", "download, MB/s", "restore, MB/s", "of the plain download",
-    "download, s/GiB", "nodes, s/GiB", "store, s/GiB",
+    "store", "nodes and replicas", "restore, MB/s", "download, MB/s", "of the plain download",
+    "download to files, MB/s", "of that", "download, s/GiB", "nodes, s/GiB", "store, s/GiB",
 )  # fmt: skip
 SHARE_MIN: Final = 0.5
 _TOPIC: Final = "restored"
@@ -52,22 +53,32 @@ def _saved(plan: Plan, store: Store) -> Mapping[int, int]:
 
 
 def _rows(plan: Plan, name: str, store: Store, ends: Mapping[int, int], objects: Sequence[str]) -> Iterator[Row]:
-    plain, restores = [], {1: [], 3: []}
+    downloads, restores = {0: [], 1: [], 3: []}, {1: [], 3: []}
     for _ in range(plan.turns):
-        with own_process() as process:
-            os.sync()
-            runs = [process.submit(download, store, objects, at_once).result() for at_once in AT_ONCE]
-        plain.append(max((size / 1e6 / seconds, used_s * GIB / size) for size, seconds, used_s in runs))
+        for copies, found in downloads.items():
+            found.append(max(_download(plan, store, objects, at_once, copies) for at_once in AT_ONCE))
         for count, found in restores.items():
             with site_of(count, plan, store.settings()) as site:
+                os.sync()
                 found.append(_measure(site, lambda: cpu_s(store.pid)))
                 if site.ends(_TOPIC) != ends:
                     raise RuntimeError("the restored partitions end at other offsets")
-    plain_rate, plain_s = map(median, zip(*plain, strict=True))
+    plain_rate, plain_s = map(median, zip(*downloads[0], strict=True))
     for count, found in restores.items():
         rate, *used_s = map(median, zip(*found, strict=True))
-        cells = (name, count, f"{plain_rate:,.0f}", f"{rate:,.0f}", f"{rate / plain_rate:.2f}")
+        cells = [name, count, f"{rate:,.0f}"]
+        for other in (plain_rate, median(each for each, _ in downloads[count])):
+            cells += [f"{other:,.0f}", f"{rate / other:.2f}"]
         yield Row((*cells, *[f"{each:.2f}" for each in (plain_s, *used_s)]), rate >= SHARE_MIN * plain_rate)
+
+
+def _download(plan: Plan, store: Store, objects: Sequence[str], at_once: int, copies: int) -> tuple[float, float]:
+    """MB/s, and the processor seconds for a GiB. Without copies, the bytes are dropped."""
+    with own_process() as process, ExitStack() as stack:
+        into = [Path(stack.enter_context(TemporaryDirectory(dir=plan.directory))) for _ in range(copies)]
+        os.sync()
+        size, seconds, used_s = process.submit(download, store, objects, at_once, into).result()
+    return size / 1e6 / seconds, used_s * GIB / size
 
 
 def _measure(site: Site, store_s: Callable[[], float]) -> tuple[float, float, float]:

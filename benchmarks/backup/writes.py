@@ -99,7 +99,7 @@ def _turn(plan: Plan, store: Store, sites: tuple[Site, Site], loads: tuple[Load,
     waited_s, nodes_s, store_s = map(sub, (time.monotonic(), on.cpu_s(), cpu_s(store.pid)), before)
     os.sync()
     without, usual_s = loads[0].produce(TURN * every_s), off.cpu_s()
-    time.sleep(waited_s)
+    time.sleep(waited_s)  # what an idle cluster uses in that time is not the backup's work
     return Turn(without, sample, nodes_s - (off.cpu_s() - usual_s), store_s)
 
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import json
+import os
 import subprocess
 import sys
 import tempfile
@@ -72,8 +73,11 @@ def store_in(parent: Path | None) -> Iterator[Store]:
             yield Store(int(process.stdout.readline()), process.pid, Path(directory, BUCKET))
 
 
-def download(store: Store, names: Sequence[str], at_once: int) -> tuple[int, float, float]:
-    """Fetch whole objects with obstore and drop them. Returns the bytes, the seconds and the processor seconds."""
+def download(store: Store, names: Sequence[str], at_once: int, into: Sequence[Path] = ()) -> tuple[int, float, float]:
+    """Fetch whole objects with obstore, and save a copy in each directory of `into`.
+
+    Returns the bytes, the seconds and the processor seconds.
+    """
     client = S3Store(
         BUCKET,
         endpoint=f"http://127.0.0.1:{store.port}",
@@ -84,11 +88,24 @@ def download(store: Store, names: Sequence[str], at_once: int) -> tuple[int, flo
     )
     left = iter(names)
 
+    async def fetch(name: str) -> int:
+        content = memoryview(await (await obstore.get_async(client, name)).bytes_async())
+        for directory in into:
+            await asyncio.to_thread(_save, directory / Path(name).name, content)
+        return len(content)
+
     async def work() -> int:
-        return sum([len(await (await obstore.get_async(client, name)).bytes_async()) for name in left])
+        return sum([await fetch(name) for name in left])
 
     async def run() -> int:
         return sum(await asyncio.gather(*(work() for _ in range(at_once))))
 
     began_s, used_s = time.monotonic(), time.process_time()
     return asyncio.run(run()), time.monotonic() - began_s, time.process_time() - used_s
+
+
+def _save(path: Path, content: memoryview) -> None:
+    with path.open("wb") as file:
+        file.write(content)
+        file.flush()
+        os.fdatasync(file)
