@@ -10,7 +10,7 @@ from tests.simulation.backup.scenario import SCENARIO
 pytestmark = pytest.mark.timeout(1_200)  # several seeds, on a machine that may be busy
 
 PATHS = {
-    "compacted logs copied anew",
+    "compacted logs copied again",
     "cuts that fail",
     "cuts with commits that lack markers",
     "ledger parts",

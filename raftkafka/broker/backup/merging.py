@@ -1,7 +1,7 @@
 """Uploads parts of trails again, so that they have few extents and keep no deleted records.
 
 Layer 3, on the controller. Small extents are merged as they add up, and leave their shared object after a day, because
-another partition's records in it may be deleted. A compacted log is copied anew once it has shrunk.
+another partition's records in it may be deleted. A compacted log is copied again once it has shrunk.
 """
 
 from __future__ import annotations

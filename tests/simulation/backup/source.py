@@ -167,7 +167,7 @@ class Source(Store):
         self.actions["merges"] += len(merged)
         for key, (old, _) in merged.items():
             is_states = key in self.truth.logs and self.truth.logs[key].topic == STATES
-            self.actions["compacted logs copied anew"] += is_states and old == given[1][key].rows
+            self.actions["compacted logs copied again"] += is_states and old == given[1][key].rows
         return merged
 
     # Phases
