@@ -31,7 +31,7 @@ from raftkafka.storage.producers.state import ProducerState
 from raftkafka.storage.read.log_reads import LogChangedError, LogReads
 from raftkafka.storage.read.planned_read import ReadResult
 from raftkafka.storage.read.reader import LogReader
-from raftkafka.storage.recovery.recover import Recovered, recover
+from raftkafka.storage.recovery.recover import Recovered, recover, restore_cleaned_until
 from raftkafka.storage.segment.open_segments import OpenSegments
 from raftkafka.storage.segment.segment import Segment
 from raftkafka.storage.segment.segments import Segments
@@ -147,9 +147,9 @@ class Log:
             recovery_point=recovery_point,
             log_start_offset=log_start_offset,
             now_ms=now_ms,
-            cleaned_until=cleaned_until,
             run=run,
         )
+        restore_cleaned_until(disk, directory, recovered, cleaned_until)
         return cls(
             disk,
             directory,

@@ -86,39 +86,9 @@ async def recover(
     recovery_point: Offset,
     log_start_offset: Offset,
     now_ms: int,
-    cleaned_until: Offset,
-    run: RunsSteps = at_once,
-) -> Recovered:
-    """See `Log.open`."""
-    found = await _recover(
-        disk,
-        directory,
-        config=config,
-        clean=clean,
-        recovery_point=recovery_point,
-        log_start_offset=log_start_offset,
-        now_ms=now_ms,
-        run=run,
-    )
-    limits = [Offset(found.segments[-1].next_offset)]
-    if found.has_recovery_limit:
-        # The log was truncated after the checkpoint was written, so batches after the limit are unverified.
-        limits.append(load_recovery_limit(disk, directory) or Offset(0))
-    found.cleaned_until = Offset(max(0, min(cleaned_until, *limits)))
-    return found
-
-
-async def _recover(
-    disk: Disk,
-    directory: str,
-    *,
-    config: LogConfig,
-    clean: bool,
-    recovery_point: Offset,
-    log_start_offset: Offset,
-    now_ms: int,
     run: RunsSteps,
 ) -> Recovered:
+    """See `Log.open`."""
     disk.make_dir(directory)
     names = disk.list_dir(directory)
     limit = load_recovery_limit(disk, directory) if RECOVERY_LIMIT_FILE in names else None
@@ -220,6 +190,15 @@ async def _recover(
     if found.corruption is None and saved_epochs != history:
         found.epochs_unsaved_from = found.log_start_offset
     return found
+
+
+def restore_cleaned_until(disk: Disk, directory: str, found: Recovered, checkpointed: Offset) -> None:
+    """Take the cleaner's checkpoint, as far as it still applies to the recovered log."""
+    offset = min(checkpointed, found.segments[-1].next_offset)
+    if found.has_recovery_limit:
+        # The log was truncated after the checkpoint was written, so batches after the limit are unverified.
+        offset = min(offset, load_recovery_limit(disk, directory) or 0)
+    found.cleaned_until = Offset(max(0, offset))
 
 
 def save_recovery_limit(disk: Disk, directory: str, offset: Offset) -> None:
