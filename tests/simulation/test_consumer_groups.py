@@ -2,15 +2,19 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from dataclasses import replace
 from random import Random
 from typing import Any
+from unittest.mock import AsyncMock, Mock
 
 import pytest
 
+from raftkafka.model.api.consumer_groups import ConsumerGroupHeartbeatResponse
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.ids import TopicId
 from tests.simulation.consumer_groups import checks
+from tests.simulation.consumer_groups.consumer import Consumer
 from tests.simulation.consumer_groups.history import (
     Commit,
     EpochSeen,
@@ -26,6 +30,7 @@ from tests.simulation.consumer_groups.history import (
 from tests.simulation.consumer_groups.log import Entry, compacted
 from tests.simulation.consumer_groups.mutations import HUNTS
 from tests.simulation.consumer_groups.scenario import SCENARIO
+from tests.simulation.consumer_groups.topics import Subscription
 
 E = ErrorCode
 PLACE = Place(TopicId(b"t" * 16), 0)
@@ -99,6 +104,22 @@ def test_compaction_at_any_point_keeps_the_last_value_of_each_key() -> None:
         last = {each.key: each.value for each in log}
         assert sorted(filter(None, last.values())) == [b"\6", b"\7"]
     assert {2, 3, 9} <= {len(each) for each in logs}
+
+
+async def test_librdkafka_takes_back_a_regex_whose_heartbeat_had_no_response() -> None:
+    """The coordinator may have stored the regex. The next heartbeat is not a full one."""
+    group = Mock(now=0.0, session_s=9.0, rebalance_s=9.0, actions=Counter())
+    member = Consumer(group, Random(1), label="ann", instance_id=None, kafka=True)
+    member.style, member.is_librdkafka = "librdkafka", True
+    member.random = Mock(random=lambda: 0.0)
+    accepted = ConsumerGroupHeartbeatResponse(member_id=member.member_id, member_epoch=1, heartbeat_interval_ms=500)
+    link = member.link = AsyncMock(ask=AsyncMock(side_effect=[accepted, None, accepted]))
+    for subscription in (Subscription(("orders",)), Subscription((), "o.*"), Subscription(("orders",))):
+        member.subscription = subscription
+        await member._beat()
+    last = link.ask.call_args.args[0]
+    assert (last.subscribed_topic_names, last.subscribed_topic_regex) == (("orders",), "")
+    assert last.topic_partitions is None
 
 
 @pytest.mark.parametrize("seed", [1, 2, *[pytest.param(each, marks=pytest.mark.release) for each in range(3, 9)]])

@@ -5,8 +5,9 @@ applied it.
 
 - Java sends all fields after any error. It acknowledges every change of its assignment, also one that moves nothing.
 - librdkafka uses the last heartbeat interval as the timeout of its next heartbeat, and does not always send all fields
-  after a timeout. It looks up a new topic before it applies an assignment, and skips one that is replaced meanwhile.
-  It takes topics that it has left, and applies nothing while an acknowledgement is open.
+  after a timeout, but repeats its subscription until a heartbeat succeeds. It looks up a new topic before it applies an
+  assignment, and skips one that is replaced meanwhile. It takes topics that it has left, and applies nothing while an
+  acknowledgement is open.
 - raftkafka sends all fields or none. It takes only subscribed topics, and lists a partition before it reads it.
 """
 
@@ -113,8 +114,8 @@ class Consumer(Member):
             f"epoch {epoch} with {list(changed)}: {'no response' if response is None else response.error_code.name}"
         )
         is_partial = response is None and self.is_librdkafka and self.random.random() < 0.6
-        if not is_partial or "rebalance_timeout_ms" in changed:
-            self._acknowledged = {}
+        # The coordinator may have stored these fields, so they are sent again even if they change back meanwhile.
+        self._acknowledged = {key: was for key, was in self._acknowledged.items() if is_partial and key not in changed}
         if response is not None:
             await self._on_error(response, epoch)
         return False
