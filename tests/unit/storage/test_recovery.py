@@ -225,6 +225,40 @@ async def test_damage_at_the_end_of_a_closed_segment_is_kept(logs, disk):
     assert (log.corruption, log.log_end_offset) == (None, last)
 
 
+async def _zeroed(logs, disk, start, end, *, first_bytes=100, **config):
+    """Zero a range of the first segment, whose first batch has `first_bytes`. Valid batches follow the range."""
+    log = await logs.open(disk, **config)
+    value = next(each for each in map(b"v".__mul__, range(first_bytes)) if len(logs.batch(each)) == first_bytes)
+    first = logs.append(log, value)
+    for _ in range(30):
+        logs.append(log, b"v" * 200)
+    inode = disk.host.inode(LOG)
+    inode.content[start:end] = bytes(len(inode.content[start:end]))
+    disk.sync_all()
+    return first
+
+
+@pytest.mark.parametrize("config", [SMALL, {}], ids=["a later segment survives", "a later page survives"])
+async def test_a_page_that_lacks_its_last_appends_ends_the_log_whatever_follows(logs, disk, config):
+    kept = await _zeroed(logs, disk, 100, 4096, **config)
+    assert (await logs.open(disk, recovery_point=2, **config)).corruption is not None, "it is known to be synced"
+    log = await logs.open(disk, recovery_point=1, **config)
+    assert log.corruption is None
+    assert any(name.endswith(".aside") for name in disk.list_dir(logs.PATH)) == bool(config)
+    appended = logs.append(log, b"goes on")
+    assert await logs.read_all(log) == [kept, appended]
+
+
+@pytest.mark.parametrize("config", [SMALL, {}], ids=["closed", "active"])
+@pytest.mark.parametrize("first_bytes", [100, 508, 512, 513])
+async def test_wiped_sectors_before_valid_batches_are_damage(logs, disk, config, first_bytes):
+    """They may have been synced (I1). A batch begins with zeros and ends with one, so these prove nothing."""
+    await _zeroed(logs, disk, 512, 4096, first_bytes=first_bytes, **config)
+    damaged = disk.read_file(LOG)
+    assert (await logs.open(disk, recovery_point=0, **config)).corruption is not None
+    assert disk.read_file(LOG) == damaged
+
+
 async def test_a_batch_larger_than_a_read_is_recovered(logs, disk, monkeypatch):
     monkeypatch.setattr("raftkafka.storage.recovery.scan.CHUNK_BYTES", 256)
     log = await logs.open(disk, index_interval_bytes=0)
