@@ -216,7 +216,7 @@ def serve_beyond_the_watermark() -> Bug:
     return _replaced(
         LeaderState,
         "hw_serves_consumers",
-        lambda _: lambda self: setattr(self, "high_watermark", self.log_end_offset) or True,
+        lambda _: lambda self: setattr(self._state, "high_watermark", self._state.log_end_offset) or True,
     )
 
 
