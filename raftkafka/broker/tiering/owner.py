@@ -96,6 +96,7 @@ class Owner:
                 return version
             if token != claim.previous:
                 self._verdict = epoch, (why := self._foreign(claim, token))
+                await self.set_claim(claim, replaces=claim.token)  # fails if the token is only that of a successor
                 raise StoreError(why)
             await self._objects.swap(_name(claim), claim.token.encode(), version)
         raise StoreError(f"the store refuses to replace {self._objects.describe(_name(claim))}")
