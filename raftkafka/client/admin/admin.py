@@ -548,10 +548,9 @@ class Admin(
                 if unreachable is None or error.__cause__ is None:
                     unreachable = error
             except RaftKafkaError as error:
-                if not may_repeat or left_s <= 0:
-                    raise ApiError(
-                        ErrorCode.REQUEST_TIMED_OUT, f"no answer, the outcome is unknown: {error}"
-                    ) from error
+                if not may_repeat or left_s <= 0 or loop.time() + _RETRY_S >= deadline + work_s:
+                    text = f"no answer, the outcome is unknown: {error}"
+                    raise ApiError(ErrorCode.REQUEST_TIMED_OUT, text) from error
             else:
                 assert isinstance(response, kind)
                 unreachable = None

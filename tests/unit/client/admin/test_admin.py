@@ -163,6 +163,19 @@ async def test_nodes_that_accept_but_never_answer_are_passed_over(cluster):
     assert [node for node, request in cluster.requests if isinstance(request, CreateTopics)] == [3]
 
 
+async def test_a_silent_node_that_uses_up_the_time_is_not_blamed_on_all_nodes(cluster):
+    def script(node, request):
+        if isinstance(request, DescribeQuorum):
+            cluster.deaf = {1, 2, 3}  # no handshake fits into what is left of the time
+        return NotImplemented
+
+    cluster.script = script
+    async with admin_of(cluster, default_api_timeout_ms=1_000) as admin:
+        with pytest.raises(ApiError, match="no answer") as failed:
+            await admin.describe_quorum()
+    assert failed.value.code is ErrorCode.REQUEST_TIMED_OUT
+
+
 @pytest.mark.parametrize("silent", [True, False], ids=["deaf", "dead"])
 async def test_what_was_never_sent_is_not_unknown(cluster, silent):
     (cluster.deaf if silent else cluster.dead).update({1, 2, 3})
