@@ -118,7 +118,8 @@ async def send_positions(site: Site, groups: Sequence[GroupPositions]) -> set[st
 
     await in_slices(sort)
     if NO_NODE in by_node:
-        raise ApiError(ErrorCode.COORDINATOR_NOT_AVAILABLE, f"{OFFSETS_TOPIC} cannot be created, or lacks a leader")
+        text = f"{OFFSETS_TOPIC} lacks a leader, or the brokers for offsets.topic.replication.factor; start all nodes"
+        raise ApiError(ErrorCode.COORDINATOR_NOT_AVAILABLE, text)
     for node_id, own in by_node.items():
         for at in range(0, len(own), PARTS_MAX):
             request = RestoreGroups(broker_id=site.live.file.node_id, groups=tuple(own[at : at + PARTS_MAX]))
