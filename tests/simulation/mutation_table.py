@@ -7,12 +7,15 @@ import multiprocessing
 import sys
 from functools import partial
 
-from tests.simulation.detection import Detection
+from tests.simulation.detection import Detection, MutationOutOfDateError
 from tests.simulation.scenarios import DEFAULT, HUNTS, SELECTIONS
 
 
 def _detect(row: tuple[str, str], seeds_max: int | None) -> tuple[str, Detection]:
-    return row[0], HUNTS[row[0]].detect(row[1], seeds_max)
+    try:
+        return row[0], HUNTS[row[0]].detect(row[1], seeds_max)
+    except MutationOutOfDateError as error:
+        return row[0], Detection(row[1], None, (f"out of date: {error}",))
 
 
 def main(arguments: list[str] | None = None) -> int:

@@ -56,7 +56,7 @@ def copy_no_revocations() -> Bug:
     """A link adds the source's ACLs, and removes none."""
 
     def make(original: Any) -> Any:
-        return lambda self, planned: [each for each in original(self, planned) if not isinstance(each, RemoveAcl)]
+        return lambda *given: [each for each in original(*given) if not isinstance(each, RemoveAcl)]
 
     return _replaced(Rights, "_audited", make)
 
