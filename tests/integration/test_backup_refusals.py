@@ -39,6 +39,27 @@ E = ErrorCode
 T0 = TopicPartition("t", 0)
 
 
+async def test_a_topic_that_only_partial_points_have_needs_consent(tmp_path):
+    async with Cluster(nodes=3, properties=with_backup(tmp_path)) as cluster, Admin(cluster.bootstrap) as admin:
+        await admin.create_topic("lonely", num_partitions=1, replication_factor=1)
+        await until_saved(admin)
+        await cluster.stop(await cluster.leader("lonely"))
+        await admin.create_topic("young", num_partitions=1, replication_factor=2)
+        await write(cluster, "young", range(10))
+        options = {"topic": "young", "new_name": "copy"}
+
+        async def has_the_records():
+            plans = []
+            with contextlib.suppress(ApiError):
+                await admin.restore_backup(allows_partial=True, on_plan=plans.append, **options)
+            return any(each.size_bytes > 10 * len(value_of(0)) for each in plans)
+
+        await eventually(has_the_records, "a partial point has the topic")
+        await assert_refused(admin, E.RESOURCE_NOT_FOUND, "is newer; --partial accepts it", **options)
+        assert not (await restore(admin, allows_partial=True, **options)).is_complete
+        assert await contents(cluster, "copy") == numbered(0, 10)
+
+
 async def test_bad_input_is_refused(tmp_path):
     await saved_cluster(store := tmp_path / "store")
     (tmp_path / "file").write_text("no directory")

@@ -101,18 +101,20 @@ async def plan(site: Site, reader: Reader, request: RestoreBackup) -> tuple[str,
     usable = [each for each in ids if each.is_complete or request.allows_partial]
     gone = [each.number for each in point.departed.values() if each.name == name]
     last_ones = sorted({it for number in gone for it in [each for each in usable if each.number <= number][-1:]})
+    newest = choose_point(ids, request.at_ms, allows_partial=True)
+    hint = [f"a partial point from {time_of(newest)} is newer; --partial accepts it"] * (newest != chosen)
     # A topic of a cancelled restore is among the deleted ones, and no point has it.
     while name and not await in_slices(restores.restorable, point.image, name):
         if not last_ones:
-            raise _missing(f"the backup has no topic {name!r} at {time_of(chosen)}")
+            raise _missing(", but ".join([f"the backup has no topic {name!r} at {time_of(chosen)}", *hint]))
         point = await reader.point(prefix, last_ones.pop())
         notes = ["the topic was deleted, and this is the last point that has it"]
     if name and prefix != site.store.image.claim.prefix and site.store.image.backup.saved.point:
         notes.append("the topic comes from another cluster's backup; --cluster chooses the backup")
     if last_ones:
         notes.append(f"an earlier topic of this name was deleted after {time_of(last_ones[-1])}; --at selects it")
-    if (newest := choose_point(ids, request.at_ms, allows_partial=True)) != chosen == point.id:
-        notes.append(f"a partial point from {time_of(newest)} is newer; --partial accepts it")
+    if chosen == point.id:
+        notes += hint
     return prefix, point, await in_slices(_report, site, point, request, notes)
 
 

@@ -68,7 +68,8 @@ class Fills:
         if not failed:
             return None, False
         is_damaged, key, text = max(failed)
-        return f"{named(self._site.store.image, key)}: {text}", is_damaged
+        name = named(self._site.store.image, key)
+        return text if text.startswith(f"{name} ") else f"{name}: {text}", is_damaged
 
     async def _ask(self, restore_id: str, node_id: NodeId, keys: Sequence[TopicIdPartition]) -> None:
         jobs, size, count = dict[TopicIdPartition, FillJob](), 0, 0
