@@ -9,6 +9,7 @@ import random
 import shutil
 import sys
 import time
+from functools import partial
 from itertools import product
 
 import confluent_kafka as kafka
@@ -280,10 +281,20 @@ async def test_a_deleted_and_a_spoiled_topic_come_back_as_they_were_a_minute_bef
     options = {"group.id": "readers", "auto.offset.reset": "earliest", "enable.auto.commit": False}
     seen = {name: [] for name in names}
 
+    async def is_queued(name, value, errors):
+        """librdkafka refuses records for a topic that it has seen deleted, until it refreshes its metadata."""
+        try:
+            producer.produce(name, value, on_delivery=lambda error, _: errors.append(error))
+        except kafka.KafkaException as error:
+            if error.args[0].code() != kafka.KafkaError._UNKNOWN_TOPIC:
+                raise
+            return False
+        return True
+
     async def send(values):
         errors = []
         for name, value in product(names, values):
-            producer.produce(name, value, on_delivery=lambda error, _: errors.append(error))
+            await eventually(partial(is_queued, name, value, errors), f"the producer knows {name}")
         await asyncio.to_thread(producer.flush, PATIENCE_S)
         assert errors == [None] * len(names) * len(values)
 
