@@ -69,7 +69,7 @@ def admit(
     timeout_ms = request.rebalance_timeout_ms
     profile = Profile(
         instance_id=instance_id or member.profile.instance_id,
-        rack_id=subscription.rack_id or None,
+        rack_id=subscription.rack_id or member.profile.rack_id,
         client_id=client.client_id,
         client_host=client.client_host,
         topics=frozenset(subscription.topics),
