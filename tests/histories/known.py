@@ -418,6 +418,13 @@ KNOWN: Final = (
         shares.hidden_topic_has_no_id,
     ),
     Known(
+        "share groups: deleting the offsets of a new group",
+        "DeleteShareGroupOffsets reports UNKNOWN_TOPIC_OR_PARTITION for each topic of which the group has no offsets. Kafka "
+        "omits these topics if the group has never had any.",
+        "A client expects a result for every topic that it has named.",
+        shares.every_deleted_topic_has_a_row,
+    ),
+    Known(
         "share groups: dead letters",
         "A letter keeps the record's headers, and has `__dlq.errors.topic.id`. If it lacks the key and value, it has "
         "`__dlq.errors.omitted`. A failed record waits until its letter is committed, whatever is wrong with the topic.",

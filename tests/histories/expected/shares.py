@@ -224,6 +224,13 @@ def hidden_topic_has_no_id(found: Difference) -> Predictions:
         yield {f"{found.place} reset_id": None}
 
 
+@predicts("DeleteShareGroupOffsets")
+def every_deleted_topic_has_a_row(found: Difference) -> Predictions:
+    is_omitted = found.kafkas_answer.get("error") == "NONE" and f"{found.subject} error" not in found.kafkas_answer
+    if is_omitted and found.subject in found.step.topics and not _before(found).topics:
+        yield about(found.subject, {"error": "UNKNOWN_TOPIC_OR_PARTITION", "id": None})
+
+
 @predicts(*_WITH_OFFSETS)
 def letters_have_more_headers(found: Difference) -> Predictions:
     """Every record of a history has the header `size`."""
