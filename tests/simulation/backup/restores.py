@@ -52,7 +52,10 @@ class Restoring:
             return False
         self.reading = self._source.audit.points[restore.point]
         self._world.tell(f"== {self._topic or 'everything'} is restored from {restore.point}")
-        if self.reading is not chosen and not self._topic and self._source.watch.trusts_clocks:
+        # The points of one long round have the time of its cut, which selects the last of them.
+        got, wanted = self.reading.point.id, chosen.point.id
+        is_meant = got.time_ms == wanted.time_ms and got.number >= wanted.number
+        if not is_meant and not self._topic and self._source.watch.trusts_clocks:
             self._fail(f"which was selected instead of {chosen.name}")
         return True
 

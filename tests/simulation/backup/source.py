@@ -155,7 +155,7 @@ class Source(Store):
         sizes = list(put.values())
         if len(sizes) > 1 + 2 * sum(sizes) // OWN_BYTES:
             self.audit.fail("O12", f"{host} puts objects of {sizes} bytes in one step")
-        if self._steps is not None:
+        if self._steps is not None and sizes:  # a merge that compaction has overtaken is refused, and tried again
             self._steps[host, request.generation] += 1
         self.actions["objects of one partition"] += any(each >= OWN_BYTES for each in sizes)
         self.actions["uploads of several steps"] += 0 < len(response.logs) < len(request.jobs)
