@@ -1,13 +1,14 @@
 """Applies a leader's fetch response to the logs of a follower: appends, truncates, or starts again at another offset.
 
 Layer 3. `replica.follower` decides where. Invariants: truncation uses only leader epochs, never the high watermark
-(KIP-101). An entry is applied only if the leader epoch and the log end are still those of the request.
+(KIP-101). Records are applied only if the leader epoch and the log end are still those of the request.
 """
 
 from __future__ import annotations
 
 import logging
 from collections.abc import Callable, Iterator
+from dataclasses import replace
 from typing import Any, Final
 
 from raftkafka.broker import background
@@ -71,11 +72,14 @@ class Answers:
             touched[partition.topic_partition] = None
             if wanted.current_leader_epoch != partition.appender.leader_epoch:
                 continue
+            is_refused = response.error_code or response.diverging_epoch is not None
             try:
                 if wanted.fetch_offset != partition.appender.log_end_offset:
                     if wanted.fetch_offset == BEYOND_END:
                         self._make_room(partition, response)
-                elif response.error_code or response.diverging_epoch is not None:
+                    elif not is_refused and wanted.fetch_offset < partition.appender.log_end_offset:
+                        self._append(partition, replace(response, records=b""), now_ms)  # its watermark is sent once
+                elif is_refused:
                     self._correct(partition, response)
                 else:
                     appended += self._append(partition, response, now_ms)

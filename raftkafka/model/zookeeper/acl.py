@@ -34,4 +34,3 @@ class Identity:
 
 OPEN_ACL: Final = (Acl(perms=ALL, scheme="world", id="anyone"),)
 READ_ACL: Final = (Acl(perms=READ, scheme="world", id="anyone"),)
-CREATOR_ALL_ACL: Final = (Acl(perms=ALL, scheme="auth", id=""),)

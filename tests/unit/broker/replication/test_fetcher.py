@@ -543,6 +543,23 @@ async def test_what_answer_and_call_back_bring_twice_is_appended_once(world, lea
     assert orders.offline is None
 
 
+async def test_a_call_back_that_repeats_records_still_moves_the_watermark(world, leader, orders):
+    """The leader has then sent that watermark, and an idle partition gets no later one."""
+    leader.session = {}
+    await world.until(lambda: leader.asked[-1].session_epoch > 2 and leader.asked[-1].max_wait_ms == 500)
+    leader.append(orders, epoch=0)
+    (batch,), watermarks = leader.records.pop(topic_id := orders.topic_partition.topic_id), [1, 0]
+
+    def once_interrupted(_):
+        has_call_back = any(each.max_bytes == 0 for each in leader.asked)
+        return {"records": batch, "high_watermark": watermarks.pop()} if has_call_back and watermarks else None
+
+    leader.rows[topic_id] = once_interrupted
+    await following(world, "other")
+    await world.until(lambda: orders.high_watermark == 1)
+    assert orders.log.log_end_offset == 1
+
+
 async def test_a_leader_that_calls_nothing_back_is_asked_on_another_connection(world, leader, orders):
     leader.session = {}
     await world.until(lambda: leader.asked[-1].session_epoch > 2 and leader.asked[-1].max_wait_ms == 500)

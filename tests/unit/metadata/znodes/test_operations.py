@@ -7,7 +7,7 @@ import pytest
 from raftkafka.metadata.znodes import operations
 from raftkafka.metadata.znodes.draft import WatchEvent
 from raftkafka.model.zookeeper import acl as permission
-from raftkafka.model.zookeeper.acl import CREATOR_ALL_ACL, OPEN_ACL, READ_ACL, Acl, Identity
+from raftkafka.model.zookeeper.acl import ALL, OPEN_ACL, READ_ACL, Acl, Identity
 from raftkafka.model.zookeeper.errors import ZkErrorCode
 from raftkafka.model.zookeeper.events import EventType
 from raftkafka.model.zookeeper.modes import CONTAINER_OWNER, CreateMode, ttl_owner
@@ -26,6 +26,7 @@ from raftkafka.model.zookeeper.ops import (
     SetDataResult,
 )
 
+CREATOR_ALL_ACL = (Acl(perms=ALL, scheme="auth", id=""),)
 ANN = Identity(scheme="digest", id="ann:secret")
 BOB = Identity(scheme="digest", id="bob:secret")
 NOT_DELETE = (Acl(perms=permission.ALL & ~permission.DELETE, scheme="world", id="anyone"),)
