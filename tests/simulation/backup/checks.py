@@ -67,8 +67,9 @@ def _wrong_keys(log: Log, copy: Copy, true: Copy) -> Iterator[str]:
     if strangers := [it.offset for it in {*map(_plain, copy.records())} - {*map(_plain, true.records())}]:
         yield f"{log} has records at {sorted(strangers)} that were not committed"
     found, wanted = copy.table(), true.table()
+    last = {each.key: each.offset for each in true.records()}
     for key in sorted(found.keys() | wanted.keys()):
-        if found.get(key) != wanted.get(key):
+        if found.get(key) != wanted.get(key) and last.get(key) not in log.missed:
             yield f"key {key!r} of {log} has {found.get(key)!r:.30} and not {wanted.get(key)!r:.30} at {copy.end}"
 
 

@@ -11,6 +11,8 @@ from typing import Any
 
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.model.ids import TopicIdPartition
+from raftkafka.record.iterate import Record
+from tests.simulation.backup.copies import records_of
 from tests.simulation.disk import SimFile
 from tests.simulation.loop import OWNER
 from tests.simulation.observers import replaced_on
@@ -25,15 +27,24 @@ def mark_of(batch: Batch) -> Mark:
     return batch.start, batch.header.crc
 
 
+def _records(batches: list[Batch]) -> list[Record]:
+    return [it for each in batches if not each.header.is_control for it in records_of(each.raw)]
+
+
 @dataclass(eq=False)
 class Log:
-    """A log that may lose records is a tree: `follows` has the predecessors of each batch that any leader has committed."""
+    """A log that may lose records is a tree: `follows` has the predecessors of each batch that any leader has committed.
+
+    `missed` has the offsets of the tombstones that some leader never got, although it has a value that they delete. It was
+    away as a follower for longer than `delete.retention.ms`, so the source itself has that key again.
+    """
 
     topic: str
     index: int
     may_lose: bool
     batches: list[Batch] = field(default_factory=list)
     follows: dict[Mark, set[Mark]] = field(default_factory=dict)
+    missed: set[int] = field(default_factory=set)
     end: int = 0
 
     def __str__(self) -> str:
@@ -64,7 +75,7 @@ class Truth:
             return append
 
         def leading(original: Any) -> Any:
-            return lambda it, *given, **named: (original(it, *given, **named), self._advance(it))[0]
+            return lambda it, *given, **named: (original(it, *given, **named), self._begin(it))[0]
 
         with (
             replaced_on(hosts, SimFile, "append", appending),
@@ -80,6 +91,16 @@ class Truth:
                 while own and own[-1].end > batch.start:
                     own.pop()
                 own.append(batch)
+
+    def _begin(self, partition: Partition) -> None:
+        self._advance(partition)
+        if (log := self.logs.get(partition.topic_partition)) is None or not partition.log.config.compacts:
+            return
+        own = {each.offset: each.key for each in _records(self._written[OWNER.get().host, str(log)])}
+        for each in _records(log.batches):
+            is_absent = each.value is None and each.offset not in own
+            if is_absent and any(key == each.key and offset < each.offset for offset, key in own.items()):
+                log.missed.add(each.offset)
 
     def _advance(self, partition: Partition) -> None:
         key, owner = partition.topic_partition, OWNER.get()
