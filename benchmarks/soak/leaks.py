@@ -25,7 +25,7 @@ REST_S: Final = 15
 RETURN_MAX_S: Final = 90
 LINKS_MAX: Final = 2 * 2 * 10
 """Two peers, two directions, and ten purposes, such as Raft, replication and transaction markers."""
-_KEPT: Final = tuple(f"raftkafka_share_group_{each}" for each in ("records_total", "dead_letters_"))
+_KEPT: Final = tuple(f"raftkafka_share_group_{each}" for each in ("records_total", "lost_records_", "dead_letters_"))
 """These series outlive a limited number of groups by an hour, so that alerts have time to fire."""
 
 
