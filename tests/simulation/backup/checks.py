@@ -47,7 +47,7 @@ def faults_of(reading: Reading, truth: Truth, moment: Moment, *, trusts_clocks: 
         if is_complete and copy.end < moment.ends.get(key, 0):
             yield f"{log} ends at {copy.end}, but {moment.ends[key]} was committed before"
     if is_complete:
-        yield from _torn(prefixes, moment)
+        yield from _torn(prefixes, moment, truth.deleted())
         yield from _ahead(reading, positions_in(reading.copy_of(OFFSETS_TOPIC)), truth)
 
 
@@ -77,11 +77,13 @@ def _plain(record: Record) -> Record:
     return record._replace(headers=())
 
 
-def _torn(prefixes: Mapping[Log, Copy], moment: Moment) -> Iterator[str]:
+def _torn(prefixes: Mapping[Log, Copy], moment: Moment, deleted: Sequence[Log]) -> Iterator[str]:
+    """A `deleted` log may lack its last markers. The other logs of such a transaction tell its outcome."""
     fates: dict[bytes, dict[str, bool]] = defaultdict(dict)
     for log, prefix in prefixes.items():
         restored = {each.start for each in prefix.committed()}
-        committed = {each.start for each in Copy(0, log.end, log.batches).committed()}
+        source = Copy(0, log.end, log.batches, prefix.committing if log in deleted else ())
+        committed = {each.start for each in source.committed()}
         for each in within(log.batches, prefix.start, log.end):
             if each.header.is_transactional and not each.header.is_control:
                 if each.start in restored and each.start not in committed:

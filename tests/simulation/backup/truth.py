@@ -62,6 +62,9 @@ class Truth:
     def ends(self) -> dict[TopicIdPartition, int]:
         return {key: each.end for key, each in self.logs.items()}
 
+    def deleted(self) -> list[Log]:
+        return [each for key, each in self.logs.items() if key.topic_id not in self._world.newest_image.topics]
+
     @contextlib.contextmanager
     def observing(self) -> Iterator[None]:
         hosts = {node.host for node in self._world.nodes.values()}
