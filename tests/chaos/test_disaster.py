@@ -315,6 +315,15 @@ async def test_a_deleted_and_a_spoiled_topic_come_back_as_they_were_a_minute_bef
         with contextlib.suppress(RaftKafkaError):
             return {key.topic: it.offset for key, it in (await admin.list_consumer_group_offsets("readers")).items()}
 
+    async def delete(name):
+        """A consumer that does not notice the deletion keeps its position, which lies beyond the restored records."""
+
+        async def has_noticed():
+            return name not in [each.topic for each in consumer.assignment()]
+
+        await admin.delete_topics([name])
+        await eventually(has_noticed, f"the consumer gives up {name}")
+
     with contextlib.closing(consumer := kafka.Consumer({**client, **options})):
         consumer.subscribe(names)
         async with Admin(cluster.bootstrap) as admin, asyncio.TaskGroup() as group:
@@ -324,14 +333,15 @@ async def test_a_deleted_and_a_spoiled_topic_come_back_as_they_were_a_minute_bef
             await asyncio.sleep(await until_saved(admin) / 1000 + 60 - time.time())
             await send([b"wrong"] * 10)
             await until_seen([*right, *[b"wrong"] * 10])
-            await admin.delete_topics(["deleted"])
+            await delete("deleted")
             await until_saved(admin)
 
             await rk_backup(cluster, "restore", "--topic", "deleted", "--at", "1m")
             await rk_backup(cluster, "restore", "--topic", "spoiled", "--as", "earlier", "--at", "1m")
             assert await cluster.read_all("earlier") == {0: list(enumerate(right))}
             assert await offsets() == {"deleted": 100, "earlier": 100, "spoiled": 110}
-            await admin.delete_topics(["spoiled", "earlier"])
+            await admin.delete_topics(["earlier"])
+            await delete("spoiled")
             await rk_backup(cluster, "restore", "--topic", "spoiled", "--at", "1m")
 
             await send([b"later"])
@@ -339,7 +349,7 @@ async def test_a_deleted_and_a_spoiled_topic_come_back_as_they_were_a_minute_bef
             polling.cancel()
     for name in names:
         assert await cluster.read_all(name) == {0: list(enumerate([*right, b"later"]))}
-        assert seen[name] == [*right, *[b"wrong"] * 10, b"later"]
+        assert seen[name] == [*right, *[b"wrong"] * 10, b"later"], name
 
 
 async def test_a_tiered_topic_comes_back_on_a_disk_that_is_smaller(tmp_path, new_cluster):  # noqa: F811
