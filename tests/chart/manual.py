@@ -18,7 +18,8 @@ def manual(it: Installation) -> None:
     (directory / "ca.crt").write_bytes(authority.pem)
     for user in ("admin", "alice"):
         (directory / f"{user}.txt").write_text(f"the password of {user}\n")
-    for number, block in enumerate(blocks(REPOSITORY / "docs" / "operations" / "kubernetes.md")):
+    page = REPOSITORY / "docs" / "operations" / "kubernetes.md"
+    for number, block in enumerate(each for each in blocks(page) if each.language != "text"):
         if number and re.search("helm (install|template)", block.text):
             it.finish()
             it = Installation(it.kubelet, f"manual-{number}")
