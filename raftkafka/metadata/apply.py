@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import replace
+from functools import partial
 from types import MappingProxyType
 from typing import Any, Final
 
@@ -290,7 +291,7 @@ def _lose_replica(draft: Draft, _: RaftIndex, command: commands.LoseReplica) -> 
     if partition is None:
         return ErrorCode.UNKNOWN_TOPIC_ID
     rules = draft.rules(command.topic_id)
-    leave = election.replica_lost if command.damaged else election.out_of_reach
+    leave = partial(election.replica_lost, level=draft.feature_level) if command.damaged else election.out_of_reach
     put(draft, command.topic_id, partition, leave(partition, command.node_id, rules, draft.active))
     return ErrorCode.NONE
 

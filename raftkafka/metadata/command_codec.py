@@ -73,11 +73,6 @@ def _encoded(command: Command) -> bytes:
     return b"".join(cbor.encode_in_pieces(_packed(command)))
 
 
-def encode_entries(commands: Iterable[Command], *, time_ms: TimestampMs | None = None) -> Iterator[bytes]:
-    """The Raft entries of these commands. Raises UnstorableError."""
-    return entries_of(map(encode_checked, commands), time_ms=time_ms)
-
-
 def entries_of(items: Iterable[bytes], *, time_ms: TimestampMs | None = None) -> Iterator[bytes]:
     """Split encoded commands into Raft entries by ENTRY_BYTES_MAX and ENTRY_COMMANDS_MAX. Each entry starts with the time.
 

@@ -17,6 +17,7 @@ from enum import Enum
 from typing import Final
 
 from raftkafka.metadata.image import Defaults, PartitionState
+from raftkafka.model.features import BACKUP
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import NO_NODE, LeaderEpoch, NodeId, PartitionEpoch
 
@@ -160,18 +161,20 @@ def out_of_reach(
 
 
 def replica_lost(
-    partition: PartitionState, node_id: NodeId, rules: Rules, active: AbstractSet[NodeId]
+    partition: PartitionState, node_id: NodeId, rules: Rules, active: AbstractSet[NodeId], *, level: int = 0
 ) -> PartitionState:
     """The partition after its replica on the active broker `node_id` was found damaged.
 
     The replica loses its eligibility unless it is the last one known to hold the committed records. The leader epoch
-    increases even if the leader stays, so that the damaged log's progress is not credited to its replacement.
+    increases even if the leader stays, so that the damaged log's progress is not credited to its replacement. The
+    node waits for this change, so from feature `level` 13 on, a replica that was not eligible causes one too.
     """
     eligible = {*partition.isr, *partition.elr}
-    if node_id not in eligible:
+    is_news = partition.leader != NO_NODE and node_id in partition.replicas and node_id not in partition.emptied
+    if node_id not in eligible and not (is_news and level >= BACKUP):
         return partition
     others = active - {node_id}
-    if len(eligible) == 1 and not (rules.unclean and not others.isdisjoint(partition.replicas)):
+    if eligible == {node_id} and not (rules.unclean and not others.isdisjoint(partition.replicas)):
         return partition
     after = without(partition, node_id, Log.GONE, rules, others)
     if after.leader_epoch != partition.leader_epoch:

@@ -7,6 +7,7 @@ in between. Sources: KIP-497, KIP-841, KIP-903.
 from __future__ import annotations
 
 from collections.abc import Iterator
+from functools import partial
 
 from raftkafka.metadata.commands import ChangePartition, LoseReplica
 from raftkafka.metadata.decide import Decision
@@ -83,7 +84,7 @@ def losses(image: Image, request: api.BrokerHeartbeat) -> Iterator[api.OfflineRe
         if topic is None or partition is None:
             continue
         rules = Rules.of(topic.configs, image.defaults)
-        leave = replica_lost if lost.damaged else out_of_reach
+        leave = partial(replica_lost, level=image.feature_level) if lost.damaged else out_of_reach
         if leave(partition, request.broker_id, rules, active) is not partition:
             yield lost
 

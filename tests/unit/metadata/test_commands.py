@@ -12,7 +12,8 @@ from raftkafka.metadata.command_codec import (
     UnknownCommandError,
     decode,
     encode,
-    encode_entries,
+    encode_checked,
+    entries_of,
 )
 from raftkafka.metadata.commands import CreateTopic, DeleteTopic
 from raftkafka.model import cbor
@@ -29,7 +30,7 @@ def test_commands_come_back_as_they_were(any_command, data):
 @given(data=st.data())
 def test_a_list_in_entries_is_the_list(any_command, data):
     commands = data.draw(st.lists(any_command, max_size=30))
-    entries = list(encode_entries(commands))
+    entries = list(entries_of(map(encode_checked, commands)))
     assert len(entries) == min(1, len(commands))
     assert [command for entry in entries for command in decode(entry)] == commands
 
@@ -40,7 +41,7 @@ def test_no_entry_is_too_large():
         name="a", topic_id=TopicId(b"x" * 16), partitions=((NodeId(1 << 30),) * 10,) * 10_000, configs={}
     )
     commands = [large, large, *[DeleteTopic(topic_id=TopicId(bytes(16)))] * (2 * ENTRY_COMMANDS_MAX), large]
-    entries = list(encode_entries(commands))
+    entries = list(entries_of(map(encode_checked, commands)))
     assert max(map(len, entries)) <= ENTRY_BYTES_MAX
     assert max(len(decode(entry)) for entry in entries) <= ENTRY_COMMANDS_MAX
     assert [command for entry in entries for command in decode(entry)] == commands

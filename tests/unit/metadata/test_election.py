@@ -265,6 +265,18 @@ def test_the_last_eligible_replica_and_one_that_is_not_change_nothing(isr):
     assert replica_lost(before, 1, TWO, active(1, 2, 3)) is before
 
 
+def test_a_lost_replica_outside_the_isr_changes_the_partition_once():
+    """Its node copies the log again at that change, and no proposal from before it can add the empty log to the ISR."""
+    before, everyone = partition(isr=(2,), leader=2), active(1, 2, 3)
+    after = replica_lost(before, 1, ONE, everyone, level=13)
+    assert (state(after), after.emptied) == (state(before), (1,))
+    assert (after.leader_epoch, after.partition_epoch) == (before.leader_epoch + 1, before.partition_epoch + 1)
+    assert replica_lost(after, 1, ONE, everyone, level=13) is after
+    assert replica_lost(before, 1, ONE, everyone, level=12) is before, "an older node changes nothing"
+    leaderless = partition(isr=(), elr=(2,), leader=NO_NODE)
+    assert replica_lost(leaderless, 1, TWO, active(1), level=13) is leaderless
+
+
 def test_a_lost_last_member_is_replaced_where_unclean_elections_are_allowed():
     before = partition(isr=(1,), leader=1, last=1)
     assert state(replica_lost(before, 1, UNCLEAN, active(1, 2, 3))) == (2, (2,), ())

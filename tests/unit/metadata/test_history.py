@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from raftkafka.metadata import snapshot
-from raftkafka.metadata.command_codec import decode, encode_entries
+from raftkafka.metadata.command_codec import decode, encode_checked, entries_of
 from raftkafka.metadata.commands import ChangePartition, NoteTime
 from raftkafka.metadata.history import EVENTS_MAX, EVENTS_OF_MANY_MAX, MANY_PARTITIONS, room_for
 from raftkafka.model.api.history import PartitionCause as Cause
@@ -110,6 +110,6 @@ def test_it_survives_a_snapshot(cluster):
 def test_every_entry_carries_the_time_in_front(cluster):
     cluster.create("t", (1, 2, 3))
     note = NoteTime(time_ms=TimestampMs(7))
-    (entry,) = encode_entries([note], time_ms=TimestampMs(9))
+    (entry,) = entries_of(map(encode_checked, [note]), time_ms=TimestampMs(9))
     assert decode(entry) == (NoteTime(time_ms=TimestampMs(9)), note)
-    assert list(encode_entries([], time_ms=TimestampMs(9))) == []
+    assert list(entries_of(map(encode_checked, []), time_ms=TimestampMs(9))) == []

@@ -6,7 +6,7 @@ import pytest
 
 from raftkafka.metadata import snapshot
 from raftkafka.metadata.changes import Changes
-from raftkafka.metadata.command_codec import ENTRY_BYTES_MAX, decode, encode_entries
+from raftkafka.metadata.command_codec import ENTRY_BYTES_MAX, decode, encode_checked, entries_of
 from raftkafka.metadata.commands import NoteTime
 from raftkafka.metadata.znodes.commands import OPERATION_BYTES_MAX, ChangeZnodes, pack_change
 from raftkafka.metadata.znodes.draft import WatchEvent
@@ -94,7 +94,7 @@ def test_an_operation_that_is_as_large_as_may_be_fits_into_an_entry():
         operation=SetData(path="/", data=bytes(room)),
     )
     assert OPERATION_BYTES_MAX - 8 <= len(cbor.encode(pack_change(large))) <= OPERATION_BYTES_MAX
-    (entry,) = encode_entries([large], time_ms=TimestampMs(1 << 60))
+    (entry,) = entries_of(map(encode_checked, [large]), time_ms=TimestampMs(1 << 60))
     assert len(entry) <= ENTRY_BYTES_MAX
     assert decode(entry) == (NoteTime(time_ms=TimestampMs(1 << 60)), large)
 
