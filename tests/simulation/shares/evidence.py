@@ -100,6 +100,8 @@ class Evidence:
             if (call.session.member, call.session.host) == (session.member, session.host) and call.sent_at < until:
                 return True
         others = [each.call for each in deliveries if each.call.session.member != session.member]
+        if ack.types[offset] is A.START:  # it is not stored, so a deposed leader confirms it by what it knows itself
+            others = [each for each in others if each.session.host == session.host]
         return any(
             own.call.session.member == session.member
             and own.call.sent_at < until
