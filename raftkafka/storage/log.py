@@ -134,7 +134,7 @@ class Log:
         """Open the log in `directory`, or create it if the directory is empty.
 
         A `clean` log was synced and closed, and is trusted. Otherwise all batches from `recovery_point` on are checked.
-        A torn tail is truncated. Damage that may have been synced is kept and reported in `corruption`.
+        A torn tail is truncated. Damage that precedes valid batches is kept and reported in `corruption`.
 
         Raises:
             StorageError: a disk operation failed.

@@ -3,9 +3,9 @@
 Layer 2. Invariants: a synced record is never truncated (I1), and nothing is appended after damage (I15). Batches below
 the recovery point are trusted. All later batches are checked, and bad bytes among them are of two kinds.
 
-A torn tail was never synced and is truncated. Since syncs cover older segments first, nothing after it was synced
-either. A sector that lacks its last append proves this, and so does a short file with no valid batch after the bad
-bytes. Other missing pages may be damage, so they count as torn only if no valid batch follows in any file.
+A torn tail was never synced and is truncated. Its file is too short or lacks pages, and no valid batch follows in that
+file. In addition, either later files hold nothing, or the file is too short, which a synced file cannot be (syncs cover
+older segments first).
 
 Any other damage may have been synced, even in the very last batch. It is kept, the log is marked corrupt from there,
 and the caller, which knows the other replicas, decides what to do.
@@ -46,7 +46,7 @@ from raftkafka.storage.segment.segment import (
     base_offsets,
     file_name,
 )
-from raftkafka.storage.steps import RunsSteps
+from raftkafka.storage.steps import RunsSteps, at_once
 
 RECOVERY_LIMIT_FILE: Final = "recovery-point-limit"
 SPARSE_FILE: Final = "sparse-offsets"
@@ -350,8 +350,9 @@ async def _walk_from(
         ends_early = bool(later) and walk.next_offset != later[0].base_offset
         if found.corruption is None and (walk.damaged_at is not None or ends_early):
             later_valid = [other for other in later if await valid_after(disk, other, -1, walk.next_offset - 1)]
-            is_torn = walk.damaged_at is None or walk.is_unsynced or (walk.lacks_pages and not later_valid)
-            if walk.next_offset < recovery_point or not is_torn:
+            is_short = walk.is_short or walk.damaged_at is None
+            is_torn = is_short or walk.lacks_pages
+            if walk.next_offset < recovery_point or walk.valid_follows or not is_torn or (later_valid and not is_short):
                 _mark(found, segment.path, walk.next_offset)
             else:
                 for other in reversed(later):

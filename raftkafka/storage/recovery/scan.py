@@ -23,7 +23,6 @@ CHUNK_BYTES: Final = 4 << 20
 STEP_BATCHES: Final = 500
 """The most batches that are checked in one step."""
 PAGE_BYTES: Final = 4096
-SECTOR_BYTES: Final = 512
 ZEROS_MIN: Final = 16
 """Longer than any run of zeros that small offsets and sequences produce in a batch header."""
 ZEROS_OF_RECORD: Final = 1
@@ -37,10 +36,9 @@ class Walk:
     valid_end: int = 0
     next_offset: int = 0
     damaged_at: int | None = None
-    is_unsynced: bool = False
-    """The bad bytes show that no sync has covered them."""
+    is_short: bool = False
     lacks_pages: bool = False
-    """Pages seem to be missing, and no valid batch follows in this file."""
+    valid_follows: bool = False
     epochs: list[tuple[int, int]] = field(default_factory=list)
     producers: ProducerTable | None = None
     """If set, every valid batch is applied to this table."""
@@ -68,10 +66,9 @@ async def walk_segment(disk: Disk, segment: Segment, walk: Walk, *, sparse: bool
             count = max(CHUNK_BYTES, batch.size if batch is not None else 0)
         elif state == "bad":
             walk.damaged_at = position
-            walk.is_unsynced = await _is_stale(disk, segment, position)
-            if not walk.is_unsynced and not await valid_after(disk, segment, position, walk.next_offset):
-                walk.is_unsynced = await _is_short(disk, segment, position, walk.next_offset, sparse=sparse)
-                walk.lacks_pages = await _lacks_pages(disk, segment, position)
+            walk.is_short = await _is_short(disk, segment, position, walk.next_offset, sparse=sparse)
+            walk.lacks_pages = await _lacks_pages(disk, segment, position)
+            walk.valid_follows = await valid_after(disk, segment, position, walk.next_offset)
             return
 
 
@@ -122,16 +119,6 @@ def _next(chunk: bytes, within: int, *, rest: int, expected: int, sparse: bool) 
 
 def _continues(batch: StoredBatch, expected: int, sparse: bool) -> bool:
     return batch.base_offset == expected or (sparse and batch.base_offset > expected)
-
-
-async def _is_stale(disk: Disk, segment: Segment, position: int) -> bool:
-    """Whether the sector at `position` is as it was before the append there: valid bytes, and then only zeros.
-
-    Neither a flipped bit nor a sector that a disk has wiped looks like this.
-    """
-    file, within = segment.opened(), position % SECTOR_BYTES
-    sector = await disk.read_cold(file, position - within, min(SECTOR_BYTES, file.size - position + within))
-    return len(sector) - within >= ZEROS_MIN and any(sector[:within]) and not any(sector[within:])
 
 
 async def _is_short(disk: Disk, segment: Segment, position: int, expected: int, *, sparse: bool) -> bool:

@@ -229,24 +229,21 @@ async def _zeroed(logs, disk, start, end, *, first_bytes=100, **config):
     """Zero a range of the first segment, whose first batch has `first_bytes`. Valid batches follow the range."""
     log = await logs.open(disk, **config)
     value = next(each for each in map(b"v".__mul__, range(first_bytes)) if len(logs.batch(each)) == first_bytes)
-    first = logs.append(log, value)
+    logs.append(log, value)
     for _ in range(30):
         logs.append(log, b"v" * 200)
     inode = disk.host.inode(LOG)
     inode.content[start:end] = bytes(len(inode.content[start:end]))
     disk.sync_all()
-    return first
 
 
 @pytest.mark.parametrize("config", [SMALL, {}], ids=["a later segment survives", "a later page survives"])
-async def test_a_page_that_lacks_its_last_appends_ends_the_log_whatever_follows(logs, disk, config):
-    kept = await _zeroed(logs, disk, 100, 4096, **config)
-    assert (await logs.open(disk, recovery_point=2, **config)).corruption is not None, "it is known to be synced"
-    log = await logs.open(disk, recovery_point=1, **config)
-    assert log.corruption is None
-    assert any(name.endswith(".aside") for name in disk.list_dir(logs.PATH)) == bool(config)
-    appended = logs.append(log, b"goes on")
-    assert await logs.read_all(log) == [kept, appended]
+async def test_zeros_from_the_end_of_a_batch_to_valid_batches_are_damage(logs, disk, config):
+    """A power loss leaves this, but so does a wiped sector that the journal's replay has partly written again."""
+    await _zeroed(logs, disk, 100, 4096, **config)
+    damaged = disk.read_file(LOG)
+    assert (await logs.open(disk, recovery_point=1, **config)).corruption is not None
+    assert disk.read_file(LOG) == damaged
 
 
 @pytest.mark.parametrize("config", [SMALL, {}], ids=["closed", "active"])
