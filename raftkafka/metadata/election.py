@@ -161,7 +161,7 @@ def out_of_reach(
 
 
 def replica_lost(
-    partition: PartitionState, node_id: NodeId, rules: Rules, active: AbstractSet[NodeId], *, level: int = 0
+    partition: PartitionState, node_id: NodeId, rules: Rules, active: AbstractSet[NodeId], *, level: int
 ) -> PartitionState:
     """The partition after its replica on the active broker `node_id` was found damaged.
 
@@ -170,8 +170,8 @@ def replica_lost(
     node waits for this change, so from feature `level` 13 on, a replica that was not eligible causes one too.
     """
     eligible = {*partition.isr, *partition.elr}
-    is_news = partition.leader != NO_NODE and node_id in partition.replicas and node_id not in partition.emptied
-    if node_id not in eligible and not (is_news and level >= BACKUP):
+    needs_copy = partition.leader != NO_NODE and node_id in partition.replicas and node_id not in partition.emptied
+    if node_id not in eligible and not (needs_copy and level >= BACKUP):
         return partition
     others = active - {node_id}
     if eligible == {node_id} and not (rules.unclean and not others.isdisjoint(partition.replicas)):

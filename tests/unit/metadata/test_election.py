@@ -238,31 +238,31 @@ def test_where_unclean_elections_are_allowed_a_lost_disk_is_replaced_at_once():
 
 def test_a_lost_follower_leaves_the_isr_and_nothing_it_reported_counts_any_more():
     before = partition(isr=(1, 2, 3), leader=1)
-    after = replica_lost(before, 2, ONE, active(1, 2, 3))
+    after = replica_lost(before, 2, ONE, active(1, 2, 3), level=13)
     assert state(after) == (1, (1, 3), ())
     assert (after.leader_epoch, after.partition_epoch) == (before.leader_epoch + 1, before.partition_epoch + 1)
 
 
 def test_a_lost_leader_is_replaced_by_another_member():
     before = partition(isr=(1, 2), leader=1)
-    after = replica_lost(before, 1, ONE, active(1, 2, 3))
+    after = replica_lost(before, 1, ONE, active(1, 2, 3), level=13)
     assert (state(after), after.leader_epoch) == ((2, (2,), ()), before.leader_epoch + 1)
 
 
 def test_a_lost_last_member_is_replaced_by_an_eligible_replica_or_waits_for_it():
     before = partition(isr=(1,), elr=(2,), leader=1)
-    assert state(replica_lost(before, 1, TWO, active(1, 2))) == (2, (2,), ())
-    assert state(replica_lost(before, 1, TWO, active(1, 3))) == (NO_NODE, (), (2,))
+    assert state(replica_lost(before, 1, TWO, active(1, 2), level=13)) == (2, (2,), ())
+    assert state(replica_lost(before, 1, TWO, active(1, 3), level=13)) == (NO_NODE, (), (2,))
 
 
 def test_a_lost_eligible_replica_is_eligible_no_more():
-    assert state(replica_lost(partition(isr=(1,), elr=(2,), leader=1), 2, TWO, active(1, 2))) == (1, (1,), ())
+    assert state(replica_lost(partition(isr=(1,), elr=(2,), leader=1), 2, TWO, active(1, 2), level=13)) == (1, (1,), ())
 
 
 @pytest.mark.parametrize("isr", [(1,), (2, 3)])
 def test_the_last_eligible_replica_and_one_that_is_not_change_nothing(isr):
     before = partition(isr=isr, leader=isr[0])
-    assert replica_lost(before, 1, TWO, active(1, 2, 3)) is before
+    assert replica_lost(before, 1, TWO, active(1, 2, 3), level=12) is before
 
 
 def test_a_lost_replica_outside_the_isr_changes_the_partition_once():
@@ -279,8 +279,8 @@ def test_a_lost_replica_outside_the_isr_changes_the_partition_once():
 
 def test_a_lost_last_member_is_replaced_where_unclean_elections_are_allowed():
     before = partition(isr=(1,), leader=1, last=1)
-    assert state(replica_lost(before, 1, UNCLEAN, active(1, 2, 3))) == (2, (2,), ())
-    assert replica_lost(before, 1, UNCLEAN, active(1)) is before
+    assert state(replica_lost(before, 1, UNCLEAN, active(1, 2, 3), level=13)) == (2, (2,), ())
+    assert replica_lost(before, 1, UNCLEAN, active(1), level=13) is before
 
 
 def test_an_intact_log_out_of_reach_leaves_the_isr_but_stays_eligible():
