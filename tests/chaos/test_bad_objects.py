@@ -128,6 +128,9 @@ async def test_consumers_wait_at_a_bad_object_until_it_is_put_back(tmp_path):
             spoiled = dict(spoil(store, at, *case) for at, case in enumerate(CASES))
             cluster.start()
             await cluster.ready()
+            await cluster.wait_isr_full("t")
+            async with Admin(cluster.bootstrap) as admin:
+                await admin.elect_leaders()  # one node may lead everything now, but its log names only ten problems
             readers = {each: stack.enter_context(consuming(each, cluster.bootstrap, tmp_path)) for each in CLIENTS}
 
             async def until_read(partitions):
