@@ -116,5 +116,5 @@ PARTS = with_pytest(
             for name, how in SEEDS.items()
         ],
     ],
-    "--durations 10",
+    "--durations 10 -p tests.checks.early_reports",
 )
