@@ -95,9 +95,11 @@ async def heads(site):
         await site.ask("ListOffsets", partitions=place | {"timestamp": timestamp})
     await site.read("DescribeTiers", topics=[name])
     site.check_snapshot()
-    # The topic goes at once, because its nodes would log that this manifest is missing.
+    # This manifest does not exist, and a node that reads it before the topic is gone rightly logs that.
+    known = len(site.faults)
     head = site.image.topic_by_name(name).partitions[0].head
     odd = {"generation": head.generation + 1, "manifest": site.values.deal("manifest", TEXTS), "end": LONG_MAX}
     await site.ask("AlterTiers", **sender, changes=change | {"head": odd})
     site.check_snapshot()
     await site.ask("DeleteTopics", topics={"name": name})
+    site.faults[known:] = [each for each in site.faults[known:] if "has failed: the object" not in each]
