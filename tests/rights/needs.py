@@ -112,6 +112,8 @@ def may_know(rights, action, secret):
             return any(may(each, "TOPIC", f"_schemas:{subject}") for each in ("READ", "WRITE"))
         case "link password", _:
             return False
+        case "user", _ if action == "PromoteLink":
+            return may("ALTER")  # the report names the quotas that differ; Kafka's DeleteAcls names users with it too
         case "user", _:
             return may("DESCRIBE") or (action == "DescribeClientQuotas" and may("DESCRIBE_CONFIGS"))
     raise AssertionError(f"no rule for {secret}")
