@@ -17,12 +17,12 @@ from raftkafka.cli.up.layout import HOST
 from raftkafka.client import Admin, Consumer, Producer, TopicPartition
 from raftkafka.model.api.quotas import QuotaAlteration, QuotaEntityPart, QuotaOperation
 from raftkafka.model.errors import RaftKafkaError
+from tests.backups import with_backup
 from tests.clusters import PATIENCE_S
 from tests.dashboards import PanelQuery, panel_queries
 from tests.failing_jobs import JOBS, QUEUE, create_letters, create_queue, work
 from tests.linked import LINK, link_to
 from tests.prometheus_server import Prometheus, shortened, why_no_prometheus
-from tests.tiers import with_store
 
 if TYPE_CHECKING:
     from tests.cluster_fixtures import ClusterFactory
@@ -43,7 +43,7 @@ STEP = 50
 async def served(new_cluster: ClusterFactory, tmp_path: Path) -> Served:
     """Three ready nodes. The first has a ZooKeeper port and a listener with authentication."""
     cluster = new_cluster(
-        3, {**with_store(tmp_path / "objects"), "quota.window.num": "3", "offsets.topic.num.partitions": "3"}
+        3, {**with_backup(tmp_path / "objects"), "quota.window.num": "3", "offsets.topic.num.partitions": "3"}
     )
     port, nobody = cluster.more_ports().client, cluster.more_ports().http
     # Spans are counted even if the collector is unreachable.
