@@ -26,7 +26,7 @@ from raftkafka.broker.partitions.purgatory import FetchWaiters
 from raftkafka.broker.produce.commits import Commits
 from raftkafka.broker.replication.fetcher import LeaderFetcher
 from raftkafka.broker.replication.followed import Followed
-from raftkafka.client.producer.batch import PartitionQueue
+from raftkafka.client.producer.batch import Failed, PartitionQueue
 from raftkafka.client.producer.sender import Sender
 from raftkafka.group.classic.membership import ClassicMembership
 from raftkafka.metadata import apply, election
@@ -347,9 +347,22 @@ def serve_damaged_bytes() -> Iterator[None]:
         yield
 
 
-def call_the_unknown_refused() -> Bug:
-    """A producer reports a rejected retry as a failure, although the first request succeeded."""
-    return _replaced(Sender, "_verdict", lambda _: staticmethod(lambda batch, error: error))
+@contextlib.contextmanager
+def call_the_unknown_refused() -> Iterator[None]:
+    """A producer reports a rejected retry as a failure, although the first request succeeded.
+
+    Faults alone cause no permanent refusal, so this producer also gives up at a node that does not lead.
+    """
+
+    def may_pass(self: Failed) -> bool:
+        code = getattr(self.error, "code", None)
+        return code is None or (code.retriable and code is not ErrorCode.NOT_LEADER_OR_FOLLOWER)
+
+    with (
+        _replaced(Sender, "_verdict", lambda _: staticmethod(lambda batch, error: error)),
+        _replaced(Failed, "may_pass", lambda _: property(may_pass)),
+    ):
+        yield
 
 
 def let_waits_pile_up() -> Bug:
@@ -533,7 +546,7 @@ HUNTS = Hunts(
     Hunt(believe_a_failed_sync, faults=("failing_sync", "blackout")),
     count_a_stale_member,
     Hunt(serve_damaged_bytes, faults=("bit_flip", "stop")),
-    call_the_unknown_refused,
+    Hunt(call_the_unknown_refused, "I18", faults=("isolate", "reset", "pause")),
     let_waits_pile_up,
     accept_duplicates,
     forget_producers_at_fail_over,
