@@ -100,17 +100,18 @@ def _was_refused_while_empty(found: Difference) -> bool:
     return False
 
 
-@predicts("JoinGroup", BEAT)
+@predicts("JoinGroup", "SyncGroup", "Heartbeat", "LeaveGroup", BEAT)
 def refused_join_keeps_empty_group(found: Difference) -> Predictions:
-    before, kafkas = roster_of(found).last, found.kafkas_answer
-    if found.step.api == BEAT:
-        # Kafka may go on describing the group that it has dropped. Its next member then gets a new group's epoch.
-        if is_beat(found, "join") and kafkas["epoch"] == 2 and _was_refused_while_empty(found):
+    """Kafka may go on describing the group that it has dropped, until its coordinator next writes."""
+    step, before, kafkas = found.step, roster_of(found).last, found.kafkas_answer
+    if step.api == BEAT and is_beat(found, "join"):
+        if kafkas["epoch"] == 2 and _was_refused_while_empty(found):  # the epoch of a new group
             epoch = before["group epoch"] + 1
             yield at_epoch(kafkas, epoch) | {"epoch": epoch, "group epochs": [[kafkas["member"], epoch]]}
         return
-    is_refused = kafkas.get(f"{own_join(found.step, kafkas)} error") == "UNKNOWN_MEMBER_ID"
-    if is_refused and "group epoch" in before and before["group state"] == "Empty" and "group epoch" not in kafkas:
+    is_refused = step.api == "JoinGroup" and kafkas.get(f"{own_join(step, kafkas)} error") == "UNKNOWN_MEMBER_ID"
+    is_dropped = is_refused or (kafkas.get("group state") == "Dead" and _was_refused_while_empty(found))
+    if is_dropped and "group epoch" in before and before["group state"] == "Empty" and "group epoch" not in kafkas:
         yield dict.fromkeys(part(kafkas, "group ")) | part(before, "group ", "unreported")
 
 
