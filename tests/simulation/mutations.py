@@ -440,8 +440,8 @@ def answer_repetitions_at_once() -> Bug:
             def await_commit(self: Commits, partition: Any, position: int, end: int) -> None:
                 original(self, partition, position, end)
                 if vars(partition).pop("repeats", False):  # compiled code appends the fresh batches
-                    partition.waiting_commits.discard(self._done, position)
-                    asyncio.get_running_loop().call_soon(self._done, position, ErrorCode.NONE)
+                    partition.waiting_commits.discard(self, position)
+                    asyncio.get_running_loop().call_soon(self, position, ErrorCode.NONE)
 
             return await_commit
 
