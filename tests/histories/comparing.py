@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 
 from tests.histories.client import Answer
 from tests.histories.difference import Difference
+from tests.histories.expected.migrations import drops_group_unseen
 from tests.histories.known import KNOWN, Known
 from tests.histories.step import Step
 from tests.histories.steps.groups import RANDOM_LEADER
@@ -56,7 +57,7 @@ def known_for(found: Difference) -> Known | None:
 
 
 def comparison_at(at: int, history: list[Step], ours: list[Answer], kafkas: list[Answer]) -> Comparison:
-    result = Comparison(step=history[at], kafkas=kafkas[at])
+    result = Comparison(step=history[at], kafkas=kafkas[at], diverges=drops_group_unseen(history[at], kafkas[at]))
     for difference in _differences_at(at, history, ours, kafkas):
         if known := known_for(difference):
             result.excuses.append(known.area)

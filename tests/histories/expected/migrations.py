@@ -13,6 +13,7 @@ from tests.histories.expected.logs import topic_of
 from tests.histories.expected.predicting import Predictions, only, part, predicts
 from tests.histories.expected.rosters import Roster, own_join, places_in, unique, with_row
 from tests.histories.expected.targets import by_range, with_new_targets
+from tests.histories.step import Step
 
 _CLIENT: Final = ("histories", "/127.0.0.1")
 
@@ -89,29 +90,20 @@ def refused_upgrade_releases_nothing(found: Difference) -> Predictions:
         yield dict.fromkeys(released) | part(roster_of(found).last, "group ", "waiting")
 
 
-def _was_refused_while_empty(found: Difference) -> bool:
-    """Whether a JoinGroup with an unknown member id has reached the group since it last had members."""
-    for step, answer in reversed([*found.our_past]):
-        if "group state" in answer and step.group == found.step.group:
-            if answer["group state"] != "Empty" or "group epoch" not in answer:
-                return False
-            if step.api == "JoinGroup" and answer.get(f"{own_join(step, answer)} error") == "UNKNOWN_MEMBER_ID":
-                return True
-    return False
+def _is_refused_join(step: Step, kafkas: Answer) -> bool:
+    return step.api == "JoinGroup" and kafkas.get(f"{own_join(step, kafkas)} error") == "UNKNOWN_MEMBER_ID"
 
 
-@predicts("JoinGroup", "SyncGroup", "Heartbeat", "LeaveGroup", BEAT)
+def drops_group_unseen(step: Step, kafkas: Answer) -> bool:
+    """Kafka has dropped an empty group for a refused join, but describes it until its coordinator next writes."""
+    return "group epoch" in kafkas and kafkas["group state"] == "Empty" and _is_refused_join(step, kafkas)
+
+
+@predicts("JoinGroup")
 def refused_join_keeps_empty_group(found: Difference) -> Predictions:
-    """Kafka may go on describing the group that it has dropped, until its coordinator next writes."""
-    step, before, kafkas = found.step, roster_of(found).last, found.kafkas_answer
-    if step.api == BEAT and is_beat(found, "join"):
-        if kafkas["epoch"] == 2 and _was_refused_while_empty(found):  # the epoch of a new group
-            epoch = before["group epoch"] + 1
-            yield at_epoch(kafkas, epoch) | {"epoch": epoch, "group epochs": [[kafkas["member"], epoch]]}
-        return
-    is_refused = step.api == "JoinGroup" and kafkas.get(f"{own_join(step, kafkas)} error") == "UNKNOWN_MEMBER_ID"
-    is_dropped = is_refused or (kafkas.get("group state") == "Dead" and _was_refused_while_empty(found))
-    if is_dropped and "group epoch" in before and before["group state"] == "Empty" and "group epoch" not in kafkas:
+    before, kafkas = roster_of(found).last, found.kafkas_answer
+    was_empty = "group epoch" in before and before["group state"] == "Empty"
+    if was_empty and "group epoch" not in kafkas and _is_refused_join(found.step, kafkas):
         yield dict.fromkeys(part(kafkas, "group ")) | part(before, "group ", "unreported")
 
 
