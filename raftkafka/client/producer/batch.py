@@ -314,8 +314,8 @@ class PartitionQueue:
         """Return all flights to the head of the queue, after all have ended and the first has failed.
 
         Doubtful batches end up first. A later flight that was acknowledged or reported as a duplicate proves that the
-        earlier ones were written, so all of these are doubtful until the broker reports their offsets. If a flight was
-        certainly not written, no later flight was. A duplicate implies nothing about later flights.
+        earlier ones were written, so all of these are doubtful until the broker reports their offsets. If no attempt
+        has written a flight's batches, no later flight was written. A duplicate implies nothing about later flights.
         """
         first = self.flights[0].outcome
         assert isinstance(first, Failed)
@@ -325,7 +325,8 @@ class PartitionQueue:
         possible = True
         for at, flight in enumerate(flights):
             outcome = flight.outcome
-            possible = possible and (at <= written or (isinstance(outcome, Failed) and outcome.in_doubt))
+            in_doubt = flight.batches[-1].doubtful or (isinstance(outcome, Failed) and outcome.in_doubt)
+            possible = possible and (at <= written or in_doubt)
             if possible:
                 for batch in flight.batches:
                     batch.doubtful = True

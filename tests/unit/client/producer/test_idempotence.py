@@ -417,15 +417,17 @@ async def test_answers_out_of_order_are_settled_in_order():
     assert queue.take(1 << 20, at_least_one=True) == batches
 
 
-async def test_behind_what_was_not_written_nothing_is_in_doubt():
+@pytest.mark.parametrize("was_doubtful", [False, True])
+async def test_a_batch_behind_a_refused_one_is_in_doubt_only_if_an_earlier_attempt_may_have_written_that(was_doubtful):
     queue = PartitionQueue(TopicPartition("t", 0))
     for code, doubt in ((ErrorCode.NOT_ENOUGH_REPLICAS, False), (ErrorCode.REQUEST_TIMED_OUT, True)):
         batch = ProducerBatch(created=0.0, deadline=9.0, compression=0, loop=asyncio.get_running_loop())
         flight = Flight([batch], object(), bytes(16), 0)
         flight.outcome = Failed(ApiError(code), in_doubt=doubt, at_once=False)
         queue.flights.append(flight)
+    queue.flights[0].batches[0].doubtful = was_doubtful
     queue.put_back()
-    assert [batch.doubtful for batch in queue.waiting] == [False, False]
+    assert [batch.doubtful for batch in queue.waiting] == [was_doubtful, was_doubtful]
 
 
 @pytest.mark.long
