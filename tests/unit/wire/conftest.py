@@ -14,6 +14,7 @@ from hypothesis import strategies as st
 from raftkafka.model import ids
 from raftkafka.model.api import broker_lifecycle, response_of
 from raftkafka.model.api import requests as all_requests
+from raftkafka.model.api.backup import BackupSource
 from raftkafka.model.fields import Range
 from raftkafka.model.shape import native_fields
 from tests import zookeeper_values
@@ -72,7 +73,7 @@ def _of(hint: object, name: str, owner: type | None = None) -> st.SearchStrategy
         return _INT32  # an ISR member always has a node id
     if name == "mechanism" and hint is int:
         return st.integers(0, 2)
-    if name in _RANGES:
+    if name in _RANGES and hint is not BackupSource:
         return _RANGES[name]
     if hint in _NEWTYPES:
         return _NEWTYPES[hint]
@@ -106,7 +107,7 @@ def values_of(cls: type) -> st.SearchStrategy:
 
     def field(name: str) -> st.SearchStrategy:
         for limits in getattr(annotated[name], "__metadata__", ()):
-            if hints[name] is int and isinstance(limits, Range) and name not in _RANGES:
+            if hints[name] in (int, *_NEWTYPES) and isinstance(limits, Range) and name not in _RANGES:
                 return st.integers(limits.low, limits.high)
         return _of(hints[name], name, cls)
 
