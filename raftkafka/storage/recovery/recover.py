@@ -46,7 +46,7 @@ from raftkafka.storage.segment.segment import (
     base_offsets,
     file_name,
 )
-from raftkafka.storage.steps import RunsSteps, at_once
+from raftkafka.storage.steps import RunsSteps
 
 RECOVERY_LIMIT_FILE: Final = "recovery-point-limit"
 SPARSE_FILE: Final = "sparse-offsets"
