@@ -259,10 +259,10 @@ def test_a_lost_eligible_replica_is_eligible_no_more():
     assert state(replica_lost(partition(isr=(1,), elr=(2,), leader=1), 2, TWO, active(1, 2), level=13)) == (1, (1,), ())
 
 
-@pytest.mark.parametrize("isr", [(1,), (2, 3)])
-def test_the_last_eligible_replica_and_one_that_is_not_change_nothing(isr):
-    before = partition(isr=isr, leader=isr[0])
-    assert replica_lost(before, 1, TWO, active(1, 2, 3), level=12) is before
+@pytest.mark.parametrize("level", [12, 13])
+def test_the_last_eligible_replica_changes_nothing(level):
+    before = partition(isr=(1,), leader=1)
+    assert replica_lost(before, 1, TWO, active(1, 2, 3), level=level) is before
 
 
 def test_a_lost_replica_outside_the_isr_changes_the_partition_once():
