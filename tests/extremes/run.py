@@ -56,8 +56,8 @@ def _watching_logs(site):
 
     class Watch(logging.Handler):
         def emit(self, record):
-            is_clients = "a member's subscription or assignment is malformed" in record.getMessage()
-            if record.levelno >= logging.ERROR or ("malformed" in record.getMessage() and not is_clients):
+            blames_a_member = "a member's subscription or assignment is malformed" in record.getMessage()
+            if record.levelno >= logging.ERROR or ("malformed" in record.getMessage() and not blames_a_member):
                 cause = described(record.exc_info[1]) if record.exc_info else ""
                 site.faults.append(f"after {site.last}: {record.getMessage()[:200]!r} {cause}")
 
