@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import re
 from dataclasses import asdict
 
 from raftkafka.metadata.topic_configs import TOPIC_CONFIGS
@@ -15,6 +16,7 @@ TIERED = (("remote.storage.enable", "true"), ("local.retention.ms", "1"), ("rete
 KEYS = [key for key in TOPIC_CONFIGS if key.startswith(("remote.", "local.", "retention."))]
 VALID = ("true", "false", " TRUE", "-2", "-1", "0", "1", str(LONG_MAX))
 TIMESTAMPS = (*INTEGERS, *range(EARLIEST_NOT_TIERED - 1, -2))
+INVENTED_OBJECT_FAILED = re.compile(r"has failed: the object (?!\S+/\d{10}-[0-9a-f]{20})")
 
 
 async def offset_of(site, place, timestamp):
@@ -102,4 +104,4 @@ async def heads(site):
     await site.ask("AlterTiers", **sender, changes=change | {"head": odd})
     site.check_snapshot()
     await site.ask("DeleteTopics", topics={"name": name})
-    site.faults[known:] = [each for each in site.faults[known:] if "has failed: the object" not in each]
+    site.faults[known:] = [each for each in site.faults[known:] if not INVENTED_OBJECT_FAILED.search(each)]
