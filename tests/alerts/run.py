@@ -412,14 +412,15 @@ class Trial:
         await asyncio.Event().wait()
 
     async def _empty_disk(self) -> None:
-        self._filler.unlink()
+        self._filler.unlink(missing_ok=True)
 
     @property
     def _filler(self) -> Path:
         return self.cluster.second_directory(WITH_SMALL_DISK) / "filler"
 
     async def _remove_directory(self) -> None:
-        shutil.rmtree(self.cluster.second_directory(1))
+        directory = self.cluster.second_directory(1)
+        shutil.rmtree(directory.rename(directory.with_suffix(".gone")))  # the node would add files during the removal
 
 
 async def produce(bootstrap: str) -> None:
