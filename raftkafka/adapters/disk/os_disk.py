@@ -24,7 +24,7 @@ from raftkafka.adapters.disk.device_sync import sync_fully
 from raftkafka.adapters.disk.open_files import NO_DESCRIPTOR, OpenFiles, SpareDescriptor
 from raftkafka.adapters.disk.os_file import FILE_FLAGS, InPlaceFile, OsFile, failed_syncs, failures
 from raftkafka.adapters.disk.run_reading import RunReading, read_cached_run
-from raftkafka.adapters.disk.sync_threads import SyncThreads, ThreadWork, sync_files
+from raftkafka.adapters.disk.sync_threads import SyncThreads, ThreadWork
 from raftkafka.adapters.system.thread_pool import ThreadPool
 from raftkafka.model.errors import StartupError, StorageError
 from raftkafka.model.slices import sliced
@@ -263,12 +263,10 @@ class OsDisk:
                 self.open_files.synced()
                 self._unsynced_directories.difference_update(directories)
 
-        if not directories:
-            return self._syncs.sync(descriptors, done, then)
-        return self._syncs.run(lambda: self._sync_all(descriptors, directories), done, then)
+        more = partial(self._sync_directories, directories) if directories else None
+        return self._syncs.sync(descriptors, done, then, more)
 
-    def _sync_all(self, descriptors: Sequence[tuple[int, OsFile]], directories: Sequence[str]) -> None:
-        sync_files(descriptors)
+    def _sync_directories(self, directories: Sequence[str]) -> None:
         for directory in directories:
             with failed_syncs(f"the directory {directory}"):
                 self.spare.for_a_moment(partial(_sync_directory, directory))

@@ -55,11 +55,14 @@ class ThreadWork(asyncio.Future[None]):
             raise
 
 
+Call = Callable[[], None]
+Check = Callable[[], BaseException | None]
 Done = Callable[[BaseException | None], None]
 """Called on the loop with the failure, or with None on success."""
 
 REMOVED: Final = "it was removed"
-"""The node closes files before it removes them. A file that another process removed is lost at exit, despite any sync."""
+"""A file that another process removed is lost at exit, despite any sync. The node closes what it removes or replaces,
+in the same turn of the loop. So only the loop can tell the two apart."""
 
 
 class Syncable(Protocol):
@@ -92,10 +95,11 @@ class SyncThreads:
         if self._syncs is not None:
             self._syncs = Threads(self._threads_max)
 
-    def sync(self, descriptors: Descriptors, done: Done, then: Done | None) -> ThreadWork:
-        """Sync the content of each file. Works like `run`; a failure is a `SyncFailedError`."""
-        if self._syncs is None:
-            return self.run(lambda: sync_files(descriptors), done, then)
+    def sync(self, descriptors: Descriptors, done: Done, then: Done | None, more: Call | None = None) -> ThreadWork:
+        """Sync each file's content, then call `more` in the thread. Works like `run`; a failure is a `SyncFailedError`."""
+        if self._syncs is None or more is not None:
+            gone = list[int]()
+            return self.run(partial(_sync_files, descriptors, gone, more), done, then, lambda: _lost(descriptors, gone))
         loop = asyncio.get_running_loop()
         if self._listening is not loop:
             self._listen(loop)
@@ -124,14 +128,14 @@ class SyncThreads:
         for each in ended[:1]:
             each()
 
-    def run(self, call: Callable[[], None], done: Done, then: Done | None = None) -> ThreadWork:
-        """Run `call` in a thread, then call `done` on the loop with the failure or None.
+    def run(self, call: Call, done: Done, then: Done | None = None, check: Check = lambda: None) -> ThreadWork:
+        """Run `call` in a thread. Then, on the loop, call `done` with its failure, or else with what `check` returns.
 
         `then` is called next, in the same turn. If it is given, the future's exception counts as retrieved.
         """
         loop = asyncio.get_running_loop()
         work = ThreadWork(loop=loop)
-        self._pool.start(partial(_run, loop, call, lambda failure: _finish(work, failure, done, then)))
+        self._pool.start(partial(_run, loop, call, lambda failure: _finish(work, failure or check(), done, then)))
         return work
 
     def close(self) -> None:
@@ -142,7 +146,7 @@ class SyncThreads:
             somebody = not self._listening.is_closed()
             self._listen(None)
             syncs, self._syncs = self._syncs, None
-            poller, ended = select.poll(), list[Callable[[], None]]()
+            poller, ended = select.poll(), list[Call]()
             poller.register(syncs, select.POLLIN)
             while len(ended) < self._syncing:
                 poller.poll()
@@ -153,12 +157,15 @@ class SyncThreads:
 
 
 def _synced(job: object, work: ThreadWork, descriptors: Descriptors, done: Done, then: Done | None) -> None:
-    error, at, removed = _syncs.outcome(job)
-    failure = _failed(descriptors[at][1], os.strerror(error)) if error else None
-    for gone in removed:
-        if failure is None and not descriptors[gone][1].is_closed:
-            failure = _failed(descriptors[gone][1], REMOVED)
-    _finish(work, failure, done, then)
+    error, at, gone = _syncs.outcome(job)
+    _finish(work, _failed(descriptors[at][1], os.strerror(error)) if error else _lost(descriptors, gone), done, then)
+
+
+def _lost(descriptors: Descriptors, gone: Sequence[int]) -> SyncFailedError | None:
+    for at in gone:
+        if not descriptors[at][1].is_closed:
+            return _failed(descriptors[at][1], REMOVED)
+    return None
 
 
 def _finish(work: ThreadWork, failure: BaseException | None, done: Done, then: Done | None) -> None:
@@ -172,27 +179,24 @@ def _finish(work: ThreadWork, failure: BaseException | None, done: Done, then: D
         then(failure)
 
 
-def sync_files(descriptors: Descriptors) -> None:
-    """Sync the content of each file, in order.
-
-    Raises:
-        SyncFailedError: a sync failed; the remaining files are not synced.
-    """
-    for descriptor, file in descriptors:
+def _sync_files(descriptors: Descriptors, gone: list[int], more: Call | None) -> None:
+    """Stops at the first failure. The places of the files without a name are added to `gone`."""
+    for at, (descriptor, file) in enumerate(descriptors):
         try:
             sync_content(descriptor)
-            removed = os.fstat(descriptor).st_nlink == 0
+            if os.fstat(descriptor).st_nlink == 0:
+                gone.append(at)
         except OSError as error:
             raise _failed(file, os.strerror(error.errno or 0)) from error
-        if removed and not file.is_closed:
-            raise _failed(file, REMOVED)
+    if more is not None:
+        more()
 
 
 def _failed(file: Syncable, why: str) -> SyncFailedError:
     return SyncFailedError(f"cannot sync {file.path}: {why}")
 
 
-def _run(loop: asyncio.AbstractEventLoop, call: Callable[[], None], finished: Done) -> None:
+def _run(loop: asyncio.AbstractEventLoop, call: Call, finished: Done) -> None:
     failure: BaseException | None = None
     try:
         call()

@@ -13,6 +13,7 @@ import warnings
 import pytest
 
 from raftkafka.adapters.disk import os_disk as module
+from raftkafka.adapters.disk import sync_threads
 from raftkafka.adapters.disk.os_disk import OsDisk
 from raftkafka.adapters.system.clock import SystemClock
 from raftkafka.model.errors import DiskFullError, StartupError, StorageError, SyncFailedError
@@ -325,6 +326,20 @@ async def test_a_file_that_we_remove_while_it_is_synced_is_no_failure(disk, root
     file.close()
     disk.remove(file.path)
     removed.set()
+    await sync
+
+
+async def test_a_file_that_we_replace_and_then_close_while_it_is_synced_is_no_failure(disk, root, monkeypatch):
+    """The thread looks at the file between the two steps, which are one turn of the loop."""
+    replaced, seen = threading.Event(), threading.Event()
+    monkeypatch.setattr(sync_threads, "sync_content", lambda fd: replaced.wait(10))
+    file = disk.open(f"{root}/file", create=True)
+    sync = disk.sync([file])
+    disk.write_atomic(file.path, b"new")
+    monkeypatch.setattr(module, "_sync_directory", lambda path: seen.set())
+    replaced.set()
+    assert seen.wait(10)
+    file.close()
     await sync
 
 
