@@ -36,9 +36,11 @@ def in_python() -> Iterator[None]:
 def both_ways(simulate: Callable[[], _Outcome]) -> _Outcome:
     """Call `simulate` twice. Return the outcome of the compiled run, with a violation for each difference.
 
-    Work pauses in neither run: the Python code has more places to pause, so it would interleave differently.
+    Two things would interleave differently, and happen in neither run. Work does not pause, because the Python code has
+    more places to pause. A paused node does not find all its connections readable at once, because the compiled code
+    serves those of producers in a callback of their own.
     """
-    with patch.object(loop, "LOOK_S", 0.0):
+    with patch.multiple(loop, LOOK_S=0.0, RESUMES_AT_ONCE=False):
         with _recording() as compiled:
             outcome = simulate()
         with _recording() as python, in_python():
