@@ -35,7 +35,8 @@ def place_of(job):
 class World:
     """Partition `n` begins at node `n` modulo their number. Records are known by their partition and offset.
 
-    `unsettled` counts the verdicts that are neither confirmed nor reported, and `sent` has every request.
+    `unsettled` counts the verdicts that are neither confirmed nor reported, and `sent` has every request. An old node
+    takes a record back by a release, which no handler has given, so the count can be negative.
     """
 
     def __init__(self, nodes=1, *, partitions=None, concurrency=1, **settings):
@@ -128,7 +129,7 @@ class World:
         assert job.record[:-1] not in [each.record[:-1] for each in others], "a record runs twice at once"
         if self.suspect is not None:
             assert self.suspect not in others or self.suspect.is_overdue, "a record starts beside a suspect"
-            assert not self.unsettled[place_of(self.suspect)], "the verdict on the suspect is not settled"
+            assert self.unsettled[place_of(self.suspect)] <= 0, "the verdict on the suspect is not settled"
         caution = self.cautions[place]
         if job.lot.is_reserved and (caution or not self.has_been_quick):
             assert place in self.confirmed, "the broker has not confirmed the start"
