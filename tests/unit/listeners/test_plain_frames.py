@@ -51,6 +51,7 @@ class Client(NullProbe):
     def __init__(self, node, *, takes_frames=True, may_write=None, **network):
         self.node, self.written, self.is_closed = node, b"", False
         self.received, self.counted, self.dispatched = 0, [], 0
+        self.has_needed_thread = False
         self.quotas = SimpleNamespace(active=False)
         clock = SimpleNamespace(now_ms=lambda: NOW_MS)
         self.checking = CheckingProduce(node.handler, replicas=node.replicas, clock=clock)
@@ -87,10 +88,12 @@ class Client(NullProbe):
 
     def produce(self, context, request):
         self.dispatched += 1
-        return self.checking(context, request)
+        outcome = self.checking(context, request)
+        self.has_needed_thread |= context.appending is not None
+        return outcome
 
     async def send(self, *frames):
-        content = b"".join(frames)
+        content, self.has_needed_thread = b"".join(frames), False
         while content and not self.is_closed:
             buffer = self.connection.get_buffer(-1)
             count = min(len(buffer), len(content))
@@ -177,7 +180,7 @@ def random_frame(rng, node):
     )
 
 
-async def history(seed, policy, config, *, is_compiled, client_class=Client):
+async def history(seed, policy, config, *, is_compiled):
     rng, states = Random(seed), []
     # Two runs are compared step by step, so the machine's speed must not decide where work pauses.
     OF_LOOPS[asyncio.get_running_loop()] = Turns(now=lambda: 0.0)
@@ -186,13 +189,14 @@ async def history(seed, policy, config, *, is_compiled, client_class=Client):
         for _ in range(25):
             if client is None or client.is_closed:
                 # From a limit of 3 on, the paths stall at different frames, because compiled responses can share a slot.
-                client = await client_class.connect(node, in_flight_max=rng.choice([2, 1_000, 1_000]))
+                client = await Client.connect(node, in_flight_max=rng.choice([2, 1_000, 1_000]))
             node.has_lease = rng.random() < 0.97
             for _ in range(rng.randrange(3)):
                 change(rng, node)
                 await client.settle()
             await client.send(*[random_frame(rng, node) for _ in range(rng.choice([1, 1, 4]))])
-            states.append(repr(client.state()))
+            written, *rest = client.state()
+            states.append((repr(rest), written, client.is_closed and client.has_needed_thread))
     return states
 
 
@@ -201,8 +205,11 @@ async def history(seed, policy, config, *, is_compiled, client_class=Client):
 @given(st.integers(0, 1 << 30), st.sampled_from([FlushPolicy.OS, FlushPolicy.GROUP]), st.just({}) | CONFIGS)
 def test_both_paths_answer_store_and_count_the_same(seed, policy, config):
     compiled, in_python = (uvloop.run(history(seed, policy, config, is_compiled=each)) for each in (True, False))
-    for one, other in zip(compiled, in_python, strict=True):
-        assert one == other
+    for (state, written, is_cut), (twin_state, twin_written, is_twin_cut) in zip(compiled, in_python, strict=True):
+        assert state == twin_state
+        # The twins need a thread for different batches, and a connection that closes sends only the ready responses.
+        end = min(len(written), len(twin_written)) if is_cut != is_twin_cut else None
+        assert written[:end] == twin_written[:end]
 
 
 @pytest.mark.parametrize("version", range(3, 14))
