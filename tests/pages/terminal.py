@@ -17,7 +17,8 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Final, Self
 
-PATIENCE_S: Final = 240.0
+PATIENCE_S: Final = 900.0
+"""It only ends a hang: the slowest command of a page takes minutes on a busy machine."""
 _MARK: Final = "exit-code-of-the-last-command"
 _SAY_MARK: Final = 'echo exit-code-of-the-last-comman""d'
 """The quotes keep the terminal's echo of this command from matching the mark."""

@@ -66,7 +66,7 @@ def packages(tmp_path_factory):
 
 
 @pytest.mark.release
-@pytest.mark.timeout(900)
+@pytest.mark.timeout(1_800)
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root makes networks")
 @pytest.mark.parametrize("page", RUNNING, ids=lambda page: str(page.relative_to(ROOT)))
 def test_its_blocks_run(page, tmp_path, packages):
