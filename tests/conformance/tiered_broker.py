@@ -97,6 +97,14 @@ class TieredBroker:
 
     async def offset(self, topic: str, which: int, *, committed: bool = False) -> tuple[str, int, int, int | str]:
         """The error, the offset, its minute and its epoch. `which` is a minute, or a special timestamp."""
+        # Kafka refuses lookups until it has loaded the remote metadata of a new partition.
+        return await settled(
+            f"the remote metadata of {topic}",
+            lambda: self._offset(topic, which, committed),
+            lambda found: not (self.is_kafka and found[0] == "REPLICA_NOT_AVAILABLE"),
+        )
+
+    async def _offset(self, topic: str, which: int, committed: bool) -> tuple[str, int, int, int | str]:
         wanted = {"partition_index": 0, "current_leader_epoch": -1}
         wanted["timestamp"] = which if which < 0 else START_MS + which * MINUTE_MS
         rows = [{"name": topic, "partitions": [wanted]}]
