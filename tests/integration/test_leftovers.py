@@ -209,4 +209,7 @@ async def test_a_node_stops_its_rounds_its_restore_and_its_verification(tmp_path
         await is_verifying.wait()
         verifying.cancel()
         await asyncio.wait([verifying])
+    # A node does not wait for the requests that it is answering. One of the restore may be reading from the store.
+    if steps := [each for each in asyncio.all_tasks() - before if each.get_coro().__name__ == "step"]:
+        await asyncio.wait(steps, timeout=30)
     assert asyncio.all_tasks() <= before
