@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections import defaultdict
+from collections.abc import Iterable, Iterator
 from itertools import chain, pairwise
 from typing import Final
 
@@ -107,14 +108,19 @@ def refused_join_keeps_empty_group(found: Difference) -> Predictions:
         yield dict.fromkeys(part(kafkas, "group ")) | part(before, "group ", "unreported")
 
 
-def _line(roster: Roster, name: str, instance: str | None) -> str:
-    """A member of the classic group, with the partitions that it held. The version is that of its subscription."""
-    rows = zip(roster.last["group members"], roster.last["group assignments"], strict=True)
-    shown = [places for (each, details), (_, places) in rows if unique(each, details[1]) == f"? {instance}"]
-    held = shown[0] if name == "?" and shown else roster.holdings[name].assigned
-    places = sorted([each.replace("'", "") for each in held if roster.logs.has_topic(each)])
-    join, _ = roster.joins[unique(name, instance)]
-    return f"{name} {instance} v{int(join.keeps)} {places}"
+def _classic_members(roster: Roster, members: list[tuple[str, str | None]]) -> Iterator[list[str]]:
+    """The members of the classic group, with the partitions that they held and the versions of their subscriptions."""
+    rows = list(zip(roster.last["group members"], roster.last["group assignments"], strict=True))
+    for joins in roster.possible_joins(members):
+        lines, shown = [], defaultdict(list)
+        for (name, details), (_, places) in rows:
+            shown[unique(name, details[1])].append(places)
+        for (name, instance), join in zip(members, joins, strict=True):
+            left = shown[unique(name, instance)]
+            held = left.pop() if name == "?" and left else roster.holdings[name].assigned
+            places = sorted([each.replace("'", "") for each in held if roster.logs.has_topic(each)])
+            lines.append(f"{name} {instance} v{int(join.keeps)} {places}")
+        yield sorted(lines)
 
 
 @predicts(BEAT, "LeaveGroup")
@@ -122,7 +128,8 @@ def assignments_after_downgrade(found: Difference) -> Predictions:
     if found.key == "group members" and _is_classic(found.kafkas_answer):
         roster = roster_of(found)
         if "group epoch" in roster.last:
-            yield {found.key: [_line(roster, *line.split()[:2]) for line in found.kafkas]}
+            members = [(name, instance) for name, instance, *_ in map(str.split, found.kafkas)]
+            yield from ({found.key: lines} for lines in _classic_members(roster, members))
 
 
 @predicts("JoinGroup")
@@ -142,9 +149,10 @@ def downgrade_rebalances(found: Difference) -> Predictions:
         roster = roster_of(found)
         generation = roster.answer(step, part(kafkas, join) | frame)[f"{join} generation"]
         roster.joins[own] = step, []
-        lines = sorted([_line(roster, name, details[1]) for name, details in frame["group members"]])
-        group = {"error": "NONE", "state": "PreparingRebalance", "type": "consumer", "protocol": "", "members": lines}
-        yield only(found, part(kafkas, join, "waiting") | {f"{join} generation": generation} | about("group", group))
+        response = part(kafkas, join, "waiting") | {f"{join} generation": generation}
+        group = {"error": "NONE", "state": "PreparingRebalance", "type": "consumer", "protocol": ""}
+        for lines in _classic_members(roster, [(name, details[1]) for name, details in frame["group members"]]):
+            yield only(found, response | about("group", group | {"members": lines}))
 
 
 def _frames_of_replacement(found: Difference, old: str, new: str) -> Predictions:

@@ -8,8 +8,9 @@ from __future__ import annotations
 
 import re
 from collections import defaultdict
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
+from itertools import permutations
 from typing import Any
 
 from tests.histories.client import Answer, Member, latest
@@ -38,6 +39,9 @@ def places_in(assignment: str) -> list[str]:
 def unique(name: str, instance: str | None) -> str:
     """All members whose id no client has learned have the label `?`."""
     return f"{name} {instance}" if name == "?" else name
+
+
+_NAMELESS = unique("?", None)
 
 
 def instances(answer: Answer) -> dict[str, str | None]:
@@ -70,6 +74,8 @@ class Roster:
         """The last JoinGroup of each member that was not refused, and the partitions that it has listed as owned."""
         self._first_joins: dict[tuple[str, str], tuple[Any, list[str]]] = {}
         """Those that had to wait for their member ids, by symbol and instance id."""
+        self._nameless_joins: list[Any] = []
+        """The steps of all members that had neither a label nor an instance id."""
         self.generation = 0
         """The generation of the group while it is classic."""
         self.changed_topics: set[str] = set()
@@ -95,6 +101,13 @@ class Roster:
         known = latest(ids, step.member_age)
         is_new = step.move == "join" and (step.is_new or known == ids[0] or step.lacks == "member_id")
         return step.group + step.member + "'" * (len(ids) - 1) if is_new else known
+
+    def possible_joins(self, members: list[tuple[str, str | None]]) -> Iterator[list[Any]]:
+        """The last JoinGroup of each member. No answer tells several nameless members apart, so any order is possible."""
+        keys = [unique(*each) for each in members]
+        count = keys.count(_NAMELESS)
+        for order in map(iter, permutations(self._nameless_joins if count > 1 else self._nameless_joins[-1:], count)):
+            yield [next(order) if key == _NAMELESS else self.joins[key][0] for key in keys]
 
     def sent_epoch(self, step: Any) -> int:
         client = self.clients[step.member]
@@ -142,6 +155,8 @@ class Roster:
         if code == "NONE" or (is_new and code == "FENCED_INSTANCE_ID"):  # that code is for the join that it replaces
             instance = step.instance if step.version >= 5 else None
             self.joins[unique(name, instance)] = joined
+            if unique(name, instance) == _NAMELESS:
+                self._nameless_joins.append(step)
             if name == "?" and is_new:
                 self._first_joins[step.member, str(instance)] = joined
 
