@@ -94,6 +94,9 @@ def _with_librdkafka(own: Application) -> None:
     kind = confluent_kafka.ShareConsumer if own.consumer == "share" else confluent_kafka.Consumer
     producer = confluent_kafka.Producer(shared | _dotted(own.producer_settings()))
     consumer: Any = kind(shared | _dotted(own.consumer_settings()))
+    if own.consumer == "classic":
+        # Otherwise librdkafka may never join. See "librdkafka can fail to join" in docs/reference/programs.md.
+        consumer.list_topics(own.name)
     if own.consumer == "assigned":
         consumer.assign([confluent_kafka.TopicPartition(own.name, each) for each in range(PARTITIONS)])
     else:
