@@ -28,6 +28,7 @@ class Visitor:
         self._screenshots = screenshots
         self._contexts: list[BrowserContext] = []
         self.complaints: list[str] = []
+        self._failed_requests: list[str] = []
         self.expected_statuses: set[int] = set()
         """Error statuses that a test provokes: Chromium logs each of them to its console."""
 
@@ -45,6 +46,7 @@ class Visitor:
         self.page.on("console", self._said)
         self.page.on("pageerror", lambda error: self.complaints.append(f"uncaught: {error}"))
         self.page.on("response", self._answered)
+        self.page.on("requestfailed", lambda request: self._failed_requests.append(f"{request.failure}: {request.url}"))
 
     async def leave(self) -> None:
         for context in self._contexts:
@@ -58,6 +60,11 @@ class Visitor:
         # The same information as "Failed to load resource", plus the URL.
         if response.status >= 400 and response.status not in self.expected_statuses:
             self.complaints.append(f"{response.status} for {response.request.method} {response.url}")
+
+    async def last_view(self) -> str:
+        """The requests that got no response, and the text of the page. A timeout of Playwright names neither."""
+        text = "" if self.page.is_closed() else await self.page.locator("body").inner_text()
+        return "\n".join([*self._failed_requests, self.page.url, text])
 
     def assert_no_complaints(self) -> None:
         assert not self.complaints, "\n".join(self.complaints)

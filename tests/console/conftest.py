@@ -86,7 +86,10 @@ async def visitor(browser: Browser, shared: Cluster, request: pytest.FixtureRequ
         visitor = Visitor(browser, shared, SCREENSHOTS / request.node.name)
         try:
             await visitor.enter()
+            failures = request.session.testsfailed
             yield visitor
+            if request.session.testsfailed > failures:
+                print(await visitor.last_view())
             visitor.assert_no_complaints()
         finally:
             await visitor.leave()
