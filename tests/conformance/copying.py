@@ -25,15 +25,15 @@ _PAUSE_S: Final = 0.01
 _PER_STEP: Final = 200
 
 
-async def survives_kills(cluster: Cluster, directory: Path, *commands: Sequence[str], meanwhile: bool = True) -> None:
-    """Run one program per command, logging to `directory`. `meanwhile`: they must progress while a node is down."""
+async def survives_kills(cluster: Cluster, directory: Path, *commands: Sequence[str]) -> None:
+    """Run one program per command, logging to `directory`. They must also progress while a node is down."""
     for topic in (SOURCE, COPY):
         await cluster.create_topic(topic, partitions=PARTITIONS, replicas=3)
     progress = Progress(cluster, GROUP, SOURCE, PARTITIONS)
     source = _Source(cluster)
     async with running(directory, *commands) as programs, asyncio.TaskGroup() as group:
         writing = group.create_task(source.write())
-        await killed_in_turn(cluster, programs, progress, (SOURCE, COPY), records=_PER_STEP, meanwhile=meanwhile)
+        await killed_in_turn(cluster, programs, progress, (SOURCE, COPY), records=_PER_STEP)
         source.ending.set()
         count = await writing
         await progress.end()

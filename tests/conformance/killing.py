@@ -120,21 +120,14 @@ class Progress:
 
 
 async def killed_in_turn(
-    cluster: Cluster,
-    programs: Sequence[Program],
-    progress: Progress,
-    topics: Sequence[str],
-    *,
-    records: int,
-    meanwhile: bool = True,
+    cluster: Cluster, programs: Sequence[Program], progress: Progress, topics: Sequence[str], *, records: int
 ) -> None:
-    """Kill each node once, with one program. Wait for `records` commits before each kill and, if `meanwhile`, after."""
+    """Kill each node once, with one program. Wait for `records` commits before and after each kill."""
     for node_id, program in zip(cluster.node_ids, itertools.cycle(programs), strict=False):
         await progress.more(records)
         cluster.kill(node_id)
         program.kill()
-        if meanwhile:
-            await progress.more(records)
+        await progress.more(records)
         cluster.start(node_id)
         await cluster.ready(node_id)
         for topic in (*topics, *_INTERNAL):

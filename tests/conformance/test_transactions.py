@@ -59,8 +59,7 @@ async def test_clients_copy(client: Client, protocol: str, cluster: Cluster, tmp
         [*client.command, cluster.bootstrap, f"copier-{number}", GROUP, SOURCE, COPY, protocol]
         for number in range(PARTITIONS)
     ]
-    # librdkafka may wait for the old group coordinator to return instead of looking for the new one.
-    await survives_kills(cluster, tmp_path, *copiers, meanwhile=client.name != "librdkafka")
+    await survives_kills(cluster, tmp_path, *copiers)
 
 
 def streams_test(cluster: Cluster, directory: Path, command: str) -> list[str]:

@@ -17,7 +17,13 @@ def main(servers: str, transactional_id: str, group: str, source: str, copies: s
     running = [True]
     signal.signal(signal.SIGTERM, lambda *_: running.clear())
     producer = Producer(
-        {"bootstrap.servers": servers, "transactional.id": transactional_id, "transaction.timeout.ms": 10_000}
+        {
+            "bootstrap.servers": servers,
+            "transactional.id": transactional_id,
+            "transaction.timeout.ms": 10_000,
+            # See "librdkafka can hang while it sends offsets" in docs/reference/programs.md.
+            "connections.max.idle.ms": 3_000,
+        }
     )
     consumer = Consumer(
         {
