@@ -16,8 +16,8 @@ from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.tiering import leaders, upload
 from raftkafka.metadata.applying.tiers import is_tiered
 from raftkafka.metadata.command_codec import decode
-from raftkafka.metadata.commands import ChangeHead
-from raftkafka.metadata.image import Image
+from raftkafka.metadata.commands import AlterTopicConfigs, ChangeHead
+from raftkafka.metadata.image import Image, Topic
 from raftkafka.model.ids import TopicIdPartition
 from raftkafka.model.tiers import Head
 from raftkafka.storage.tier import formats, names
@@ -26,6 +26,16 @@ from tests.simulation.loop import OWNER
 from tests.simulation.observers import replaced_on
 from tests.simulation.tiers.lines import Batch, Line, batches_in, within
 from tests.simulation.tiers.store import Bucket
+
+
+def _has_switched(old: Topic, new: Topic, entry: bytes | None) -> bool:
+    """Whether tiering was switched. One entry can switch it off and on again, which resets the heads."""
+    if is_tiered(old.configs) != is_tiered(new.configs):
+        return True
+    if entry is None or [each.head for each in old.partitions] == [each.head for each in new.partitions]:
+        return False
+    alters = [each for each in decode(entry) if isinstance(each, AlterTopicConfigs) and each.topic_id == new.topic_id]
+    return {each.configs.get("remote.storage.enable") for each in alters} >= {"false", "true"}
 
 
 class Watch:
@@ -187,7 +197,7 @@ class Watch:
             self._reach(self.lines.pop(key), set())
         for topic in filter(None, map(after.topic_by_name, self.topics)):
             old = before.topics.get(topic.topic_id)
-            has_switched = old is not None and is_tiered(old.configs) != is_tiered(topic.configs)
+            has_switched = old is not None and _has_switched(old, topic, entries.get(self._index))
             for state in topic.partitions:
                 key = TopicIdPartition(topic.topic_id, state.index)
                 line = self.lines.setdefault(key, Line(name=f"{topic.name}-{state.index}"))
