@@ -102,7 +102,9 @@ class Reading:
             batches += [it for it in found if it.end > end]
             end = each.end
         end = min(end, trail.end)
-        batches = [each for each in batches if trail.start < each.end <= end]
+        # After an unclean election, a batch of the tier can span the end. A restore takes all of it.
+        batches = [each for each in batches if trail.start < each.end and each.start < end]
+        end = max([end, *[each.end for each in batches[-1:]]])
         return Copy(trail.start, end, batches, self.point.committing if trail.is_whole else ())
 
     def _tiered(self, directory: str, name: str, trail: Trail) -> Iterator[Batch]:
