@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import os
+import re
 import shlex
 import sys
 from collections.abc import AsyncIterator, Iterator, Sequence
@@ -31,6 +32,8 @@ LEVELS = {FIRST_RELEASE: 1, PREVIOUS_RELEASE: 8}
 THERE_AND_BACK = [(node_id, back) for back in (False, True, False) for node_id in (1, 2, 3)]
 """Each step restarts a node, with the release if it goes back."""
 ONE_GOES_BACK = [(1, False), (2, False), (1, True), (3, False), (1, False)]
+REFUSED_SNAPSHOT = re.compile(rb"Traceback.*\n(?:  .*\n)+(\S+UnknownCommandError: the cluster's metadata has feature)")
+"""A release logs this traceback if it finds the new level in a snapshot, and not in the log. It is no fault."""
 PROPERTIES = {
     "min.insync.replicas": "2",
     "group.initial.rebalance.delay.ms": "0",
@@ -107,6 +110,8 @@ class MixedCluster(Cluster):
             self.start(node_id)
             assert await self.exit_code(node_id) != 0
             assert "feature level" in self.last_words(node_id)
+            log = self.directory / f"node-{node_id}.log"
+            log.write_bytes(REFUSED_SNAPSHOT.sub(rb"\1", log.read_bytes()))
             self.old.discard(node_id)
             self.start(node_id)
             await self.in_sync()
