@@ -10,6 +10,7 @@ has no topics, groups or configs when a test begins, and the next test reuses it
 from __future__ import annotations
 
 import contextlib
+import re
 from collections.abc import AsyncIterator, Callable, Iterable, Iterator, Mapping
 from pathlib import Path
 from typing import Any, Final
@@ -133,10 +134,11 @@ class _NotForOthersError(Exception):
     """A test has failed, so the state of its cluster is unknown."""
 
 
-def assert_no_traceback(clusters: Iterable[Cluster]) -> None:
+def assert_no_traceback(clusters: Iterable[Cluster], *, excused: re.Pattern[str] | None = None) -> None:
     for cluster in clusters:
         for path in cluster.directory.glob("*.log"):
             text = path.read_text(encoding="utf-8", errors="replace")
+            text = text if excused is None else excused.sub("", text)
             assert "Traceback" not in text, f"{path.name}: {text[text.index('Traceback') :][:3_000]}"
 
 

@@ -32,7 +32,7 @@ LEVELS = {FIRST_RELEASE: 1, PREVIOUS_RELEASE: 8}
 THERE_AND_BACK = [(node_id, back) for back in (False, True, False) for node_id in (1, 2, 3)]
 """Each step restarts a node, with the release if it goes back."""
 ONE_GOES_BACK = [(1, False), (2, False), (1, True), (3, False), (1, False)]
-REFUSED_SNAPSHOT = re.compile(rb"Traceback.*\n(?:  .*\n)+(\S+UnknownCommandError: the cluster's metadata has feature)")
+REFUSED_SNAPSHOT = re.compile(r"Traceback.*\n(?:  .*\n)+\S+UnknownCommandError: the cluster's metadata has feature")
 """A release logs this traceback if it finds the new level in a snapshot, and not in the log. It is no fault."""
 PROPERTIES = {
     "min.insync.replicas": "2",
@@ -48,7 +48,7 @@ def mixed(tmp_path: Path, commit: str) -> Iterator[MixedCluster]:
     made = MixedCluster(tmp_path / "cluster", release(commit))
     yield made
     made.close()
-    assert_no_traceback([made])
+    assert_no_traceback([made], excused=REFUSED_SNAPSHOT)
 
 
 class MixedCluster(Cluster):
@@ -110,8 +110,6 @@ class MixedCluster(Cluster):
             self.start(node_id)
             assert await self.exit_code(node_id) != 0
             assert "feature level" in self.last_words(node_id)
-            log = self.directory / f"node-{node_id}.log"
-            log.write_bytes(REFUSED_SNAPSHOT.sub(rb"\1", log.read_bytes()))
             self.old.discard(node_id)
             self.start(node_id)
             await self.in_sync()
