@@ -23,6 +23,7 @@ from raftkafka.client import (
     TopicPartition,
 )
 from raftkafka.record.build import encode_values
+from raftkafka.storage.backup.trail import Trail
 from raftkafka.storage.tier.blocks import PART_BYTES
 from raftkafka.testing import Cluster
 from tests.backups import (
@@ -240,3 +241,18 @@ async def test_a_restore_waits_while_the_disk_is_nearly_full(tmp_path, monkeypat
             await write(cluster, "t", [3])
         await admin.wait_for_restore(restore_id)
         assert await contents(cluster, "copy") == numbered(0, 3)
+
+
+async def test_a_batch_that_spans_the_end_of_a_point_is_restored_whole(tmp_path, monkeypatch):
+    """After an unclean election, the batches of a tier need not end where the cut did."""
+    async with Cluster(properties=with_backup(tmp_path), topics=["t"]) as lost, Admin(lost.bootstrap) as admin:
+        async with Producer(lost.bootstrap) as producer:
+            for numbers in (range(3), range(3, 6)):
+                await (await producer.send_batch("t", list(map(value_of, numbers))))
+        await until_saved(admin)
+
+    monkeypatch.setattr(Trail, "saved_end", property(lambda trail: min(trail.end, 2)))
+    async with Cluster() as new, Admin(new.bootstrap) as admin:
+        await restore(admin, source_in(tmp_path))
+        await write(new, "t", [3])
+        assert await contents(new, "t") == numbered(0, 4)

@@ -44,6 +44,14 @@ def test_a_seed_breaks_nothing() -> None:
     assert {"complete points", "clusters restored"} <= actions_of(1)
 
 
+@pytest.mark.long
+@pytest.mark.parametrize(
+    "seed", [724_130_497, 724_130_695], ids=["one entry switches tiering twice", "a batch spans a point's end"]
+)
+def test_a_rare_order_of_events_breaks_nothing(seed: int) -> None:
+    assert "complete points" in actions_of(seed)
+
+
 @pytest.mark.release
 def test_the_seeds_reach_the_rarer_paths() -> None:
     """Histories change with each commit, so seeds are run until each path was taken."""
