@@ -6,7 +6,7 @@ import asyncio
 
 import pytest
 
-from raftkafka.client import Admin, TopicPartition
+from raftkafka.client import Admin, Producer, TopicPartition
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.settings.values import LogSettings
 from tests.simulation.test_eligibility import Scenario
@@ -60,5 +60,34 @@ def test_a_deletion_is_not_confirmed_while_an_absent_replica_could_be_elected():
         assert refusal.value.code is ErrorCode.REQUEST_TIMED_OUT
         world.boot(follower)
         await world.as_client(delete_three(world))
+
+    assert world.run(story()).unexpected == []
+
+
+@pytest.mark.parametrize("start", [7, 10], ids=["the follower truncates to it", "the follower ends there"])
+def test_a_diverged_follower_rejoins_a_leader_whose_log_starts_within_a_batch(start):
+    """The leader has deleted the epochs that would show where the logs diverge."""
+    world = World(seed=3, log=LogSettings(min_insync_replicas=1, unclean_leader_election_enable=True))
+
+    async def replace_the_tail():
+        producer = Producer(world.bootstrap, busy_poll_us=0, random=world.random, clock=world.client_clock)
+        async with producer, Admin(world.bootstrap, random=world.random) as admin:
+            await (await producer.send_batch("t", [b"new"] * 8))
+            await admin.delete_records({TopicPartition("t", 0): start})
+
+    async def story():
+        scenario, (heir,) = await begin(world, 2)
+        leader = scenario.state().leader
+        world.kill(heir)
+        await scenario.comes_true(lambda: scenario.state().isr == (leader,))
+        await scenario.produce("lost")
+        world.kill(leader)
+        world.boot(heir)
+        await scenario.comes_true(lambda: world.nodes[heir].node and scenario.state().leader == heir)
+        await world.as_client(replace_the_tail())
+        world.boot(leader)
+        await scenario.comes_true(lambda: len(scenario.ends()) == len(scenario.state().isr) == 2)
+        (log,) = [each.log for each in world.nodes[leader].partitions()]
+        assert (log.log_start_offset, log.log_end_offset) == (start, 13)
 
     assert world.run(story()).unexpected == []

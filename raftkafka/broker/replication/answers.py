@@ -108,7 +108,7 @@ class Answers:
                     followed.back_off(partition, ErrorCode.KAFKA_STORAGE_ERROR)
                     return appended
                 try:
-                    if log.appender.log_start_offset == log.appender.log_end_offset:
+                    if log.appender.log_end_offset in (log.appender.log_start_offset, response.log_start_offset):
                         _begin_with_batch(partition, piece)
                     count = log.append_as_follower(piece, now_ms=now_ms).bytes
                 except ApiError as error:
@@ -249,7 +249,10 @@ def _pieces(records: bytes | memoryview) -> Iterator[bytes | memoryview]:
 
 
 def _begin_with_batch(partition: Partition, records: bytes | memoryview) -> None:
-    """Let an empty log begin where the first batch does: the leader's log start may lie within it (DeleteRecords, KAFKA-6975)."""
+    """Let a log begin where the first batch does: the leader's log start may lie within it (DeleteRecords, KAFKA-6975).
+
+    The log is empty, or has only what the leader has deleted. No epoch of the leader shows whether that has diverged.
+    """
     log, first = partition.log, next(walk(records), None)
     if first is not None and first.base_offset < log.appender.log_end_offset <= first.last_offset:
         log.truncation.truncate_fully_and_start_at(Offset(first.base_offset))
