@@ -127,6 +127,15 @@ async def test_one_of_several_clusters_must_be_chosen(tmp_path):
         assert await contents(new, "t") == list(enumerate(range(100, 110)))
 
 
+async def test_a_verification_names_the_backup_that_it_has_checked(tmp_path):
+    other = await saved_cluster(tmp_path)
+    async with Cluster(properties=with_backup(tmp_path), topics=["t"]) as new, Admin(new.bootstrap) as admin:
+        await until_saved(admin)
+        own = (await admin.describe_cluster()).cluster_id
+        assert (await admin.verify_backup(source_in(tmp_path))).cluster_id == own
+        assert (await admin.verify_backup(replace(source_in(tmp_path), cluster=other))).cluster_id == other
+
+
 async def test_a_cancelled_restore_leaves_nothing_and_can_be_repeated(tmp_path):
     async with Cluster(properties=with_backup(tmp_path), topics=["t"]) as cluster, Admin(cluster.bootstrap) as admin:
         await write(cluster, "t", range(10))

@@ -74,6 +74,7 @@ class Verifications:
 class _Verification:
     _reader: Reader
     _prefix: str
+    _cluster_id = ""
 
     def __init__(self) -> None:
         self.failure: Exception | None = None
@@ -110,13 +111,15 @@ class _Verification:
             sound_ms=newest_without(set(found)),
             damaged_objects=len(found),
             damaged=tuple(damaged),
+            cluster_id=self._cluster_id,
         )
 
     async def run(self, site: Site, sources: Sources, rounds: Rounds | None, request: VerifyBackup) -> None:
         try:
             async with sources.opened(request.source) as self._reader:
                 found = await choosing.catalogs(self._reader, request.source.cluster)
-                self._prefix, ids, _ = await in_slices(choosing.choose, found, site.store.image, None, request.at_ms)
+                prefix, ids, newest = await in_slices(choosing.choose, found, site.store.image, None, request.at_ms)
+                self._prefix, self._cluster_id = prefix, newest.image.cluster_id
                 last = ids[-1] if request.at_ms < 0 else choosing.choose_point(ids, request.at_ms)
                 self._points = len(ids) if request.at_ms < 0 else 1
                 await self._check([each for each in ids if each <= last], until_sound=request.at_ms >= 0)

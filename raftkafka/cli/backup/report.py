@@ -99,5 +99,6 @@ def verified(found: api.VerifyBackupResponse) -> Iterator[str]:
     if unlisted := found.damaged_objects - len(found.damaged):
         yield f"and {counted(unlisted, 'other damaged object')}"
     damage = counted(found.damaged_objects, "damaged object") if found.damaged_objects else "no damage"
-    yield f"checked {counted(found.points, 'point')}, {size_text(found.checked_bytes)}: {damage}"
+    size = size_text(found.checked_bytes)
+    yield f"checked {counted(found.points, 'point')} of cluster {found.cluster_id}, {size}: {damage}"
     yield f"the newest complete point without damage: {'none' if found.sound_ms < 0 else _time(found.sound_ms)}"

@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 from dataclasses import field
-from typing import ClassVar
+from typing import Annotated, ClassVar
 
 from raftkafka.model.api import Request, Response
 from raftkafka.model.backup import RestoreReport, RestoreState
 from raftkafka.model.errors import ErrorCode
-from raftkafka.model.fields import Size
+from raftkafka.model.fields import LAST_UNLESS_DEFAULT, Size
 from raftkafka.model.frozen import frozen
 
 
@@ -147,6 +147,7 @@ class VerifyBackupResponse(Response):
     sound_ms: Size = -1
     damaged_objects: int = 0
     damaged: tuple[DamagedObject, ...] = ()
+    cluster_id: Annotated[str, LAST_UNLESS_DEFAULT] = ""
 
 
 @frozen
