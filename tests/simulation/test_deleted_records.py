@@ -91,3 +91,54 @@ def test_a_diverged_follower_rejoins_a_leader_whose_log_starts_within_a_batch(st
         assert (log.log_start_offset, log.log_end_offset) == (start, 13)
 
     assert world.run(story()).unexpected == []
+
+
+@pytest.mark.parametrize("lost", [1, 3], ids=["the follower ends there", "the follower truncates to it"])
+def test_a_diverged_follower_keeps_no_open_transaction_below_the_start_of_its_leader(lost):
+    """The marker took the place of the transaction's first record, and is deleted before the follower returns."""
+    world = World(seed=3, log=LogSettings(min_insync_replicas=1, unclean_leader_election_enable=True))
+
+    def producer(**options):
+        return Producer(world.bootstrap, busy_poll_us=0, random=world.random, clock=world.client_clock, **options)
+
+    async def transact(is_open, may_abort):
+        async with producer(transactional_id="x") as client:
+            await client.init_transactions()
+            await client.begin_transaction()
+            for _ in range(lost):
+                await client.send("t", b"lost")
+            is_open.set()
+            await may_abort.wait()
+            await client.abort_transaction()
+
+    async def prepare():
+        async with producer(transactional_id="x") as client:
+            await client.init_transactions()
+
+    async def delete_the_marker():
+        async with Admin(world.bootstrap, random=world.random) as admin:
+            await admin.delete_records({TopicPartition("t", 0): 6})
+
+    async def story():
+        scenario, (heir,) = await begin(world, 2)
+        leader, is_open, may_abort = scenario.state().leader, asyncio.Event(), asyncio.Event()
+        await world.as_client(prepare())
+        world.kill(heir)
+        await scenario.comes_true(lambda: scenario.state().isr == (leader,))
+        transaction = asyncio.ensure_future(world.as_client(transact(is_open, may_abort)))
+        await scenario.comes_true(is_open.is_set)
+        world.kill(leader)
+        world.boot(heir)
+        await scenario.comes_true(lambda: scenario.state().leader == heir)
+        may_abort.set()
+        await transaction
+        await scenario.comes_true(lambda: scenario.ends().get(heir) == 6)
+        await scenario.produce("new")
+        await world.as_client(delete_the_marker())
+        world.boot(leader)
+        await scenario.comes_true(lambda: len(scenario.ends()) == len(scenario.state().isr) == 2)
+        world.kill(heir)
+        (partition,) = [each for each in world.nodes[leader].partitions() if each.topic == "t"]
+        await scenario.comes_true(lambda: partition.last_stable_offset == 11)
+
+    assert world.run(story()).unexpected == []

@@ -91,14 +91,16 @@ class Answers:
 
     def _append(self, partition: Partition, response: FetchPartitionResponse, now_ms: TimestampMs) -> int:
         followed, log, records = self._followed, partition.log, response.records
-        appended, size = 0, len(records)
-        if partition.head.manifest and not may_follow(log, partition.head, response.log_start_offset):
+        appended, size, head, start = 0, len(records), partition.head, response.log_start_offset
+        # The leader has deleted all that could vouch for such a tail. A transaction in it may never end.
+        is_unverified = log.appender.log_end_offset == start and not followed.is_in_sync(partition)
+        may_hang = is_unverified and bool(log.producers.open_producers())
+        if head.manifest and (may_hang or not may_follow(log, head, start)):
             self._start_in_tier(partition, log.appender.log_end_offset)
             return 0
-        is_unverified = log.appender.log_end_offset == response.log_start_offset > log.appender.high_watermark
-        if is_unverified and log.config.is_tiered and not (partition.head.manifest or followed.is_in_sync(partition)):
-            # The leader has deleted all that could vouch for this tail. It may have a transaction that never ends.
-            log.truncation.truncate_fully_and_start_at(response.log_start_offset)
+        awaits_upload = is_unverified and log.config.is_tiered and not head.manifest
+        if may_hang or (awaits_upload and start > log.appender.high_watermark):
+            log.truncation.truncate_fully_and_start_at(start)
             partition.truncated()
         if size:
             for piece in (records,) if size <= self._whole_bytes else _pieces(records):
@@ -108,7 +110,7 @@ class Answers:
                     followed.back_off(partition, ErrorCode.KAFKA_STORAGE_ERROR)
                     return appended
                 try:
-                    if log.appender.log_end_offset in (log.appender.log_start_offset, response.log_start_offset):
+                    if log.appender.log_end_offset in (log.appender.log_start_offset, start):
                         _begin_with_batch(partition, piece)
                     count = log.append_as_follower(piece, now_ms=now_ms).bytes
                 except ApiError as error:
@@ -249,10 +251,7 @@ def _pieces(records: bytes | memoryview) -> Iterator[bytes | memoryview]:
 
 
 def _begin_with_batch(partition: Partition, records: bytes | memoryview) -> None:
-    """Let a log begin where the first batch does: the leader's log start may lie within it (DeleteRecords, KAFKA-6975).
-
-    The log is empty, or has only what the leader has deleted. No epoch of the leader shows whether that has diverged.
-    """
+    """Let a log without live records begin where the first batch does: DeleteRecords may have split it (KAFKA-6975)."""
     log, first = partition.log, next(walk(records), None)
     if first is not None and first.base_offset < log.appender.log_end_offset <= first.last_offset:
         log.truncation.truncate_fully_and_start_at(Offset(first.base_offset))

@@ -7,6 +7,7 @@ import gc
 from collections.abc import Callable
 from dataclasses import replace
 from itertools import pairwise
+from types import SimpleNamespace
 
 import pytest
 
@@ -16,9 +17,10 @@ from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.model.api.fetch import EpochEndOffset, Fetch, FetchPartitionResponse, FetchResponse
 from raftkafka.model.errors import CorruptionError, DiskFullError, ErrorCode, StorageError, SyncFailedError
 from raftkafka.model.ids import NodeId
+from raftkafka.model.tiers import NO_HEAD, Head
 from raftkafka.ports.peer import PeerUnavailableError
 from raftkafka.record.build import encode_values
-from raftkafka.record.header import stamp
+from raftkafka.record.header import TRANSACTIONAL, set_producer, stamp
 from raftkafka.replica.producers import ProducerTable
 
 
@@ -270,6 +272,24 @@ async def test_a_tiered_log_drops_a_tail_that_its_leader_cannot_vouch_for(world,
     leader.rows[orders.topic_partition.topic_id] = lambda _: {"log_start_offset": 1, "high_watermark": 1}
     await world.until(lambda: orders.log.log_start_offset == 1)
     assert bool(len(epochs)) is is_kept
+
+
+@pytest.mark.parametrize("head", [NO_HEAD, Head(manifest="m", end=1)], ids=["local", "tiered"])
+@pytest.mark.parametrize(("isr", "is_kept"), [((2, 1), True), ((2,), False)])
+async def test_an_open_transaction_that_its_leader_cannot_vouch_for_is_dropped(
+    world, leader, orders, head, isr, is_kept
+):
+    topic_id, batch = orders.topic_partition.topic_id, encode_values([b"x"], timestamp_ms=1)
+    batch[22] |= TRANSACTIONAL
+    set_producer(batch, 0, producer_id=7, producer_epoch=0, base_sequence=0)
+    stamp(batch, 0, 0, 0)
+    leader.records[topic_id], leader.watermark = [bytes(batch)], 1
+    await world.until(lambda: orders.high_watermark == 1)
+    orders.state, orders.head = replace(orders.state, isr=isr), head
+    orders.remote = SimpleNamespace(producers_after=lambda _, offset: ProducerTable(offset))
+    leader.rows[topic_id] = lambda _: {"log_start_offset": 1, "high_watermark": 1}
+    await world.until(lambda: orders.log.log_start_offset == 1)
+    assert bool(orders.log.producers.open_producers()) is is_kept
 
 
 async def test_an_answer_to_an_older_epoch_is_thrown_away(world, leader, orders):
