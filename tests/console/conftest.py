@@ -51,7 +51,8 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
 @pytest_asyncio.fixture(scope="session", loop_scope="session")
 async def shared(tmp_path_factory: pytest.TempPathFactory) -> AsyncIterator[Cluster]:
     """Three nodes that are ready. Tests must leave all of them up."""
-    cluster = Cluster(tmp_path_factory.mktemp("console") / "cluster", 3, {})
+    # Tests write fixed dates, which the default retention would delete at its next check.
+    cluster = Cluster(tmp_path_factory.mktemp("console") / "cluster", 3, {"log.retention.ms": "-1"})
     try:
         cluster.start()
         await cluster.ready()
