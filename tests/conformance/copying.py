@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Sequence
+from contextlib import closing
 from pathlib import Path
 from typing import Final
 
@@ -70,7 +71,11 @@ class _Source:
 
 
 def _committed_values(cluster: Cluster, topic: str) -> list[list[bytes]]:
-    """What consumers with `read_committed` get, by partition."""
+    """What consumers with `read_committed` get, by partition, once all transactions have ended.
+
+    A killed program's transaction may stay open until it times out, and hides the later commits of other programs.
+    """
+    ends = _high_watermarks(cluster, topic)
     consumer = Consumer(
         {
             "bootstrap.servers": cluster.bootstrap,
@@ -90,12 +95,20 @@ def _committed_values(cluster: Cluster, topic: str) -> list[list[bytes]]:
             if message.error() is None:
                 found[message.partition()].append(message.value())
             elif message.error().code() == KafkaError._PARTITION_EOF:
-                ended.add(message.partition())
+                if message.offset() >= ends[message.partition()]:
+                    ended.add(message.partition())
             else:
                 raise KafkaException(message.error())
     finally:
         consumer.close()
     return found
+
+
+def _high_watermarks(cluster: Cluster, topic: str) -> list[int]:
+    settings = {"bootstrap.servers": cluster.bootstrap, "group.id": "reading", "isolation.level": "read_uncommitted"}
+    with closing(Consumer(settings)) as consumer:
+        partitions = [TopicPartition(topic, partition) for partition in range(PARTITIONS)]
+        return [consumer.get_watermark_offsets(each, timeout=PATIENCE_S)[1] for each in partitions]
 
 
 def _difference(found: Sequence[bytes], wanted: Sequence[bytes]) -> str:
