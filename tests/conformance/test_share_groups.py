@@ -314,7 +314,11 @@ async def test_record_limit_mode_locks_only_a_part_of_a_batch(client, one_node):
         program = group.start("stuck", work_ms=FOREVER_MS, max_records=7)
         await group.until(lambda ledger: ledger.given_to("stuck"), "the first worker has records")
         group.start("other", program=program)
-        ledger = await group.confirms(*range(7, 50))
+        # Java sometimes fetches once more before its poll returns the first records, also from Apache Kafka.
+        ledger = await group.confirms(*range(14, 50))
+        locked = 14 if client is JAVA and (FIRST, 7) not in ledger.deliveries else 7
+        ledger = await group.confirms(*range(locked, 50))
+        assert ledger.given_to("other") == {(FIRST, each) for each in range(locked, 50)}
         assert ledger.given_to("stuck") == {(FIRST, each) for each in range(7)}
         assert {each.count for found in ledger.deliveries.values() for each in found} == {1}
 
