@@ -63,6 +63,8 @@ class LoopDisk:
         if self._mounted:
             _until_done("umount", str(self.mount_point))
             self._mounted = False
+            self.mount_point.rmdir()  # Linux then detaches its mounts in all other namespaces
+            self.mount_point.mkdir()
             _until(lambda: not self._is_attached(), f"{self.image} has no loop device any more")
 
     def _is_attached(self) -> bool:

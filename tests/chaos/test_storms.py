@@ -50,12 +50,13 @@ async def test_a_record_that_no_disk_has_is_missed(tmp_path: Path) -> None:
 
 
 def test_a_disk_gets_its_power_back_while_programs_run_on_other_hosts(tmp_path: Path) -> None:
-    """Storms run concurrently: one that held another's mounts would keep its shut-down file systems alive."""
+    """The container of another test copies this test's mounts, which would keep a shut-down file system alive."""
     for kind in ("network", "disks"):
         if (reason := why_not(kind, tmp_path)) is not None:
             pytest.skip(reason)
     disk, hosts = LoopDisk(tmp_path, "disk"), Hosts(1)
-    other = subprocess.Popen([*hosts.prefix(1), "cat"], stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+    contained = [*hosts.prefix(1), "unshare", "--mount", "cat"]
+    other = subprocess.Popen(contained, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
     try:
         assert other.stdin is not None
         assert other.stdout is not None
