@@ -229,6 +229,16 @@ class StorageError(RaftKafkaError):
     """A disk operation failed (disk full, failing or missing). The log directory or partition goes offline."""
 
 
+class FileError(StorageError):
+    """One file cannot be used, because of its name, owner, type or absence. The device works, so at most one partition
+    goes offline.
+    """
+
+
+class UnreadableError(FileError, CorruptionError):
+    """The device cannot return stored bytes. Drives, btrfs and ZFS report damage this way, so it counts as damage."""
+
+
 class DiskFullError(StorageError):
     """The disk is full. Nothing was appended; reads continue."""
 

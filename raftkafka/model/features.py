@@ -29,7 +29,7 @@ class FeatureRange:
         return f"{self.lowest} to {self.highest}"
 
 
-SUPPORTED: Final = FeatureRange(lowest=1, highest=13)
+SUPPORTED: Final = FeatureRange(lowest=1, highest=14)
 """The levels of this version. A new command raises `highest` and names the level in `since_level`."""
 
 TRANSACTION_VERSION: Final = "transaction.version"
@@ -73,6 +73,11 @@ TIERING: Final = 12
 
 BACKUP: Final = 13
 """The first level with backups and restores. An older leader would serve a topic that is half restored."""
+
+LOG_STATE: Final = 14
+"""The first level at which a log directory keeps checksummed state for its logs. An older node would change the logs
+without it, and the next start would take these changes for damage.
+"""
 
 
 class KafkaFeature(NamedTuple):
