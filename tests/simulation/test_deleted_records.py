@@ -142,3 +142,36 @@ def test_a_diverged_follower_keeps_no_open_transaction_below_the_start_of_its_le
         await scenario.comes_true(lambda: partition.last_stable_offset == 11)
 
     assert world.run(story()).unexpected == []
+
+
+def test_a_follower_that_returns_after_a_purge_keeps_its_producers_through_a_power_cut():
+    world = World(seed=3)
+
+    def producers(node_id):
+        (table,) = [each.log.producers for each in world.nodes[node_id].partitions() if each.topic == "t"]
+        return {key: entry.batches for key, entry in table.entries.items()}, table.open_producers()
+
+    async def purge_within_a_transaction(scenario, leader):
+        options = {"busy_poll_us": 0, "random": world.random, "clock": world.client_clock}
+        producer = Producer(world.bootstrap, transactional_id="x", **options)
+        async with producer, Admin(world.bootstrap, random=world.random) as admin:
+            await producer.init_transactions()
+            await producer.begin_transaction()
+            await producer.send("t", b"open")
+            world.kill(leader)
+            await scenario.comes_true(lambda: leader not in scenario.state().isr)
+            await admin.delete_records({TopicPartition("t", 0): 6})
+            await producer.commit_transaction()
+
+    async def story():
+        scenario, (other, _) = await begin(world, 3)
+        leader = scenario.state().leader
+        await world.as_client(purge_within_a_transaction(scenario, leader))
+        for _ in range(2):
+            world.boot(leader)
+            await scenario.comes_true(lambda: world.ready() and scenario.ends().get(leader) == 7)
+            assert len(producers(leader)[0]) == 2
+            assert producers(leader) == producers(other)
+            world.cut_power(leader, "none")
+
+    assert world.run(story()).unexpected == []

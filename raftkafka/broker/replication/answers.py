@@ -1,7 +1,12 @@
 """Applies a leader's fetch response to the logs of a follower: appends, truncates, or starts again at another offset.
 
-Layer 3. `replica.follower` decides where. Invariants: truncation uses only leader epochs, never the high watermark
-(KIP-101). Records are applied only if the leader epoch and the log end are still those of the request.
+Layer 3. `replica.follower` decides where. Invariants: records that the leader has not deleted are truncated only by
+leader epochs, never to the high watermark (KIP-101). Records are applied only if the leader epoch and the log end are
+still those of the request.
+
+A log that ends where the leader's begins cannot always be compared with it. If it has diverged, no marker would end its
+open transactions, so it drops them, together with the records that the leader has deleted. It keeps its producers,
+which it needs to recognize retries (I8).
 """
 
 from __future__ import annotations
@@ -94,14 +99,13 @@ class Answers:
         appended, size, head, start = 0, len(records), partition.head, response.log_start_offset
         # The leader has deleted all that could vouch for such a tail. A transaction in it may never end.
         is_unverified = log.appender.log_end_offset == start and not followed.is_in_sync(partition)
-        may_hang = is_unverified and bool(log.producers.open_producers())
+        may_hang = is_unverified and bool(log.producers.open_producers()) and not _shares_last_epoch(partition, records)
         if head.manifest and (may_hang or not may_follow(log, head, start)):
             self._start_in_tier(partition, log.appender.log_end_offset)
             return 0
         awaits_upload = is_unverified and log.config.is_tiered and not head.manifest
         if may_hang or (awaits_upload and start > log.appender.high_watermark):
-            log.truncation.truncate_fully_and_start_at(start)
-            partition.truncated()
+            _start_at_end(partition)
         if size:
             for piece in (records,) if size <= self._whole_bytes else _pieces(records):
                 if appended and not self._is_same_after_pause(partition):
@@ -226,6 +230,9 @@ class Answers:
 
     def _start_in_tier(self, partition: Partition, offset: Offset) -> None:
         """Start at the end of a chunk, with its producers. Without them, a retry would be stored twice."""
+        if partition.appender.log_end_offset == offset <= partition.head.start:
+            _start_at_end(partition)  # no chunk precedes it
+            return
         producers = None
         if offset > partition.head.start:
             producers = None if partition.remote is None else partition.remote.producers_after(partition, offset)
@@ -237,6 +244,31 @@ class Answers:
         partition.truncated()
         self._followed.refusals.pop(partition.topic_partition, None)
         _log.info("%s: the object store has the records below offset %d, copying from there", partition, offset)
+
+
+def _shares_last_epoch(partition: Partition, records: bytes | memoryview) -> bool:
+    """Whether the leader's log goes on in the epoch of this log's last batch, which proves that the two agree."""
+    first = next(walk(records), None)
+    last_epoch = partition.log.epochs.epoch_at(Offset(partition.appender.log_end_offset - 1))
+    return last_epoch == (partition.appender.leader_epoch if first is None else first.leader_epoch)
+
+
+def _start_at_end(partition: Partition) -> None:
+    """Drop all records and open transactions. The producers stay, in a snapshot that is durable first."""
+    log = partition.log
+    end, dropped = log.appender.log_end_offset, len(log.producers.open_producers())
+    kept = log.producers.without_transactions()
+    kept.end = end
+    log.truncation.truncate_fully_and_start_at(end, kept)
+    partition.truncated()
+    _log.info(
+        "%s: the leader has deleted all records below offset %d, so the logs cannot be compared: starting again there, "
+        "keeping %d producers and dropping %d open transactions",
+        partition,
+        end,
+        len(kept.entries),
+        dropped,
+    )
 
 
 def _pieces(records: bytes | memoryview) -> Iterator[bytes | memoryview]:

@@ -274,10 +274,16 @@ async def test_a_tiered_log_drops_a_tail_that_its_leader_cannot_vouch_for(world,
     assert bool(len(epochs)) is is_kept
 
 
-@pytest.mark.parametrize("head", [NO_HEAD, Head(manifest="m", end=1)], ids=["local", "tiered"])
-@pytest.mark.parametrize(("isr", "is_kept"), [((2, 1), True), ((2,), False)])
+@pytest.mark.parametrize(
+    "head",
+    [NO_HEAD, Head(manifest="m", end=1), Head(manifest="m", start=1, end=1)],
+    ids=["local", "tiered", "tiered and purged"],
+)
+@pytest.mark.parametrize(
+    ("isr", "next_epoch", "is_kept"), [((2, 1), 2, True), ((2,), 0, True), ((2,), 2, False), ((2,), None, False)]
+)
 async def test_an_open_transaction_that_its_leader_cannot_vouch_for_is_dropped(
-    world, leader, orders, head, isr, is_kept
+    world, leader, orders, head, isr, next_epoch, is_kept
 ):
     topic_id, batch = orders.topic_partition.topic_id, encode_values([b"x"], timestamp_ms=1)
     batch[22] |= TRANSACTIONAL
@@ -285,11 +291,21 @@ async def test_an_open_transaction_that_its_leader_cannot_vouch_for_is_dropped(
     stamp(batch, 0, 0, 0)
     leader.records[topic_id], leader.watermark = [bytes(batch)], 1
     await world.until(lambda: orders.high_watermark == 1)
+    world.set_leader(orders.topic_partition, 1)
+    world.set_leader(orders.topic_partition, 2)
     orders.state, orders.head = replace(orders.state, isr=isr), head
     orders.remote = SimpleNamespace(producers_after=lambda _, offset: ProducerTable(offset))
-    leader.rows[topic_id] = lambda _: {"log_start_offset": 1, "high_watermark": 1}
+    if next_epoch is not None:
+        leader.append(orders, epoch=next_epoch)
+    leader.rows[topic_id] = lambda wanted: {
+        "log_start_offset": 1,
+        "high_watermark": 1,
+        "records": b"".join(leader.records[topic_id][wanted.fetch_offset :]),
+    }
     await world.until(lambda: orders.log.log_start_offset == 1)
     assert bool(orders.log.producers.open_producers()) is is_kept
+    takes_those_of_a_chunk = head.start < head.end and not is_kept
+    assert list(orders.log.producers.entries) == ([] if takes_those_of_a_chunk else [7])
 
 
 async def test_an_answer_to_an_older_epoch_is_thrown_away(world, leader, orders):
