@@ -7,8 +7,8 @@ the event loop. Calls that may wait for a device (syncs, cold reads) are `async`
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable, Sequence
-from typing import Protocol
+from collections.abc import Awaitable, Callable, Hashable, Sequence
+from typing import Literal, NamedTuple, Protocol
 
 from raftkafka.model.errors import StorageError
 from raftkafka.model.file_region import FileRegion
@@ -82,6 +82,17 @@ Stretch = tuple[File, int, int, bytes]
 
 RunRead = tuple[Run, bytes | FileRegion]
 """A run with the bytes in which it was verified, or with its region if the caller has allowed that."""
+
+
+Action = Literal["read", "write", "sync"]
+
+
+class Wait(NamedTuple):
+    """One system call that is under way. `call` distinguishes it from other calls on the same path."""
+
+    action: Action
+    path: str
+    call: Hashable
 
 
 class Lock(Protocol):
