@@ -10,11 +10,12 @@ from __future__ import annotations
 import asyncio
 import posixpath
 import zlib
-from collections.abc import Callable, Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from random import Random
 
-from raftkafka.model.errors import DiskFullError, StartupError, StorageError, SyncFailedError
-from raftkafka.ports.disk import Bytes, File, RunRead, Stretch
+from raftkafka.adapters.disk.waits import Waits
+from raftkafka.model.errors import DiskFullError, FileError, StartupError, StorageError, SyncFailedError
+from raftkafka.ports.disk import Bytes, File, RunRead, Stretch, Wait
 from raftkafka.storage.read.runs import verified
 from tests.simulation.loop import Incarnation
 from tests.sync_then import SyncsThen
@@ -180,6 +181,8 @@ class SimDisk:
         self.cold_chance = 0.02
         self.sync_failures = 0
         self.is_failing: Callable[[str], bool] = lambda path: True
+        self.is_hanging: Callable[[str], bool] = lambda path: False
+        """Asynchronous calls on these paths do not end."""
         self.used_bytes = 0
         self.steps_left = 0
         self.on_last_step: Callable[[], None] = lambda: None
@@ -248,13 +251,13 @@ class SimDisk:
     def directory(self, path: str) -> Directory:
         node = self.find(path)
         if not isinstance(node, Directory):
-            raise StorageError(f"no directory {path}")
+            raise FileError(f"no directory {path}")
         return node
 
     def inode(self, path: str) -> Inode:
         node = self.find(path)
         if not isinstance(node, Inode):
-            raise StorageError(f"no file {path}")
+            raise FileError(f"no file {path}")
         return node
 
     def step(self) -> None:
@@ -375,11 +378,26 @@ class ProcessDisk(SyncsThen):
     """`ports.disk.Disk` for one incarnation of a process."""
 
     files_max = 1 << 20
+    file_type = SimFile
 
     def __init__(self, host: SimDisk, process: Incarnation) -> None:
         self.host = host
         self.process = process
+        self.under_way = Waits()
         self._unsynced_directories: dict[str, None] = {}
+
+    def waits(self) -> list[Wait]:
+        return self.under_way.current()
+
+    def isolate(self, directories: Sequence[str]) -> None:
+        """A simulated call needs no thread."""
+
+    async def _device(self, action: str, path: str, work: Awaitable[None]) -> None:
+        """Wait for `work`, and then for as long as the path hangs."""
+        with self.under_way.during(action, path):
+            await work
+            while self.host.is_hanging(path):
+                await asyncio.sleep(0.1)
 
     def check(self, step: str = "", path: str = "") -> None:
         """Called before every operation. `step` names those that change the disk."""
@@ -397,8 +415,8 @@ class ProcessDisk(SyncsThen):
             node, is_new = Inode(), True
             parent.change({name: node})
         if not isinstance(node, Inode):
-            raise StorageError(f"cannot open {path}: no such file")
-        return SimFile(self, path, node, is_new=is_new)
+            raise FileError(f"cannot open {path}: no such file")
+        return self.file_type(self, path, node, is_new=is_new)
 
     def exists(self, path: str) -> bool:
         return self.host.find(path) is not None
@@ -421,14 +439,14 @@ class ProcessDisk(SyncsThen):
                 self._unsynced_directories[sofar] = None
             node = node.entries[name]
             if not isinstance(node, Directory):
-                raise StorageError(f"cannot make the directory {path}: something else has that name")
+                raise FileError(f"cannot make the directory {path}: something else has that name")
 
     def remove(self, path: str) -> None:
         self.check("remove" if self.exists(path) else "", path)
         parent = self.host.directory(posixpath.dirname(path))
         node = parent.entries.get(posixpath.basename(path))
         if isinstance(node, Directory):
-            raise StorageError(f"cannot remove {path}: it is a directory")
+            raise FileError(f"cannot remove {path}: it is a directory")
         if node is not None:
             parent.change({posixpath.basename(path): None})
             self.host.release(node.content, path)
@@ -446,12 +464,16 @@ class ProcessDisk(SyncsThen):
     def rename(self, source: str, target: str) -> None:
         self.check("rename", target)
         parent = self.host.directory(posixpath.dirname(source))
-        assert posixpath.dirname(source) == posixpath.dirname(target), "renames stay within a directory"
+        new_parent = self.host.directory(posixpath.dirname(target))
         node = parent.entries.get(posixpath.basename(source))
         if node is None:
-            raise StorageError(f"cannot rename {source}: no such file")
-        old = parent.entries.get(posixpath.basename(target))
-        parent.change({posixpath.basename(source): None, posixpath.basename(target): node})
+            raise FileError(f"cannot rename {source}: no such file")
+        old = new_parent.entries.get(posixpath.basename(target))
+        if new_parent is parent:
+            parent.change({posixpath.basename(source): None, posixpath.basename(target): node})
+        else:
+            parent.change({posixpath.basename(source): None})
+            new_parent.change({posixpath.basename(target): node})
         if isinstance(old, Inode) and old is not node:
             self.host.release(old.content, target)
 
@@ -494,7 +516,7 @@ class ProcessDisk(SyncsThen):
 
     async def replace(self, path: str, data: Bytes) -> None:
         self.check()
-        await asyncio.sleep(self.host.random.uniform(*self.host.sync_s))
+        await self._device("write", path, asyncio.sleep(self.host.random.uniform(*self.host.sync_s)))
         self.write_atomic(path, data)
 
     def sync_dir(self, path: str) -> None:
@@ -504,7 +526,7 @@ class ProcessDisk(SyncsThen):
 
     async def sync_names(self, path: str) -> None:
         self.check()
-        await asyncio.sleep(self.host.random.uniform(*self.host.sync_s))
+        await self._device("sync", path, asyncio.sleep(self.host.random.uniform(*self.host.sync_s)))
         self.sync_dir(path)
 
     def lock(self, path: str) -> SimLock:
@@ -527,7 +549,7 @@ class ProcessDisk(SyncsThen):
         loop.call_later(self.sync_time_s(), done.set_result, None)
         cancelled: asyncio.CancelledError | None = None
         try:
-            await done
+            await self._device("sync", files[0].path if files else "", done)
         except asyncio.CancelledError as error:
             cancelled = error
         for file, upto in held:
@@ -545,13 +567,20 @@ class ProcessDisk(SyncsThen):
         if cancelled is not None:
             raise cancelled
 
+    def sync_now(self, files: Sequence[File]) -> None:
+        for file in files:
+            assert isinstance(file, SimFile)
+            file.check("sync")
+            self._fail_perhaps(file.path, file.inode)
+            file.inode.sync()
+
     def sync_time_s(self) -> float:
         return self.host.random.uniform(*self.host.sync_s)
 
     async def read_cold(self, file: File, position: int, count: int) -> bytes:
         assert isinstance(file, SimFile)
         file.check()
-        await asyncio.sleep(self.host.random.uniform(0.0002, 0.004))
+        await self._device("read", file.path, asyncio.sleep(self.host.random.uniform(0.0002, 0.004)))
         return bytes(file.inode.content[position : position + count])
 
     async def read_runs(

@@ -231,7 +231,7 @@ class World:
         """The equivalent of `node.main`, without signal handling."""
         running = node.node = Node(
             node.settings,
-            disk=ProcessDisk(node.disk, process),
+            disk=self.disk_of(node, process),
             clock=node.clock,
             random=random,
             features=node.features,
@@ -250,6 +250,10 @@ class World:
         except Exception as error:  # noqa: BLE001 - a real process ends with a traceback
             self.history.unexpected.append(f"{node.host} crashed at {self.loop.now:.3f}: {error!r}")
         self._end(node, power=False)
+
+    def disk_of(self, node: SimNode, process: Incarnation) -> ProcessDisk:
+        """The view that a new process has of its host's disk."""
+        return ProcessDisk(node.disk, process)
 
     def excuses_exit(self, node: SimNode, error: RaftKafkaError) -> bool:
         """Whether a fault explains that the node's process ends with this error."""
@@ -348,7 +352,7 @@ class World:
                 if not looking.cancel():
                     looking.result()  # an exception has ended the checks early
 
-        with observers.observing(self), injecting(self), _logging_to(self):
+        with observers.observing(self), injecting(self), logging_to(self):
             self.loop.run(everything())
         for where, message, error in self.loop.errors:
             self.history.unexpected.append(f"nobody caught on {where}: {message}: {error!r}")
@@ -369,7 +373,7 @@ class _StoryHandler(logging.Handler):
 
 
 @contextlib.contextmanager
-def _logging_to(world: World) -> Any:
+def logging_to(world: World) -> Any:
     """Add log lines to the trace of a readable world; in any other world, logging costs nothing."""
     logger = logging.getLogger("raftkafka")
     level, propagate = logger.level, logger.propagate
