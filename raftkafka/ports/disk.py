@@ -105,6 +105,14 @@ class Disk(Protocol):
         """The most files that can have unsynced bytes at once."""
         ...
 
+    def isolate(self, directories: Sequence[str]) -> None:
+        """From now on, calls off the loop in one of these directories never wait for calls in another."""
+        ...
+
+    def waits(self) -> list[Wait]:
+        """The system calls that are under way off the loop. Work that only waits for a thread is not listed."""
+        ...
+
     def open(self, path: str, *, create: bool = False, in_place: bool = False) -> File:
         """Open for reading and appending; no symbolic link is followed. `create` makes a missing file (mode 0600).
 
@@ -202,7 +210,12 @@ class Disk(Protocol):
 
         Raises:
             SyncFailedError: the log directory must go offline.
+            FileError: one file cannot be opened, or was removed. The device has not failed, so the others may be synced again.
         """
+        ...
+
+    def sync_now(self, files: Sequence[File]) -> None:
+        """Make the content of `files` durable on the loop, but not their names. Raises as `sync`."""
         ...
 
     def sync_then(self, files: Sequence[File], then: Callable[[BaseException | None], None]) -> None:

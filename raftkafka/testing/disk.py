@@ -40,17 +40,20 @@ class UnsyncedDisk(OsDisk):
 
     async def sync_names(self, path: str) -> None: ...
 
-    def sync_then(self, files: Sequence[File], then: Callable[[BaseException | None], None]) -> None:
-        self.sync(files)
-        asyncio.get_running_loop().call_soon(then, None)
-
-    def sync(self, files: Sequence[File]) -> Awaitable[None]:
+    def sync_now(self, files: Sequence[File]) -> None:
         # Only synced files give up their descriptors.
         for file in files:
             if isinstance(file, OsFile):
                 file.note_synced(file.state())
                 file.entry_is_durable()
         self.open_files.synced()
+
+    def sync_then(self, files: Sequence[File], then: Callable[[BaseException | None], None]) -> None:
+        self.sync(files)
+        asyncio.get_running_loop().call_soon(then, None)
+
+    def sync(self, files: Sequence[File]) -> Awaitable[None]:
+        self.sync_now(files)
         done = asyncio.get_running_loop().create_future()
         done.set_result(None)
         return done

@@ -15,20 +15,22 @@ import os
 import resource
 import stat
 from collections.abc import Awaitable, Callable, Iterable, Iterator, Sequence
+from concurrent.futures import Executor
 from functools import partial
 from typing import Final, TypeVar
 
 import aiofiles
 
-from raftkafka.adapters.disk.device_sync import sync_fully
+from raftkafka.adapters.disk.device_sync import sync_content, sync_fully
+from raftkafka.adapters.disk.directory_threads import DirectoryThreads
 from raftkafka.adapters.disk.open_files import NO_DESCRIPTOR, OpenFiles, SpareDescriptor
 from raftkafka.adapters.disk.os_file import FILE_FLAGS, InPlaceFile, OsFile, failed_syncs, failures
 from raftkafka.adapters.disk.run_reading import RunReading, read_cached_run
-from raftkafka.adapters.disk.sync_threads import SyncThreads, ThreadWork
-from raftkafka.adapters.system.thread_pool import ThreadPool
-from raftkafka.model.errors import StartupError, StorageError
+from raftkafka.adapters.disk.sync_threads import ThreadWork
+from raftkafka.adapters.disk.waits import Waits, Watched
+from raftkafka.model.errors import FileError, StartupError, StorageError
 from raftkafka.model.slices import sliced
-from raftkafka.ports.disk import Bytes, File, RunRead, Stretch
+from raftkafka.ports.disk import Bytes, File, RunRead, Stretch, Wait
 
 _T = TypeVar("_T")
 
@@ -58,8 +60,8 @@ class OsLock:
 
 
 class OsDisk:
-    """The real disk. `threads` limits concurrent cold reads, and twice as many syncs can run. `files_max` limits
-    open descriptors; idle files are closed to stay within it.
+    """The real disk. `threads` is as in `DirectoryThreads`. `files_max` limits open descriptors;
+    idle files are closed to stay within it.
     """
 
     def __init__(self, *, threads: int = 4, files_max: int | None = None) -> None:
@@ -69,10 +71,29 @@ class OsDisk:
         self.files_max = files_max
         self.open_files = OpenFiles(files_max)
         self.spare = SpareDescriptor()
-        self._pool = ThreadPool(threads, "disk", keeps_one=True)
-        self._syncs = SyncThreads(2 * threads)  # so that a journal does not wait behind the syncs of segments
-        self._readers = SyncThreads(threads, compiled=False)
+        self._threads_max = threads
+        self._threads = DirectoryThreads(threads)
+        """They close large files, and serve the paths outside the isolated directories."""
+        self._isolated: dict[str, DirectoryThreads] = {}
+        """By a directory's path with a final slash. An inner directory comes before the one that contains it."""
+        self._waits = Waits()
         self._unsynced_directories: set[str] = set()
+
+    def isolate(self, directories: Sequence[str]) -> None:
+        prefixes = sorted({*self._isolated, *[f"{each}/" for each in directories]}, reverse=True)
+        self._isolated = {each: self._isolated.get(each) or DirectoryThreads(self._threads_max) for each in prefixes}
+
+    def _threads_of(self, path: str) -> DirectoryThreads:
+        for prefix, threads in self._isolated.items():
+            if path.startswith(prefix):
+                return threads
+        return self._threads
+
+    def waits(self) -> list[Wait]:
+        waits = self._waits.current()
+        for threads in (self._threads, *self._isolated.values()):
+            waits += threads.syncs.waits()
+        return waits
 
     def open_descriptor(self, path: str, flags: int) -> int:
         """Open a long-lived descriptor, closing idle files if necessary."""
@@ -102,7 +123,7 @@ class OsDisk:
             status = os.fstat(fd)
             if not stat.S_ISREG(status.st_mode):
                 os.close(fd)
-                raise StorageError(f"cannot open {path}: not a regular file")
+                raise FileError(f"cannot open {path}: not a regular file")
             file = (InPlaceFile if in_place else OsFile)(self, path, fd, status, new=new)
             self.open_files.opened(file)
             return file
@@ -128,7 +149,7 @@ class OsDisk:
                 os.mkdir(directory, DIRECTORY_MODE)
                 self._unsynced_directories.add(directory)
         if os.path.islink(path) or not os.path.isdir(path):
-            raise StorageError(f"cannot make the directory {path}: something else has that name")
+            raise FileError(f"cannot make the directory {path}: something else has that name")
 
     def remove(self, path: str) -> None:
         with failures("remove", path), contextlib.suppress(FileNotFoundError):
@@ -136,16 +157,20 @@ class OsDisk:
                 os.unlink(path)
                 return
             # An open descriptor keeps the blocks allocated after the unlink; the thread that closes it frees them.
-            fd = os.open(path, _HOLD_FLAGS)
+            try:
+                fd = os.open(path, _HOLD_FLAGS)
+            except OSError:
+                os.unlink(path)  # it needs neither a descriptor nor the right to read
+                return
             try:
                 os.unlink(path)
             finally:
-                self._pool.submit(os.close, fd)
+                self.close_descriptor(fd, CLOSE_OFF_LOOP_BYTES)
 
     def remove_tree(self, path: str) -> None:
         with failures("remove", path), contextlib.suppress(FileNotFoundError):
             if os.path.islink(path):
-                raise StorageError(f"cannot remove {path}: it is a symbolic link")
+                raise FileError(f"cannot remove {path}: it is a symbolic link")
             with os.scandir(path) as listing:
                 entries = list(sliced(listing))
             for entry in sliced(entries):
@@ -205,31 +230,31 @@ class OsDisk:
 
     async def replace(self, path: str, data: Bytes) -> None:
         new = f"{path}.new"
-        loop = asyncio.get_running_loop()
+        loop, pool = asyncio.get_running_loop(), self._threads_of(path).pool
+        writes, syncs = Watched(pool, self._waits, "write", new), Watched(pool, self._waits, "sync", new)
         with failures("write", path), _removed_on_failure(new):
-            async with aiofiles.open(new, "wb", opener=self._open_anew, executor=self._pool) as file:
+            async with aiofiles.open(new, "wb", opener=self._open_anew, executor=writes) as file:
                 await file.write(data)
                 await file.flush()
-                await loop.run_in_executor(self._pool, sync_fully, file.fileno())
-            await loop.run_in_executor(self._pool, self._rename_durably, new, path)
+                await loop.run_in_executor(syncs, sync_fully, file.fileno())
+            await loop.run_in_executor(pool, self._rename_durably, new, path)
 
     def _open_anew(self, path: str, flags: int) -> int:
         return self.spare.for_a_moment(lambda: _open_anew(path, flags))
 
     def _rename_durably(self, source: str, target: str) -> None:
-        os.rename(source, target)
-        self.spare.for_a_moment(lambda: _sync_directory(os.path.dirname(target)))
+        directory = os.path.dirname(target)
+        with self._waits.during("write", target):
+            os.rename(source, target)
+        with self._waits.during("sync", directory):
+            self.spare.for_a_moment(lambda: _sync_directory(directory))
 
     def sync_dir(self, path: str) -> None:
         with failed_syncs(f"the directory {path}"):
             self.spare.for_a_moment(lambda: _sync_directory(path))
 
     async def sync_names(self, path: str) -> None:
-        def sync() -> None:
-            with failed_syncs(f"the directory {path}"):
-                self.spare.for_a_moment(lambda: _sync_directory(path))
-
-        await self._run(sync)
+        await self._run(self._threads_of(f"{path}/").pool, partial(self._sync_directories, [path]))
 
     def lock(self, path: str) -> OsLock:
         with failures("lock", path):
@@ -243,6 +268,18 @@ class OsDisk:
 
     def sync(self, files: Sequence[File]) -> Awaitable[None]:
         return self._sync(files, None)
+
+    def sync_now(self, files: Sequence[File]) -> None:
+        for file in files:
+            if isinstance(file, OsFile) and not file.is_closed:
+                descriptor = file.hold()
+                try:
+                    with failed_syncs(file.path):
+                        sync_content(descriptor)
+                finally:
+                    file.let_go()
+                file.note_synced(file.state())
+        self.open_files.synced()
 
     def sync_then(self, files: Sequence[File], then: Callable[[BaseException | None], None]) -> None:
         self._sync(files, then)
@@ -264,18 +301,20 @@ class OsDisk:
                 self._unsynced_directories.difference_update(directories)
 
         more = partial(self._sync_directories, directories) if directories else None
-        return self._syncs.sync(descriptors, done, then, more)
+        threads = self._threads_of(files[0].path) if files else self._threads
+        return threads.syncs.sync(descriptors, done, then, more)
 
     def _sync_directories(self, directories: Sequence[str]) -> None:
         for directory in directories:
-            with failed_syncs(f"the directory {directory}"):
+            with failed_syncs(f"the directory {directory}"), self._waits.during("sync", directory):
                 self.spare.for_a_moment(partial(_sync_directory, directory))
 
     async def read_cold(self, file: File, position: int, count: int) -> bytes:
         assert isinstance(file, OsFile)
         file.hold()
         try:
-            return await self._run(lambda: file.read(position, count))
+            reads = Watched(self._threads_of(file.path).pool, self._waits, "read", file.path)
+            return await self._run(reads, lambda: file.read(position, count))
         finally:
             file.let_go()
 
@@ -283,22 +322,22 @@ class OsDisk:
         self, stretches: Sequence[Stretch], *, as_regions: bool = False
     ) -> Awaitable[list[RunRead | StorageError]]:
         has_room = self.open_files.room_for_regions >= len(stretches)
-        return RunReading(self, stretches, self._readers).start(as_regions=as_regions and has_room)
+        reading = RunReading(self, stretches, lambda path: self._threads_of(path).readers, self._waits)
+        return reading.start(as_regions=as_regions and has_room)
 
     def read_cached_run(self, stretch: Stretch, *, as_region: bool = False) -> RunRead | None:
         return read_cached_run(self, stretch, as_region=as_region and self.open_files.room_for_regions > 0)
 
     def close(self) -> None:
         """Stop the threads after they finish their work."""
-        self._readers.close()
-        self._syncs.close()
-        self._pool.shutdown()
+        for threads in (*self._isolated.values(), self._threads):
+            threads.close()
         self.spare.close()
 
     def close_descriptor(self, fd: int, size_bytes: int) -> None:
         if size_bytes >= CLOSE_OFF_LOOP_BYTES:
             with contextlib.suppress(RuntimeError):  # a region may outlive the pool
-                self._pool.submit(os.close, fd)
+                self._threads.pool.submit(os.close, fd)
                 return
         os.close(fd)
 
@@ -314,9 +353,9 @@ class OsDisk:
                 wanted[self.real_path(directory)] = None
         return list(wanted)
 
-    async def _run(self, call: Callable[[], _T]) -> _T:
+    async def _run(self, pool: Executor, call: Callable[[], _T]) -> _T:
         """Run `call` in the pool. A cancelled caller still waits for the thread, which may be using descriptors."""
-        future = asyncio.get_running_loop().run_in_executor(self._pool, call)
+        future = asyncio.get_running_loop().run_in_executor(pool, call)
         try:
             return await asyncio.shield(future)
         except asyncio.CancelledError:

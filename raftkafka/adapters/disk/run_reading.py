@@ -8,11 +8,13 @@ from __future__ import annotations
 
 import asyncio
 import time
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from contextlib import suppress
+from functools import partial
 from typing import Any
 
 from raftkafka.adapters.disk.sync_threads import SyncThreads
+from raftkafka.adapters.disk.waits import Waits
 from raftkafka.adapters.workers import threads as workers
 from raftkafka.model.errors import StorageError
 from raftkafka.model.file_region import FileRegion
@@ -43,15 +45,30 @@ def _with_region(disk: Disk, stretch: Stretch, read: RunRead, verified_at: float
 
 
 class RunReading:
-    """One call of `Disk.read_runs`. A worker reads what is cached, and one of `device_threads` the rest."""
+    """One call of `Disk.read_runs`. A worker reads what is cached, and the threads of `readers_of` a path the rest."""
 
-    __slots__ = ("_began_at", "_device_threads", "_disk", "_held", "_job", "_reads", "_result", "_stretches")
+    __slots__ = (
+        "_as_regions",
+        "_began_at",
+        "_disk",
+        "_held",
+        "_job",
+        "_readers_of",
+        "_reads",
+        "_result",
+        "_stretches",
+        "_waits",
+    )
 
-    def __init__(self, disk: Disk, stretches: Sequence[Stretch], device_threads: SyncThreads) -> None:
+    def __init__(
+        self, disk: Disk, stretches: Sequence[Stretch], readers_of: Callable[[str], SyncThreads], waits: Waits
+    ) -> None:
         self._disk = disk
         self._began_at = time.monotonic()  # a cached stretch may be verified long before a cold one
         self._stretches = stretches
-        self._device_threads = device_threads
+        self._readers_of = readers_of
+        self._waits = waits
+        self._as_regions = False
         self._held: list[Any] = []
         self._job: object = None
         self._reads: list[Any] = [None] * len(stretches)
@@ -59,14 +76,14 @@ class RunReading:
 
     def start(self, *, as_regions: bool) -> asyncio.Future[list[RunRead | StorageError]]:
         """If the future is cancelled, the thread finishes on its own."""
-        result = self._result
+        result, self._as_regions = self._result, as_regions
         try:
-            self._submit(as_regions)
+            self._submit()
         except Exception as error:  # noqa: BLE001 - the caller gets it
             self._finish(error)
         return result
 
-    def _submit(self, as_regions: bool) -> None:
+    def _submit(self) -> None:
         wanted = []
         file: Any
         for index, (file, position, size, rules) in enumerate(self._stretches):
@@ -76,37 +93,54 @@ class RunReading:
             except StorageError as error:
                 wanted.append((-1, 0, 0, rules))
                 self._reads[index] = error.with_traceback(None)
-        if runs.IS_COMPILED:
-            self._job = _runs.prepare(tuple(wanted), not as_regions)
-            if workers.IS_COMPILED:
-                with suppress(OSError):  # no descriptor or thread for the workers
-                    workers.workers().submit(self._job, self._after_worker)
-                    return
-        self._device_threads.run(self._read_from_device, lambda _: None, self._finish)
+        if runs.IS_COMPILED and workers.IS_COMPILED:
+            self._job = _runs.prepare(tuple(wanted), not self._as_regions)
+            with suppress(OSError):  # no descriptor or thread for the workers
+                workers.workers().submit(self._job, self._after_worker)
+                return
+        self._go_on(None)
 
     def _after_worker(self) -> None:
         try:
-            self._collect(may_wait=False)
-            if None in self._reads and not self._result.done():
-                self._device_threads.run(self._read_from_device, lambda _: None, self._finish)
-            else:
-                self._finish(None)
+            self._reads = [old or new for old, new in zip(self._reads, _runs.results(self._job, False), strict=True)]
+        except Exception as error:  # noqa: BLE001 - the caller must not wait for ever
+            self._finish(error)
+        else:
+            self._job = None  # frees the buffers of the reads that need the device
+            self._go_on(None)
+
+    def _go_on(self, failure: BaseException | None) -> None:
+        """Read the missing stretches of one directory in its threads, or finish."""
+        if failure is not None or None not in self._reads or self._result.done():
+            self._finish(failure)
+            return
+        missing: dict[SyncThreads, list[int]] = {}
+        for index, (file, *_) in enumerate(self._stretches):
+            if self._reads[index] is None:
+                missing.setdefault(self._readers_of(file.path), []).append(index)
+        readers, indexes = missing.popitem()
+        try:
+            readers.run(partial(self._read_from_device, indexes), lambda _: None, self._go_on)
         except Exception as error:  # noqa: BLE001 - the caller must not wait for ever
             self._finish(error)
 
-    def _collect(self, *, may_wait: bool) -> None:
-        self._reads = [old or new for old, new in zip(self._reads, _runs.results(self._job, may_wait), strict=True)]
+    def _read_from_device(self, indexes: list[int]) -> None:
+        """Only this method and `_read` run in a thread."""
+        for index in indexes:
+            stretch = self._stretches[index]
+            with self._waits.during("read", stretch[0].path):
+                self._reads[index] = self._read(stretch)
 
-    def _read_from_device(self) -> None:
-        """Only this method runs in a thread."""
-        if self._job is not None:
-            self._collect(may_wait=True)
-        for index, (file, position, size, rules) in enumerate(self._stretches):
-            if self._reads[index] is None:
-                try:
-                    self._reads[index] = runs.verified(file.read(position, size), rules)
-                except StorageError as error:
-                    self._reads[index] = StorageError(*error.args)  # its traceback would keep all the buffers
+    def _read(self, stretch: Stretch) -> RunRead | StorageError:
+        file, position, size, rules = stretch
+        if runs.IS_COMPILED:
+            job = _runs.prepare(((file.descriptor, position, size, rules),), not self._as_regions)
+            if read := _runs.results(job, True)[0]:
+                return read
+        try:
+            return runs.verified(file.read(position, size), rules)
+        except StorageError as error:
+            return type(error)(*error.args)  # its traceback would keep all the buffers
 
     def _finish(self, failure: BaseException | None) -> None:
         if self._result.done():

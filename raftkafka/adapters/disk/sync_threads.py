@@ -19,10 +19,12 @@ from functools import partial
 from typing import Any, Final, Protocol
 
 from raftkafka.adapters.disk.device_sync import sync_content
+from raftkafka.adapters.disk.waits import Waits
 from raftkafka.adapters.system.forks import forget_in_child
 from raftkafka.adapters.system.thread_pool import ThreadPool
 from raftkafka.compiled import load
-from raftkafka.model.errors import SyncFailedError
+from raftkafka.model.errors import SyncFailedError, UnreadableError
+from raftkafka.ports.disk import Wait
 
 IS_COMPILED: Final = load("io._syncs") and load("io._workers")
 if IS_COMPILED:
@@ -85,29 +87,42 @@ class SyncThreads:
         self._pool = ThreadPool(threads, "sync", keeps_one=compiled)
         # Not the loop's workers: these wait for the device, and finish their jobs even if the loop has closed.
         self._syncs = Threads(threads) if IS_COMPILED and compiled else None
-        self._syncing = 0
+        self._syncing: dict[Call, tuple[object, Descriptors]] = {}
+        """The compiled jobs that have not been collected, by the callback of each."""
+        self._waits = Waits()
         self._listening: asyncio.AbstractEventLoop | None = None
         forget_in_child(self)
 
     def forget(self) -> None:
         """Reset after a fork. The reader stays registered with the loop, because the parent shares its epoll instance."""
-        self._listening, self._syncing = None, 0
+        self._listening, self._syncing = None, {}
         if self._syncs is not None:
             self._syncs = Threads(self._threads_max)
 
     def sync(self, descriptors: Descriptors, done: Done, then: Done | None, more: Call | None = None) -> ThreadWork:
-        """Sync each file's content, then call `more` in the thread. Works like `run`; a failure is a `SyncFailedError`."""
+        """Sync each file's content, then call `more` in the thread. Works like `run`, and fails like `Disk.sync`."""
         if self._syncs is None or more is not None:
             gone = list[int]()
-            return self.run(partial(_sync_files, descriptors, gone, more), done, then, lambda: _lost(descriptors, gone))
+            call = partial(_sync_files, descriptors, gone, more, self._waits)
+            return self.run(call, done, then, lambda: _lost(descriptors, gone))
         loop = asyncio.get_running_loop()
         if self._listening is not loop:
             self._listen(loop)
         work = ThreadWork(loop=loop)
         job = _syncs.prepare([descriptor for descriptor, _ in descriptors])
-        self._syncs.submit(job, partial(_synced, job, work, descriptors, done, then))
-        self._syncing += 1
+        ended = partial(_synced, job, work, descriptors, done, then)
+        self._syncs.submit(job, ended)
+        self._syncing[ended] = job, descriptors
         return work
+
+    def waits(self) -> list[Wait]:
+        """The syncs of single files that are under way."""
+        waits = self._waits.current()
+        for job, descriptors in self._syncing.values():
+            if call := _syncs.current_call(job):
+                _, file = descriptors[(call - 1) % len(descriptors)]
+                waits.append(Wait("sync", file.path, (job, call)))
+        return waits
 
     def _listen(self, loop: asyncio.AbstractEventLoop | None) -> None:
         assert self._syncs is not None
@@ -121,7 +136,8 @@ class SyncThreads:
         assert self._syncs is not None
         assert self._listening is not None
         ended = self._syncs.collect()
-        self._syncing -= len(ended)
+        for each in ended:
+            del self._syncing[each]
         # Use separate callbacks, so that an exception in one does not prevent the others.
         for each in ended[1:]:
             self._listening.call_soon(each)
@@ -148,9 +164,10 @@ class SyncThreads:
             syncs, self._syncs = self._syncs, None
             poller, ended = select.poll(), list[Call]()
             poller.register(syncs, select.POLLIN)
-            while len(ended) < self._syncing:
+            while len(ended) < len(self._syncing):
                 poller.poll()
                 ended += syncs.collect()
+            self._syncing.clear()
             for each in ended if somebody else ():
                 each()
         self._syncs = None
@@ -161,10 +178,10 @@ def _synced(job: object, work: ThreadWork, descriptors: Descriptors, done: Done,
     _finish(work, _failed(descriptors[at][1], os.strerror(error)) if error else _lost(descriptors, gone), done, then)
 
 
-def _lost(descriptors: Descriptors, gone: Sequence[int]) -> SyncFailedError | None:
+def _lost(descriptors: Descriptors, gone: Sequence[int]) -> UnreadableError | None:
     for at in gone:
         if not descriptors[at][1].is_closed:
-            return _failed(descriptors[at][1], REMOVED)
+            return UnreadableError(f"cannot sync {descriptors[at][1].path}: {REMOVED}")
     return None
 
 
@@ -179,13 +196,14 @@ def _finish(work: ThreadWork, failure: BaseException | None, done: Done, then: D
         then(failure)
 
 
-def _sync_files(descriptors: Descriptors, gone: list[int], more: Call | None) -> None:
+def _sync_files(descriptors: Descriptors, gone: list[int], more: Call | None, waits: Waits) -> None:
     """Stops at the first failure. The places of the files without a name are added to `gone`."""
     for at, (descriptor, file) in enumerate(descriptors):
         try:
-            sync_content(descriptor)
-            if os.fstat(descriptor).st_nlink == 0:
-                gone.append(at)
+            with waits.during("sync", file.path):
+                sync_content(descriptor)
+                if os.fstat(descriptor).st_nlink == 0:
+                    gone.append(at)
         except OSError as error:
             raise _failed(file, os.strerror(error.errno or 0)) from error
     if more is not None:

@@ -2,10 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
+from concurrent.futures import Executor, Future
 from contextlib import contextmanager
+from typing import ParamSpec, TypeVar
 
 from raftkafka.ports.disk import Action, Wait
+
+_P = ParamSpec("_P")
+_T = TypeVar("_T")
 
 
 class Waits:
@@ -26,3 +31,20 @@ class Waits:
 
     def current(self) -> list[Wait]:
         return list(self._under_way.copy().values())
+
+
+class Watched(Executor):
+    """Runs calls in `pool`. Each is a wait from the moment at which it gets a thread."""
+
+    def __init__(self, pool: Executor, waits: Waits, action: Action, path: str) -> None:
+        self._pool = pool
+        self._waits = waits
+        self._action: Action = action
+        self._path = path
+
+    def submit(self, call: Callable[_P, _T], /, *args: _P.args, **kwargs: _P.kwargs) -> Future[_T]:
+        def run() -> _T:
+            with self._waits.during(self._action, self._path):
+                return call(*args, **kwargs)
+
+        return self._pool.submit(run)

@@ -2,7 +2,8 @@
 
 Layer 3. A few syncs run at once, each for a group of partitions. The next one starts as soon as one ends, with the appends
 that arrived meanwhile. Invariants: a partition is in at most one sync. A failed sync is never retried: the data may be
-gone although a second try succeeds, so the whole directory goes offline (I1, I15).
+gone although a second try succeeds, so the whole directory goes offline (I1, I15). An error of one file is no
+failed sync, and costs only its partition.
 """
 
 from __future__ import annotations
@@ -14,7 +15,7 @@ from functools import partial
 from itertools import islice
 from typing import Final, Protocol
 
-from raftkafka.model.errors import NoDescriptorError, StorageError
+from raftkafka.model.errors import FileError, NoDescriptorError, StorageError
 from raftkafka.model.ids import Offset
 from raftkafka.ports.disk import Disk, File
 from raftkafka.ports.probe import Probe
@@ -36,6 +37,8 @@ class Flushable(Protocol):
     def files_to_sync(self) -> tuple[list[File], Offset]: ...
 
     def on_flushed(self, end: Offset, files: list[File]) -> None: ...
+
+    def device_failed(self, error: StorageError) -> None: ...
 
 
 _Parts = list[tuple[Flushable, list[File], Offset]]
@@ -64,6 +67,8 @@ class Flusher:
         """Partitions that wait for a sync and are in none, oldest first."""
         self._syncing: dict[Flushable, bool] = {}
         """Partitions in a sync, and whether each needs another one."""
+        self._suspects: set[Flushable] = set()
+        """Ready partitions that are synced alone, because a file of their last group had an error."""
         self._waiters: list[_Waiter] = []
         self._share = SHARE
         self._under_way = 0
@@ -83,6 +88,7 @@ class Flusher:
     def forget(self, partition: Flushable) -> None:
         """The partition's files are about to be closed."""
         self._ready.pop(partition, None)
+        self._suspects.discard(partition)
         if partition in self._syncing:
             self._syncing[partition] = False
         for waiter in self._waiters:
@@ -120,7 +126,8 @@ class Flusher:
                     break
                 budget -= 1
                 even_share = -(-len(ready) // (SYNCS_AT_ONCE - self._under_way))
-                self._sync(list(islice(ready, min(self._share, max(SHARE_MIN, even_share)))))
+                some = list(islice(ready, min(self._share, max(SHARE_MIN, even_share))))
+                self._sync(some if self._suspects.isdisjoint(some) else some[:1])
         except BaseException as error:  # noqa: BLE001 - `_stop` raises what is no failure of the disk
             self._stop(error)
         if not ready:
@@ -143,6 +150,10 @@ class Flusher:
             self._is_scheduled = True
             self._loop.call_later(RETRY_S, self._on_schedule)
             return
+        except FileError as error:
+            self._file_failed(some, error)
+            return
+        self._suspects.discard(some[0])
         for partition in some:
             del self._ready[partition]
             self._syncing[partition] = False
@@ -159,10 +170,13 @@ class Flusher:
         if self._failed is not None:
             return
         try:
-            if failure is not None:
+            if failure is None:
+                self._probe.log_sync(self._loop.time() - began, files)
+                self._tell(parts)
+            elif isinstance(failure, FileError):
+                self._file_failed([partition for partition, _, _ in parts], failure)
+            else:
                 raise failure
-            self._probe.log_sync(self._loop.time() - began, files)
-            self._tell(parts)
         except asyncio.CancelledError:
             self._end()  # the loop is closing
         except BaseException as error:  # noqa: BLE001 - as in `_go_on`
@@ -172,11 +186,27 @@ class Flusher:
 
     def _tell(self, parts: _Parts) -> None:
         for partition, some, end in parts:
-            partition.on_flushed(end, some)
+            try:
+                partition.on_flushed(end, some)
+            except FileError as error:
+                self._file_failed([partition], error)
             if self._syncing.pop(partition, False):
                 self._ready[partition] = None
             for waiter in self._waiters:
                 waiter.syncing.discard(partition)
+
+    def _file_failed(self, some: list[Flushable], error: FileError) -> None:
+        """Sync each of these partitions alone, to find the one that has the file. That one goes offline."""
+        for partition in some:
+            self._syncing.pop(partition, None)
+            self._ready[partition] = None
+        self._suspects.update(some)
+        for waiter in self._waiters:
+            waiter.waiting |= waiter.syncing.intersection(some)
+            waiter.syncing.difference_update(some)
+        if len(some) == 1:
+            some[0].device_failed(error)
+            self.forget(some[0])
 
     def _release(self) -> None:
         waiters, self._waiters = self._waiters, []
@@ -198,6 +228,7 @@ class Flusher:
     def _end(self) -> None:
         self._ready.clear()
         self._syncing.clear()
+        self._suspects.clear()
         for waiter in self._waiters:
             waiter.waiting.clear()
             waiter.syncing.clear()

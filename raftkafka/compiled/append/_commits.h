@@ -83,8 +83,13 @@ static int read_file(const FileHooks *hooks, PyObject *file, uint8_t *to, int64_
     Py_XDECREF(result);
     if (!is_whole || descriptor > INT_MAX)
         return 0;
-    if (descriptor >= 0) /* after an error, the sync of the segment decides */
-        return has_name((int)descriptor) && pread((int)descriptor, to, (size_t)size, position) == size;
+    if (descriptor >= 0) {
+        /* If a call blocks, the disk's watchdog needs the GIL to report it. */
+        Py_BEGIN_ALLOW_THREADS
+        is_whole = has_name((int)descriptor) && pread((int)descriptor, to, (size_t)size, position) == size;
+        Py_END_ALLOW_THREADS
+        return is_whole; /* after an error, the sync of the segment decides */
+    }
     result = PyObject_CallFunction(hooks->read, "OLL", file, (long long)position, (long long)size);
     if ((is_whole = result != NULL && PyBytes_Check(result) && PyBytes_GET_SIZE(result) == size))
         memcpy(to, PyBytes_AS_STRING(result), (size_t)size);

@@ -101,7 +101,10 @@ static PyObject *read_cached(PyObject *Py_UNUSED(module), PyObject *arguments)
     if (!PyArg_ParseTuple(arguments, "Op", &wanted, &keeps) || !begin_read(&read, wanted, keeps))
         return NULL;
     if (keeps || (scratch = PyMem_Malloc((size_t)read.run.limit)) != NULL) {
+        /* If the read blocks after all, the disk's watchdog needs the GIL to report it. */
+        Py_BEGIN_ALLOW_THREADS
         continue_read(&read, scratch, 0);
+        Py_END_ALLOW_THREADS
         result = result_of(&read);
     } else {
         result = PyErr_NoMemory();

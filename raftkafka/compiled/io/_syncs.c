@@ -10,6 +10,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <stdatomic.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -19,6 +20,7 @@ typedef struct {
     Job job;       /* its `error` is that of the first failure */
     Py_ssize_t at; /* index of the failed descriptor */
     Py_ssize_t removed, count;
+    atomic_long calls; /* how many have begun, or 0 after the last; the loop reads it while the job runs */
     int descriptors[]; /* set to REMOVED if the synced file has been unlinked */
 } Sync;
 
@@ -30,12 +32,14 @@ enum { REMOVED = -1 };
  */
 static void start_writing(Sync *sync)
 {
-    for (sync->at = 0; sync->at < sync->count; sync->at++)
+    for (sync->at = 0; sync->at < sync->count; sync->at++) {
+        sync->calls++;
         if (sync_file_range(sync->descriptors[sync->at], 0, 0, SYNC_FILE_RANGE_WRITE) != 0 &&
             (errno == EIO || errno == ENOSPC || errno == EDQUOT)) {
             sync->job.error = errno;
             return;
         }
+    }
 }
 
 static void sync_all(Sync *sync)
@@ -47,6 +51,7 @@ static void sync_all(Sync *sync)
     for (sync->at = 0; sync->at < sync->count; sync->at++) {
         struct stat file;
         int failed;
+        sync->calls++;
         while ((failed = fdatasync(sync->descriptors[sync->at])) != 0 && errno == EINTR)
             ; /* EINTR is safe to retry; a real failure must never be retried */
         if (failed || fstat(sync->descriptors[sync->at], &file) != 0) {
@@ -62,7 +67,10 @@ static void sync_all(Sync *sync)
 
 static JobState sync_run(Job *job)
 {
-    sync_all((Sync *)job);
+    Sync *sync = (Sync *)job;
+
+    sync_all(sync);
+    sync->calls = 0;
     return JOB_DONE;
 }
 
@@ -105,10 +113,18 @@ static PyObject *outcome(PyObject *Py_UNUSED(module), PyObject *capsule)
     return sync == NULL ? NULL : Py_BuildValue("inN", sync->job.error, sync->at, removed_of(sync));
 }
 
+static PyObject *current_call(PyObject *Py_UNUSED(module), PyObject *capsule)
+{
+    Sync *sync = job_of(capsule, sync_run);
+    return sync == NULL ? NULL : PyLong_FromLong(sync->calls);
+}
+
 static PyMethodDef methods[] = {
     {"prepare", prepare, METH_O,
      "prepare(descriptors): a job that syncs each, in this order, up to the first that fails."},
     {"outcome", outcome, METH_O, "Return (errno or 0, failed index, removed indexes) of a job that has ended."},
+    {"current_call", current_call, METH_O,
+     "Return the number of the call under way, from 1, or 0. The calls go round the descriptors in order."},
     {NULL, NULL, 0, NULL},
 };
 

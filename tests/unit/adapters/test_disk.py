@@ -16,7 +16,7 @@ from raftkafka.adapters.disk import os_disk as module
 from raftkafka.adapters.disk import sync_threads
 from raftkafka.adapters.disk.os_disk import OsDisk
 from raftkafka.adapters.system.clock import SystemClock
-from raftkafka.model.errors import DiskFullError, StartupError, StorageError, SyncFailedError
+from raftkafka.model.errors import DiskFullError, StartupError, StorageError, SyncFailedError, UnreadableError
 from tests.forks import in_child
 
 
@@ -312,7 +312,7 @@ async def test_a_file_that_somebody_removed_cannot_be_synced(disk, root):
     file = disk.open(f"{root}/file", create=True)
     file.append([b"abc"])
     os.unlink(f"{root}/file")
-    with pytest.raises(SyncFailedError, match="it was removed"):
+    with pytest.raises(UnreadableError, match="it was removed"):
         await disk.sync([file])
 
 

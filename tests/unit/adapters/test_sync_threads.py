@@ -14,7 +14,7 @@ import pytest
 
 from raftkafka.adapters.disk import sync_threads
 from raftkafka.adapters.disk.sync_threads import SyncThreads
-from raftkafka.model.errors import SyncFailedError
+from raftkafka.model.errors import SyncFailedError, UnreadableError
 from tests.forks import in_child
 
 needs_compiler = pytest.mark.skipif(not sync_threads.IS_COMPILED, reason="no compiler was there")
@@ -141,7 +141,7 @@ async def test_what_somebody_else_removed_is_not_synced(syncs, files, tmp_path):
     (tmp_path / "0").unlink()
     (tmp_path / "2").unlink()
     files[0][1].is_closed = True  # this process removed the file itself
-    with pytest.raises(SyncFailedError, match="cannot sync file 2: it was removed"):
+    with pytest.raises(UnreadableError, match="cannot sync file 2: it was removed"):
         await syncs.sync(files, lambda _: None, None)
     files[2][1].is_closed = True
     await syncs.sync(files, lambda _: None, None)

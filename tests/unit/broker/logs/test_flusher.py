@@ -7,7 +7,7 @@ import asyncio
 import pytest
 
 from raftkafka.broker.logs.flusher import SHARE, SYNCS_AT_ONCE, Flusher
-from raftkafka.model.errors import NoDescriptorError, StorageError
+from raftkafka.model.errors import FileError, NoDescriptorError, StorageError
 from raftkafka.ports.probe import NullProbe
 from tests.sync_then import SyncsThen
 
@@ -17,6 +17,10 @@ class Log:
         self.file = type("File", (), {"path": name})()
         self.end = 0
         self.flushed = 0
+        self.errors: list[StorageError] = []
+
+    def device_failed(self, error):
+        self.errors.append(error)
 
     def files_to_sync(self):
         return [self.file], self.end
@@ -221,3 +225,27 @@ async def test_a_partition_does_not_wait_for_the_sync_of_another_but_for_its_own
     await disk.finish()
     await waiting
     assert slow.flushed == 2
+
+
+@pytest.mark.parametrize("step", ["files_to_sync", "sync_then", "sync", "on_flushed"])
+async def test_an_error_of_one_file_costs_only_its_partition(flusher, disk, failures, step):
+    logs, error = [Log("first"), Log("bad"), Log("last")], FileError("bad belongs to another user")
+    bad, sync_then = logs[1], disk.sync_then
+
+    def fail(*_):
+        raise error
+
+    async def sync(files):
+        if step == "sync" and bad.file in files:
+            fail()
+
+    disk.sync = sync
+    if step == "sync_then":
+        disk.sync_then = lambda files, then: fail() if bad.file in files else sync_then(files, then)
+    elif step != "sync":
+        setattr(bad, step, fail)
+    for log in logs:
+        append(flusher, log)
+    await flusher.next_sync()
+    assert [(log.flushed, log.errors) for log in logs] == [(1, []), (0, [error]), (1, [])]
+    assert failures == []
