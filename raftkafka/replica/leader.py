@@ -228,6 +228,10 @@ class LeaderState:
         """
         if partition_epoch <= self.partition_epoch:
             return False
+        for node_id, follower in self._followers.items():
+            if node_id in self.isr and node_id not in isr:
+                # It may have left because of its disk, with every record. Only a new fetch shows that it is back.
+                follower.caught_up_at = _NEVER
         self.partition_epoch = partition_epoch
         self.isr = isr
         self.elr = elr

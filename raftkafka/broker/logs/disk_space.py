@@ -12,6 +12,7 @@ from __future__ import annotations
 import asyncio
 import logging
 from collections.abc import Callable
+from enum import Enum
 from typing import Final
 
 from raftkafka.model.disk_room import DiskRoom, margin_bytes
@@ -29,12 +30,21 @@ TRIAL_BYTES: Final = 1 << 20
 TRIAL_FILE: Final = "space-trial"
 
 
+class Health(Enum):
+    """Whether a log directory's disk answers, as `hangs.HangWatch` sees it."""
+
+    SOUND = "sound"
+    SUSPECT = "suspect"
+    """It has hung repeatedly, or Raft's disk hangs. Its replicas lead and rejoin only where they are needed."""
+    HUNG = "hung"
+
+
 class DiskSpace:
     """One per log directory. `changed` is called when the disk fills up and when it has space again."""
 
     def __init__(self, disk: Disk, directory: str, *, changed: Callable[[], None]) -> None:
         self._disk = disk
-        self._directory = directory
+        self.directory = directory
         self._changed = changed
         self._pause_s = LOOK_S
         self._freed_at = float("-inf")
@@ -45,6 +55,8 @@ class DiskSpace:
         """The followers here that have a working leader, are not in sync, and do not move in."""
         self.refusal: DiskFullError | None = None
         """The first write error since the disk filled up; None while it has space."""
+        self.health = Health.SOUND
+        """Set by the replica table."""
 
     def refused(self, error: DiskFullError) -> None:
         """The disk has refused a write."""
@@ -55,7 +67,7 @@ class DiskSpace:
         soon = loop.time() - self._freed_at < LOOK_MAX_S
         self._pause_s = min(2 * self._pause_s, LOOK_MAX_S) if soon else LOOK_S
         self._timer = loop.call_later(self._pause_s, self._look)
-        _log.error("the log directory %s is full, its partitions take no records: %s", self._directory, error)
+        _log.error("the log directory %s is full, its partitions take no records: %s", self.directory, error)
         self._changed()
 
     def takes_copy(self, size_bytes: int) -> bool:
@@ -66,16 +78,16 @@ class DiskSpace:
         if now - self._warned_at >= LOOK_MAX_S:
             self._warned_at = now
             why = "has replicas that must catch up first" if self.catching_up else "is nearly full"
-            _log.warning("the log directory %s %s: replicas that move here wait for disk space", self._directory, why)
+            _log.warning("the log directory %s %s: replicas that move here wait for disk space", self.directory, why)
         return False
 
     def room(self) -> DiskRoom:
         """The size and the free space of the disk, without the size of its logs. Raises StorageError."""
-        return DiskRoom(self._disk.total_bytes(self._directory), self._disk.free_bytes(self._directory), 0)
+        return DiskRoom(self._disk.total_bytes(self.directory), self._disk.free_bytes(self.directory), 0)
 
     def fits_twice(self, size_bytes: int) -> bool:
         """Whether a temporary file of this size leaves as much again for appends. Raises StorageError."""
-        return self._disk.free_bytes(self._directory) >= 2 * size_bytes
+        return self._disk.free_bytes(self.directory) >= 2 * size_bytes
 
     def holds_up_copies(self) -> bool:
         """Whether the records that `takes_copy` last refused would be refused again."""
@@ -86,7 +98,7 @@ class DiskSpace:
     def _leaves_margin(self, size_bytes: int) -> bool:
         if self.catching_up:
             return False
-        disk, path = self._disk, self._directory
+        disk, path = self._disk, self.directory
         try:
             return disk.free_bytes(path) - size_bytes >= margin_bytes(disk.total_bytes(path))
         except StorageError:
@@ -102,14 +114,14 @@ class DiskSpace:
             self._timer = loop.call_later(self._pause_s, self._look)
             return
         self.refusal, self._freed_at = None, loop.time()
-        _log.info("the log directory %s has space again", self._directory)
+        _log.info("the log directory %s has space again", self.directory)
         self._changed()
 
     def _has_space(self) -> bool:
-        disk, trial = self._disk, f"{self._directory}/{TRIAL_FILE}"
+        disk, trial = self._disk, f"{self.directory}/{TRIAL_FILE}"
         try:
-            margin = margin_bytes(disk.total_bytes(self._directory))
-            if disk.free_bytes(self._directory) < max(margin, TRIAL_BYTES):
+            margin = margin_bytes(disk.total_bytes(self.directory))
+            if disk.free_bytes(self.directory) < max(margin, TRIAL_BYTES):
                 return False
             file = disk.open(trial, create=True)
             try:

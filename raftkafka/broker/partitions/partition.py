@@ -11,7 +11,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Protocol
 
-from raftkafka.broker.logs.disk_space import DiskSpace
+from raftkafka.broker.logs.disk_space import DiskSpace, Health
 from raftkafka.broker.partitions.follower_starts import FollowerStarts
 from raftkafka.broker.partitions.head_rules import continue_head
 from raftkafka.broker.partitions.mirror_rules import forget_foreign_producers, write_refusal
@@ -183,10 +183,22 @@ class Partition:
         return full is not None and (self._refusal is full or self.leader is not None)
 
     @property
+    def waits_for_disk(self) -> bool:
+        """Whether this replica should neither lead nor fetch, because its disk hangs or is suspect (ADR 57)."""
+        health, state = self.space.health, self.state
+        if health is not Health.SUSPECT or state is None:
+            return health is Health.HUNG
+        # A suspicion removes no follower that keeps up, and never stops the writes or leaves them with one copy.
+        is_in_sync = self._node_id in state.isr
+        if is_in_sync and self.leader is None:
+            return False
+        return len(state.isr) - is_in_sync >= max(2, self.min_insync_replicas)
+
+    @property
     def should_step_back(self) -> bool:
-        """True when this replica lacks space and is in an ISR that has other members."""
-        state = self.state
-        return self.lacks_space and state is not None and len(state.isr) > 1 and self._node_id in state.isr
+        """True when this replica lacks space or waits for its disk, and is in an ISR that has other members."""
+        state, is_unfit = self.state, self.lacks_space or self.waits_for_disk
+        return is_unfit and state is not None and len(state.isr) > 1 and self._node_id in state.isr
 
     # Roles
 

@@ -132,6 +132,9 @@ class Reconciler:
         controller still relies on.
         """
         lost = [*self._replicas.lost(), *self.failed]
+        if self._replicas.has_hung_disk:
+            # One worker opens the logs of all directories, and it may be waiting for that disk.
+            lost = list(dict.fromkeys([*lost, *filter(self._shares_isr, self._dirty)]))
         if len(lost) > OFFLINE_MAX:
             counted = [key for key in lost if self._is_counted_on(key)]
             start = self._told % max(1, len(counted))
@@ -143,6 +146,10 @@ class Reconciler:
                 for key in lost
             ]
         )
+
+    def _shares_isr(self, key: TopicIdPartition) -> bool:
+        state = self._store.image.partition(key)
+        return state is not None and self._node_id in state.isr and len(state.isr) > 1
 
     def _is_damaged(self, key: TopicIdPartition) -> bool:
         held = self._replicas.get(key)

@@ -5,10 +5,10 @@ Layer 3.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from typing import Any, cast
 
-from raftkafka.broker.logs.disk_space import DiskSpace
+from raftkafka.broker.logs.disk_space import DiskSpace, Health
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import PartitionIndex, TopicId, TopicIdPartition
@@ -30,6 +30,7 @@ class ReplicaTable:
         self.targets: dict[bytes, Targets] = {}
         """By topic id. Read-only."""
         self._spaces: set[DiskSpace] = set()
+        self._health: Mapping[str, Health] = {}
         self._offline: dict[TopicIdPartition, None] = {}
 
     def __iter__(self) -> Iterator[Partition]:
@@ -41,15 +42,26 @@ class ReplicaTable:
     def keys(self) -> list[TopicIdPartition]:
         return cast("list[TopicIdPartition]", list(self._partitions))
 
+    def set_health(self, health: Mapping[str, Health]) -> None:
+        """Tell the replicas whether the disk of each log directory answers."""
+        self._health = health
+        for space in self._spaces:
+            space.health = health.get(space.directory, Health.SOUND)
+
+    @property
+    def has_hung_disk(self) -> bool:
+        return Health.HUNG in self._health.values()
+
     def lost(self) -> list[TopicIdPartition]:
-        """Replicas that this broker cannot serve, or should give up because their disk is full."""
-        # Every heartbeat asks, so partitions are examined only while a disk is full.
-        if all(space.refusal is None for space in self._spaces):
+        """Replicas that this broker cannot serve, or should give up because their disk is full or hangs."""
+        # Every heartbeat asks, so partitions are examined only while a disk is in trouble.
+        troubled = {space for space in self._spaces if space.refusal is not None or space.health is not Health.SOUND}
+        if not troubled:
             return list(self._offline)
         return [
             each.topic_partition
             for each in self._partitions.values()
-            if each.offline is not None or (each.space.refusal is not None and each.should_step_back)
+            if each.offline is not None or (each.space in troubled and each.should_step_back)
         ]
 
     def get(self, key: TopicIdPartition) -> Partition | None:
@@ -79,7 +91,9 @@ class ReplicaTable:
         self._partitions[partition.topic_partition] = partition
         topic_id, index = partition.topic_partition
         self.targets.setdefault(topic_id, {})[index] = partition.appender, partition
-        self._spaces.add(partition.space)
+        if partition.space not in self._spaces:
+            self._spaces.add(partition.space)
+            self.set_health(self._health)
         partition.on_offline = self._note_offline
         if partition.offline is not None:
             self._note_offline(partition)

@@ -13,6 +13,7 @@ from collections.abc import Callable
 from math import ceil
 
 from raftkafka.broker import background
+from raftkafka.broker.logs.disk_space import Health
 from raftkafka.broker.logs.journal_writer import JournalWriter
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.replication.answers import Answers
@@ -26,6 +27,7 @@ from raftkafka.model.api.fetch import Fetch, FetchResponse
 from raftkafka.model.ids import BrokerEpoch, NodeId, Offset, TimestampMs, TopicIdPartition
 from raftkafka.model.settings.values import FlushPolicy, ReplicaSettings
 from raftkafka.ports.peer import Peers
+from raftkafka.replica.pauses import Pauses
 
 _log = logging.getLogger("raftkafka.fetcher")
 
@@ -65,6 +67,7 @@ class LeaderFetcher:
         self._added = asyncio.Event()
         """Set if a partition was added since the last look at the partitions began."""
         self._task: asyncio.Task[None] | None = None
+        self._awaits_sync = False
 
     @property
     def empty(self) -> bool:
@@ -85,6 +88,14 @@ class LeaderFetcher:
         """Tell the leader the position of this partition, at once."""
         self._followed.pausing.end(key)
         self._followed.touched[key] = None
+        self._hurry()
+
+    def reconsider(self) -> None:
+        """Look at all partitions again, and end the wait for a sync, which may be on a disk that hangs."""
+        if self._awaits_sync:
+            self._cancel()
+        self._followed.pausing = Pauses()
+        self._followed.touched.update(dict.fromkeys(self._followed.partitions))
         self._hurry()
 
     def _hurry(self) -> None:
@@ -198,9 +209,14 @@ class LeaderFetcher:
     async def _synced(self) -> None:
         """Wait until the appended records are durable, so that the next fetch can report that."""
         # A partition that was deleted while the fetch was in flight has no writer any more.
-        touched = list(filter(None, map(self._followed.partitions.get, self._followed.touched)))
-        for writer in dict.fromkeys(map(self._writer_of, touched)):
-            await writer.next_sync(touched)
+        held = filter(None, map(self._followed.partitions.get, self._followed.touched))
+        touched = [each for each in held if each.space.health is not Health.HUNG]
+        self._awaits_sync = True
+        try:
+            for writer in dict.fromkeys(map(self._writer_of, touched)):
+                await writer.next_sync(touched)
+        finally:
+            self._awaits_sync = False
 
 
 class Fetchers:
@@ -216,6 +232,11 @@ class Fetchers:
         """Share `throttle` (None for no limit) among the running fetchers. Later fetchers get it when they are created."""
         for fetcher in self._by_leader.values():
             fetcher.set_throttle(throttle)
+
+    def reconsider(self) -> None:
+        """A disk has begun or ceased to hang."""
+        for fetcher in self._by_leader.values():
+            fetcher.reconsider()
 
     def follow(self, partition: Partition, leader_id: NodeId) -> None:
         """Fetch `partition` from `leader_id` instead of its previous leader."""

@@ -133,6 +133,9 @@ class Followed:
         if partition is None or partition.appender.offline is not None or key in self.pausing:
             session.forget(key)
             return False
+        if partition.waits_for_disk:
+            self.await_space(partition)
+            return False
         if partition.lacks_space:
             probe = replace(self._position(partition), fetch_offset=BEYOND_END, last_fetched_epoch=NO_EPOCH)
             session.ask(key, probe)
@@ -190,7 +193,7 @@ class Followed:
         return max(0.0, min(longest_s, self.pausing.next_end() - asyncio.get_running_loop().time()))
 
     def await_space(self, partition: Partition) -> None:
-        """Leave a partition that lacks space out of the fetches, until it is time to ask for the log start again."""
+        """Leave a partition whose disk is full or hangs out of the fetches, until it is time to look at it again."""
         key, pause_s = partition.topic_partition, max(LOOK_S, len(self.partitions) / ROWS_MAX)
         self.session.forget(key)
         self.pausing.begin(key, until=asyncio.get_running_loop().time() + pause_s)
