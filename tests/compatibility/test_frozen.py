@@ -10,13 +10,16 @@ import pytest
 
 from raftkafka.client import Admin, Consumer, Producer, TopicPartition
 from raftkafka.model.errors import ErrorCode
+from raftkafka.model.features import SUPPORTED
 from tests.cluster_fixtures import ClusterFactory
 from tests.clusters import Cluster, _free_port
 from tests.compatibility import raw_batches
 from tests.compatibility.archives import ARCHIVES, CHECKSUMS, FROZEN, Archive
 from tests.compatibility.contents import connected, contents, znodes
 from tests.compatibility.fill import LOAD, LOAD_GROUP, PROPERTIES, SESSION_ZNODE
+from tests.compatibility.raising import raise_level, restart
 from tests.compatibility.raw_batches import following, header
+from tests.compatibility.release import FIRST_RELEASE, PREVIOUS_RELEASE
 
 
 class Opened(NamedTuple):
@@ -25,16 +28,15 @@ class Opened(NamedTuple):
     zookeeper_port: int
 
 
-def _marked(archive: Archive) -> pytest.ParameterSet:
-    """CI opens only the data of the first release that need recovery."""
-    in_ci = archive.state == "killed" and archive.path.parent == ARCHIVES[0].path.parent
+def _marked(archive: Archive, commit: str) -> pytest.ParameterSet:
+    """CI opens only the data of `commit` that need recovery."""
+    in_ci = archive.state == "killed" and commit.startswith(archive.path.parent.name)
     return pytest.param(archive, marks=() if in_ci else pytest.mark.release, id=str(archive))
 
 
-@pytest.fixture(params=map(_marked, ARCHIVES))
-def opened(request: pytest.FixtureRequest, new_cluster: ClusterFactory) -> Opened:
+@pytest.fixture
+def opened(archive: Archive, new_cluster: ClusterFactory) -> Opened:
     """A cluster with the present code on a copy of frozen data, not started yet. All its addresses are new."""
-    archive: Archive = request.param
     cluster = new_cluster(3, PROPERTIES)
     archive.unpack(cluster.directory)
     port = _free_port()
@@ -55,6 +57,7 @@ def test_frozen_data_never_changes() -> None:
 
 @pytest.mark.integration
 @pytest.mark.timeout(300)
+@pytest.mark.parametrize("archive", [_marked(each, FIRST_RELEASE) for each in ARCHIVES])
 async def test_frozen_data_opens_whole_takes_more_and_opens_again(opened: Opened) -> None:
     cluster = opened.cluster
     sent = {partition: last_batches(opened, partition) for partition in ("plain-0", "packed-zstd-0", f"{LOAD}-0")}
@@ -78,6 +81,31 @@ async def test_frozen_data_opens_whole_takes_more_and_opens_again(opened: Opened
     assert await contents(cluster.bootstrap, cluster.node_ids) == before
     await session_ends(opened)
     await cluster.stop()
+
+
+@pytest.mark.integration
+@pytest.mark.timeout(300)
+@pytest.mark.parametrize("archive", [_marked(each, PREVIOUS_RELEASE) for each in ARCHIVES])
+async def test_frozen_data_stays_whole_at_the_highest_level(opened: Opened, archive: Archive) -> None:
+    """The first restart comes at once, while the nodes may be between the formats."""
+    cluster = opened.cluster
+    sent = last_batches(opened, "plain-0")
+    cluster.start()
+    await cluster.ready()
+    await is_whole(opened)
+    await raise_level(cluster)
+    opened.manifest["feature_level"] = SUPPORTED.highest
+
+    await restart(cluster, is_killed=archive.state == "killed")
+    await is_whole(opened)
+    await write_on(opened)
+    before = await contents(cluster.bootstrap, cluster.node_ids)
+    await restart(cluster, is_killed=archive.state != "killed")
+    await is_whole(opened)
+    assert await contents(cluster.bootstrap, cluster.node_ids) == before
+    for batch in sent:
+        await retried_batch_is_not_stored_twice(cluster, "plain-0", batch)
+    assert not list(cluster.directory.glob("node-*/*-stray")), "a replica was set aside, and copied from another node"
 
 
 async def is_whole(opened: Opened) -> None:

@@ -17,7 +17,7 @@ from tests.compatibility.fill_transactions import PROPERTIES
 pytestmark = pytest.mark.integration
 
 
-@pytest.fixture(params=["461d662", pytest.param("aa6e1b9", marks=pytest.mark.release)])
+@pytest.fixture(params=["461d662", *[pytest.param(each, marks=pytest.mark.release) for each in ("aa6e1b9", "74cd462")]])
 async def cluster(new_cluster, request):
     made = new_cluster(1, PROPERTIES)
     Archive(FROZEN / request.param / "overdue.tar.xz").unpack(made.directory)

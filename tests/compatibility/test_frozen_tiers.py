@@ -11,6 +11,7 @@ from tests.clusters import PATIENCE_S, eventually
 from tests.compatibility import fill_tiers as fill
 from tests.compatibility.archives import FROZEN, Archive
 from tests.compatibility.fill_tiers import HISTORY, PAYMENTS, RECORDS, START
+from tests.compatibility.raising import raise_level, restart
 
 pytestmark = pytest.mark.parametrize(
     "archive", [Archive(each) for each in sorted(FROZEN.glob("*/tiers.tar.xz"))], ids=str
@@ -67,3 +68,19 @@ async def test_they_are_read_continued_and_swept(archive, new_cluster):
     async with Admin(cluster.bootstrap) as admin:
         await check_history(cluster, admin, RECORDS + 5)
         await check_payments(cluster, 2)
+
+
+@pytest.mark.integration
+@pytest.mark.release
+async def test_they_are_read_at_the_highest_level(archive, new_cluster):
+    cluster = new_cluster(1)
+    archive.unpack(cluster.directory)
+    cluster.configure(1, fill.properties(cluster.directory))
+    cluster.start()
+    await cluster.ready()
+    await raise_level(cluster)
+    for is_killed in (False, True):
+        await restart(cluster, is_killed=is_killed)
+        async with Admin(cluster.bootstrap) as admin:
+            await check_history(cluster, admin, RECORDS)
+        await check_payments(cluster, 1)

@@ -6,6 +6,7 @@ from raftkafka.client import Admin, Consumer, Producer
 from tests.clusters import _free_port
 from tests.compatibility.archives import FROZEN, Archive
 from tests.compatibility.fill_transactions import ACL, PARTITION, PASSWORD, PROPERTIES, USER
+from tests.compatibility.raising import raise_level, restart
 
 
 @pytest.mark.release
@@ -16,9 +17,8 @@ async def test_they_open_take_more_and_open_again(archive, new_cluster):
     logins = f"SASL_PLAINTEXT://127.0.0.1:{_free_port()}"
     cluster.configure(1, {"listeners": f"PLAINTEXT://{cluster.bootstrap},{logins}"})
     expected = [b"committed"]
-    for value in (b"first start", b"second start"):
-        cluster.start()
-        await cluster.ready()
+
+    async def take_more(value):
         async with Producer(cluster.bootstrap, transactional_id="x") as producer, producer.transaction():
             await producer.send_and_wait("t", value)
         expected.append(value)
@@ -30,4 +30,14 @@ async def test_they_open_take_more_and_open_again(archive, new_cluster):
         async with Admin(logins, sasl_plain_username=USER, sasl_plain_password=PASSWORD) as admin:
             assert await admin.describe_acls() == [ACL]
             assert (await admin.list_consumer_group_offsets("g"))[PARTITION].offset == 1
-        await cluster.stop()
+
+    cluster.start()
+    await cluster.ready()
+    await take_more(b"first start")
+    await restart(cluster, is_killed=False)
+    await take_more(b"second start")
+    await raise_level(cluster)
+    for is_killed in (True, False):
+        await restart(cluster, is_killed=is_killed)
+        await take_more(b"at the highest level")
+    await cluster.stop()

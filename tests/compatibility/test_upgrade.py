@@ -23,11 +23,18 @@ from raftkafka.storage.journal.layout import JOURNAL_FILE
 from raftkafka.testing import Cluster as LocalCluster
 from tests.cluster_fixtures import assert_no_traceback
 from tests.clusters import PATIENCE_S, ROOT, Cluster, eventually
-from tests.compatibility.release import FIRST_RELEASE, PREVIOUS_RELEASE, HistoryMissingError, Release, release
+from tests.compatibility.release import (
+    FIRST_RELEASE,
+    PREVIOUS_RELEASE,
+    RELEASE_0_3_0,
+    HistoryMissingError,
+    Release,
+    release,
+)
 from tests.compatibility.traffic import PARTITIONS
 from tests.integration.test_scripts_cluster import run
 
-LEVELS = {FIRST_RELEASE: 1, PREVIOUS_RELEASE: 8}
+LEVELS = {FIRST_RELEASE: 1, RELEASE_0_3_0: 8, PREVIOUS_RELEASE: 13}
 """The feature level of the clusters that each release creates."""
 THERE_AND_BACK = [(node_id, back) for back in (False, True, False) for node_id in (1, 2, 3)]
 """Each step restarts a node, with the release if it goes back."""
@@ -257,6 +264,7 @@ def test_a_missing_commit_is_an_error_that_names_the_remedy() -> None:
     ("commit", "steps", "linger_ms"),
     [
         pytest.param(FIRST_RELEASE, THERE_AND_BACK, None, id="first"),
+        pytest.param(RELEASE_0_3_0, ONE_GOES_BACK, None, id="0.3.0"),
         pytest.param(PREVIOUS_RELEASE, THERE_AND_BACK, None, id="previous"),
         pytest.param(PREVIOUS_RELEASE, ONE_GOES_BACK, 100, id="previous-short", marks=pytest.mark.long),
     ],
@@ -276,7 +284,8 @@ async def test_nodes_are_upgraded_and_downgraded_one_by_one_under_load(
     ):
         for step, (node_id, back) in enumerate(steps):
             await asyncio.gather(first.more(), second.more())
-            assert not mixed.with_journal(), "the release would not replay the journal of a killed node"
+            if LEVELS[commit] < WRITE_JOURNAL:
+                assert not mixed.with_journal(), "the release would not replay the journal of a killed node"
             await mixed.restart(node_id, old=back)
             await mixed.administer(step)
         async with Admin(mixed.bootstrap) as admin:
@@ -289,9 +298,9 @@ async def test_nodes_are_upgraded_and_downgraded_one_by_one_under_load(
             await check_links_wait_for_their_level(mixed)
             topics += ["dlq.queue", "moved"]
             await asyncio.gather(first.more(), second.more())
+        if LEVELS[commit] < WRITE_JOURNAL:
             await check_the_journal_waits_for_its_level(mixed)
-        elif LEVELS[commit] < SUPPORTED.highest:
-            await check_the_journal_waits_for_its_level(mixed)
+        if LEVELS[commit] < SUPPORTED.highest:
             await run(f"rk cluster upgrade {SUPPORTED.highest} S", mixed)
             await asyncio.gather(first.more(), second.more())
             await mixed.refuses_old_release(3)

@@ -1,4 +1,4 @@
-"""A link of the previous release goes on while both sites are upgraded, and then fails over and back."""
+"""A link of release 0.3.0 goes on while both sites are upgraded, and then fails over and back."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from raftkafka.model.features import LINK_MEMORY, LINKS, METADATA_VERSION
 from raftkafka.model.rights import AclBinding, AclFilter, AclOperation, AclResourceType
 from tests.cluster_fixtures import assert_no_traceback
 from tests.clusters import eventually
-from tests.compatibility.release import PREVIOUS_RELEASE, release
+from tests.compatibility.release import RELEASE_0_3_0, release
 from tests.compatibility.test_upgrade import MixedCluster
 from tests.linked import LINK, caught_up
 
@@ -32,7 +32,7 @@ LEAVER = AclBinding(
 
 @pytest.fixture
 async def sites(tmp_path):
-    made = [MixedCluster(tmp_path / each, release(PREVIOUS_RELEASE)) for each in ("east", "west")]
+    made = [MixedCluster(tmp_path / each, release(RELEASE_0_3_0)) for each in ("east", "west")]
     try:
         for cluster in made:
             for node_id in cluster.node_ids:

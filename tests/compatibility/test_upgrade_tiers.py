@@ -9,15 +9,13 @@ from raftkafka.model.features import TIERING
 from tests.cluster_fixtures import assert_no_traceback
 from tests.compatibility import fill_tiers as fill
 from tests.compatibility.fill_tiers import HISTORY, PAYMENTS, START
-from tests.compatibility.release import release
+from tests.compatibility.release import RELEASE_0_3_0, release
 from tests.compatibility.test_frozen_tiers import check_history, check_payments
 from tests.compatibility.test_upgrade import MixedCluster
 from tests.integration.test_upkeep_commands import rk
 from tests.tiers import objects_in
 
 pytestmark = [pytest.mark.integration, pytest.mark.release, pytest.mark.timeout(900)]
-
-RELEASE = "aa6e1b9203e7a8138e7c56471686008cc158bb68"
 
 
 async def switch_on(admin):
@@ -26,7 +24,7 @@ async def switch_on(admin):
 
 
 async def test_old_records_move_to_the_store_once_the_level_is_raised(tmp_path):
-    cluster = MixedCluster(tmp_path / "cluster", release(RELEASE))
+    cluster = MixedCluster(tmp_path / "cluster", release(RELEASE_0_3_0))
     try:
         cluster.start()
         await cluster.ready()
