@@ -25,7 +25,7 @@ include tools/install.mk tools/lint.mk tools/coverage.mk
 
 .PHONY: help demo test test-all ci-parts release-check bench docs dist wheels clean distclean
 .PHONY: conformance conformance-jars conformance-clients conformance-programs conformance-kazoo jars-flink histories
-.PHONY: sim sim-bugs sim-bugs-broker sim-bugs-others sim-raft fuzz fuzz-compiled chaos
+.PHONY: sim enumerate sim-bugs sim-bugs-broker sim-bugs-others sim-raft fuzz fuzz-compiled chaos
 .PHONY: test-console test-alerts test-runbooks test-systemd test-containers test-chart test-upgrade test-pythons
 
 help: ## list the targets
@@ -126,6 +126,9 @@ sim: $(VENV)/.installed-test ## the cluster in a simulator; SEED=n replays one, 
 	@$(BIN)/python -m tests.simulation $(if $(SEED),--seed $(SEED),--seeds $(or $(SEEDS),20) --first $(or $(FIRST),1) --jobs $(or $(JOBS),1)) \
 		$(if $(SECONDS_OF_FAULTS),--seconds $(SECONDS_OF_FAULTS)) $(if $(FAULTS),--faults $(FAULTS)) $(if $(WITHOUT),--without $(WITHOUT)) \
 		$(if $(SCENARIO),--scenario $(SCENARIO)) $(if $(STORY),--story $(STORY)) $(if $(REPORT),--report $(REPORT))
+
+enumerate: $(VENV)/.installed-test ## each crash, damaged file and failing disk call of short scripts; JOBS=m, EVERY=n takes a slice, CASE=name replays one
+	@$(BIN)/python -m tests.enumeration $(CASE) --jobs $(or $(JOBS),2) --every $(or $(EVERY),1) --seed $(or $(SEED),1)
 
 sim-bugs: sim-bugs-broker sim-bugs-others ## the simulator finds every deliberate bug; JOBS=m
 
