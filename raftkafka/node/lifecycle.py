@@ -32,6 +32,7 @@ from raftkafka.node.assembly import Parts, assemble
 from raftkafka.node.history_evidence import establish_history
 from raftkafka.node.parts.http import ONLY_METRICS, serves_console
 from raftkafka.node.parts.interceptor import Interceptor
+from raftkafka.node.raft_repair import repair_raft_files
 from raftkafka.node.upgrade_guard import check_cluster
 from raftkafka.ports.clock import Clock
 from raftkafka.ports.disk import Disk
@@ -160,6 +161,7 @@ class Node:
                 await parts.registry.start()
             if parts.zookeeper is not None:
                 await parts.zookeeper[1].start()
+            await repair_raft_files(self.settings, self._disk, parts.consensus, parts.log_dirs, self._random)
             await parts.consensus.start()
         except RaftKafkaError:
             await self._stop_parts(parts)

@@ -41,7 +41,7 @@ def read(disk: Disk, path: str) -> RaftContents:
         raise StartupError(f"{path} is missing: there is no metadata here")
     snapshot = SnapshotStore(disk, path).load()
     loaded = load(disk, path)
-    _check_joint(path, snapshot, loaded)
+    check_joint(path, snapshot, loaded)
     commands: list[tuple[RaftIndex, bytes]] = []
     book = VoterBook(())
     if snapshot is not None:
@@ -70,7 +70,7 @@ def read(disk: Disk, path: str) -> RaftContents:
     )
 
 
-def _check_joint(path: str, snapshot: Snapshot | None, loaded: Loaded) -> None:
+def check_joint(path: str, snapshot: Snapshot | None, loaded: Loaded) -> None:
     """Refuse a journal that neither starts at the first entry nor continues from the snapshot."""
     if not loaded.entries:
         raise StartupError(f"there is no Raft journal in {path}")

@@ -26,6 +26,7 @@ _log = logging.getLogger("raftkafka.raft")
 
 DIRECTORY_NAME: Final = "__cluster_metadata"
 """The name of the Raft directory within a log directory."""
+DAMAGE_RUNBOOK: Final = "ops/runbooks/damaged-raft-files.md"
 
 
 def raft_path(settings: Settings, disk: Disk) -> str:
@@ -90,17 +91,17 @@ def remove_raft_files(disk: Disk, path: str) -> None:
     """Remove only the Raft files, because `metadata.log.dir` may be a log directory. Journals go first and the id last,
     so that the node refuses to start after a partial removal.
     """
-    for name in _raft_files(disk, path):
+    for name in raft_files_in(disk, path):
         disk.remove(f"{path}/{name}")
     disk.sync_dir(path)
 
 
 def _has_raft_files(disk: Disk, path: str) -> bool:
     """A lock file alone does not count, because a refused start leaves one behind."""
-    return disk.exists(path) and bool(_raft_files(disk, path))
+    return disk.exists(path) and bool(raft_files_in(disk, path))
 
 
-def _raft_files(disk: Disk, path: str) -> list[str]:
+def raft_files_in(disk: Disk, path: str) -> list[str]:
     names = disk.list_dir(path)
     known = (SNAPSHOT_FILE, raft_directory.WITHOUT_VOTE_FILE, raft_directory.FILE_NAME)
     return [*(each for each in names if each.startswith("journal-")), *(each for each in known if each in names)]
@@ -114,11 +115,20 @@ def _check_may_begin(settings: Settings, disk: Disk, path: str) -> None:
     if voters and all(each.node_id != own for each in voters):
         _log.warning("node %d has no Raft files: it makes new ones in %s, which have no vote", own, path)
         return
-    way_back = "run rk restore follow" if len(voters) > 1 else "restore a backup"
+    way_back = "run rk restore follow" if len(voters) > 1 else remedy_without_voters(settings)
     raise StartupError(
         f"node {own} has taken part in cluster {cluster_id}, but its Raft files are missing, {path} has none: mount their disk, "
         f"or name their directory in log.dirs or metadata.log.dir; if they are lost, {way_back}"
     )
+
+
+def remedy_without_voters(settings: Settings) -> str:
+    """What helps a single node whose metadata is lost."""
+    if settings.object_store.backup_enable:
+        command = f"run `rk backup restore --from {shell_word(settings.object_store.url)}`"
+    else:
+        command = "import the logs with `rk log adopt`, unless you have a backup to restore"
+    return f"move the node's directories away, start it empty, and {command}; see {DAMAGE_RUNBOOK}"
 
 
 # Choosing among several directories

@@ -162,16 +162,23 @@ class Rejoining:
 
     @property
     def _are_votes_returned(self) -> bool:
-        return self._returns_votes and self._store.image.feature_level >= UPKEEP
+        is_repair = any(each.is_repaired and not each.has_vote for each in self._consensus.voters())
+        return (
+            self._returns_votes or is_repair or self._intends_own_return
+        ) and self._store.image.feature_level >= UPKEEP
+
+    @property
+    def _intends_own_return(self) -> bool:
+        return any(each.node_id == self._node_id for each in self._store.image.upkeep.returning)
 
     def _missing_vote(self) -> str | None:
-        consensus, image = self._consensus, self._store.image
+        consensus = self._consensus
         if not consensus.has_applied_voters:
             # The image would not show yet that a vote was removed only to be returned.
             return "waiting for a change of the voters to be committed"
         if consensus.has_vote:
             return None
-        if any(each.node_id == self._node_id for each in image.upkeep.returning):
+        if self._intends_own_return:
             return "waiting for its vote: the controller is returning it"
         if not consensus.has_lost_vote:
             return None

@@ -41,6 +41,8 @@ class VoterState:
     match_index: RaftIndex
     connected: bool
     has_vote: bool = True
+    is_repaired: bool = False
+    """Whether the node has itself replaced damaged Raft files. Its vote is returned regardless of the settings."""
 
 
 class StateMachine(Protocol):

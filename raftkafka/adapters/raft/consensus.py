@@ -15,7 +15,7 @@ from random import Random
 from typing import Final
 
 from raftkafka.adapters.raft.core import RaftCore
-from raftkafka.adapters.raft.directory import WITHOUT_VOTE_FILE, load_directory_id
+from raftkafka.adapters.raft.directory import WITHOUT_VOTE_FILE, is_repaired, load_directory_id
 from raftkafka.adapters.raft.history_guard import HistoryGuard
 from raftkafka.adapters.raft.library import COMMAND_NO_OP, COMMAND_REGULAR, check_library
 from raftkafka.adapters.raft.messages import COMMAND_MAX_BYTES, Message, PreVoteRequest, VoteRequest, VotersHint
@@ -96,16 +96,19 @@ class RaftConsensus:
         self._probe = probe
         self._on_fatal = on_fatal
         self._patience = Patience(stall_min_s=settings.election_timeout_min_ms / 2000)
-        self._network = Network(
+        self.new_network = partial(
+            Network,
             node_id=node_id,
             cluster_secret=cluster_secret,
-            identity=lambda: NodeIdentity(cluster_id=self._cluster_id(), directory_id=self._directory_id),
             random=random,
-            on_message=self._message,
-            on_peer=self._peer,
             patience=self._patience,
             heartbeat_s=settings.raft_heartbeat_ms / 1000,
             tls=tls,
+        )
+        self._network = self.new_network(
+            identity=lambda: NodeIdentity(cluster_id=self._cluster_id(), directory_id=self._directory_id),
+            on_message=self._message,
+            on_peer=self._peer,
         )
         self._quorum = Quorum(
             node_id=node_id,
@@ -234,7 +237,7 @@ class RaftConsensus:
             self._tell_voters(node_id)
 
     def _tell_if_replaced(self) -> None:
-        if self._quorum.is_replaced:
+        if self._quorum.is_replaced and not is_repaired(self._directory_id):
             _log.error(
                 "node %d is a voter with another disk than this one: it follows without a vote until it is removed from "
                 "the voters and added again, by an operator or by controller.quorum.auto.rejoin.enable",
@@ -528,6 +531,7 @@ class RaftConsensus:
                     match_index=RaftIndex(own_index),
                     connected=True,
                     has_vote=self._quorum.is_voter,
+                    is_repaired=is_repaired(self._directory_id),
                 )
             )
         return tuple(sorted(states, key=lambda state: state.node_id))
@@ -544,6 +548,7 @@ class RaftConsensus:
             match_index=RaftIndex(match_index),
             connected=self.is_connected(node_id),
             has_vote=self._quorum.counts(node_id) and self.is_connected(node_id),
+            is_repaired=is_repaired(self._network.directory_of(node_id)),
         )
 
     def is_connected(self, node_id: NodeId) -> bool:

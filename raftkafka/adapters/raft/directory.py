@@ -6,6 +6,7 @@ state, and the directory id tells the two apart.
 
 from __future__ import annotations
 
+from random import Random
 from typing import Final
 
 from raftkafka.model.errors import StartupError
@@ -14,7 +15,30 @@ from raftkafka.ports.disk import Disk
 FILE_NAME: Final = "directory.id"
 ID_BYTES: Final = 16
 WITHOUT_VOTE_FILE: Final = "without-vote"
-"""Created by `rk restore follow`. It marks that the node lost its earlier Raft files, including its votes."""
+"""Created by `rk restore follow` and by a repair. It marks that the node lost its earlier Raft files, including its votes."""
+_REPAIRED: Final = b"mend"
+"""Begins the id of files that have replaced damaged ones. To releases before 0.5.0, it is an id like any other."""
+_GARBLED_BYTES_MAX: Final = 4
+
+
+def repaired_id(random: Random) -> bytes:
+    """A new id that asks the controller to return the node's vote."""
+    return _REPAIRED + random.randbytes(ID_BYTES - len(_REPAIRED))
+
+
+def is_repaired(directory_id: bytes) -> bool:
+    return directory_id.startswith(_REPAIRED)
+
+
+def is_garbled(found: bytes, recorded: bytes) -> bool:
+    """Whether `found` is a damaged copy of `recorded`. Two random ids never have so many bytes in common."""
+    if len(found) != len(recorded):
+        return False
+    return 0 < sum(one != other for one, other in zip(found, recorded, strict=True)) <= _GARBLED_BYTES_MAX
+
+
+def write_directory_id(disk: Disk, directory: str, directory_id: bytes) -> None:
+    disk.write_atomic(f"{directory}/{FILE_NAME}", directory_id.hex().encode("ascii") + b"\n")
 
 
 def load_directory_id(disk: Disk, directory: str, new_id: bytes) -> bytes:
@@ -26,7 +50,7 @@ def load_directory_id(disk: Disk, directory: str, new_id: bytes) -> bytes:
     """
     path = f"{directory}/{FILE_NAME}"
     if not disk.exists(path):
-        disk.write_atomic(path, new_id.hex().encode("ascii") + b"\n")
+        write_directory_id(disk, directory, new_id)
         return new_id
     return read_directory_id(disk, directory)
 

@@ -2,7 +2,8 @@
 
 Layer 4. Nodes report their lineages when they connect, and again when they learn of a new term. Invariants: a leader's
 report precedes its entries on every link; no entry or snapshot that contradicts `OwnHistory` reaches the journal; a
-peer is called foreign only for facts that cannot occur in one history, never for being a stale leader.
+peer is called foreign only for facts that cannot occur in one history, never for being a stale leader; a node helps
+to elect no log that lacks an entry which it knows to be committed, even if its own journal has lost that entry.
 """
 
 from __future__ import annotations
@@ -15,7 +16,16 @@ from typing import Final
 from raftkafka.adapters.raft.core import RaftCore
 from raftkafka.adapters.raft.journal import Journal
 from raftkafka.adapters.raft.library import COMMAND_NO_OP, COMMAND_VOTERS
-from raftkafka.adapters.raft.messages import AppendEntries, HistoryReport, Message, SnapshotChunk
+from raftkafka.adapters.raft.messages import (
+    AppendEntries,
+    HistoryReport,
+    Message,
+    PreVoteAnswer,
+    PreVoteRequest,
+    SnapshotChunk,
+    Vote,
+    VoteRequest,
+)
 from raftkafka.adapters.raft.network import Network
 from raftkafka.adapters.raft.snapshot import Snapshot
 from raftkafka.adapters.raft.spans import lineage_of
@@ -122,10 +132,20 @@ class HistoryGuard:
         if peer.is_foreign or isinstance(message, HistoryReport):
             return False
         if not isinstance(message, AppendEntries | SnapshotChunk):
-            return True
+            return not self._elects_a_short_log(message)
         may_lead = self._may_follow(peer, message) if peer.sends_reports else self._fits(node_id, message)
         # Raft answers an earlier term without looking at the entries.
         return message.term < self._core.term or (may_lead and message.term >= self.history.lineage.last_term)
+
+    def _elects_a_short_log(self, message: Message) -> bool:
+        """Raft compares a candidate only with the journal, which may have been cut short or be an older copy."""
+        committed = self.history.lineage.last_term, self.history.lineage.last_index
+        _, last_index, last_term = self._core.last_entry()
+        if (last_term, last_index) >= committed:
+            return False
+        if isinstance(message, VoteRequest | PreVoteRequest):
+            return (message.last_term, message.last_index) < committed
+        return isinstance(message, Vote | PreVoteAnswer)
 
     def _may_follow(self, peer: _Peer, message: AppendEntries | SnapshotChunk) -> bool:
         if peer.report is None or not peer.has_committed or peer.report.log.last_term != message.term:

@@ -2,7 +2,7 @@
 
 Layer 4. A segment starts with a full copy of the journal (BASE ... COMPLETE), followed by changes. Nothing in a segment
 is acknowledged before its COMPLETE is synced. An incomplete newest segment therefore means a crash during compaction:
-it is dropped, and the previous segment is used. Any other damage prevents the start.
+it is dropped, and the previous segment is used. Any other damage is an error (see `node.raft_repair`).
 """
 
 from __future__ import annotations

@@ -21,7 +21,7 @@ from raftkafka.adapters.raft.voters import VoterBook
 from raftkafka.broker import background
 from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.broker.turns import in_slices
-from raftkafka.model.errors import CorruptionError, DiskFullError, InvariantViolationError, RaftKafkaError, StorageError
+from raftkafka.model.errors import CorruptionError, DiskFullError, InvariantViolationError, StorageError
 from raftkafka.model.ids import RaftIndex
 from raftkafka.model.slices import sliced
 from raftkafka.ports.consensus import StateMachine
@@ -216,11 +216,7 @@ class SnapshotSerializer:
     # Sending and receiving; `transfer` splits the library's single message into chunks
 
     def getTransmissionData(self, node: RaftNode) -> tuple[bytes, bool, bool]:  # noqa: N802
-        try:
-            return self._store.read(), True, True
-        except RaftKafkaError as error:
-            self._on_failure(error)
-            raise
+        return self._store.read(), True, True
 
     def is_ready_for(self, content: bytes) -> bool:
         """Whether `setTransmissionData` takes one short step. If not, the state is being decoded in slices."""

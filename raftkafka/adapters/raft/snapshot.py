@@ -80,6 +80,7 @@ class SnapshotStore:
         self._disk = disk
         self._directory = directory
         self._path = f"{directory}/{FILE_NAME}"
+        self._content = b""
         self.index = 0
 
     def load(self) -> Snapshot | None:
@@ -93,27 +94,21 @@ class SnapshotStore:
         # The previous process may have crashed between the rename and the directory sync.
         self._disk.sync_dir(self._directory)
         try:
-            snapshot = decode(self._disk.read_file(self._path))
+            content = self._disk.read_file(self._path)
+            snapshot = decode(content)
         except CorruptionError as error:
             raise StartupError(f"{self._path} cannot be used: {error}") from error
-        self.index = snapshot.index
+        self.index, self._content = snapshot.index, content
         return snapshot
 
     def read(self) -> bytes:
-        """Return the bytes to send to a follower.
-
-        Raises:
-            CorruptionError: the snapshot is damaged.
-            StorageError: a disk operation failed.
-        """
-        content = self._disk.read_file(self._path)
-        decode(content)
-        return content
+        """The bytes to send to a follower. They come from memory, so that damage to the file does not stop a leader."""
+        return self._content
 
     def install(self, content: bytes, snapshot: Snapshot) -> None:
         """Durably store the leader's snapshot before anything depends on it. `snapshot` is the decoded `content`."""
         self._disk.write_atomic(self._path, content)
-        self.index = snapshot.index
+        self.index, self._content = snapshot.index, content
 
     async def write(self, snapshot: Snapshot) -> None:
         """Store a local snapshot, off the event loop. `install` must not be called meanwhile.
@@ -121,5 +116,6 @@ class SnapshotStore:
         Raises:
             StorageError: a disk operation failed.
         """
-        await self._disk.replace(self._path, encode(snapshot))
-        self.index = snapshot.index
+        content = encode(snapshot)
+        await self._disk.replace(self._path, content)
+        self.index, self._content = snapshot.index, content

@@ -53,7 +53,7 @@ def next_step(
     """The next thing to do, if any. `voters` is the leader's view. `present` are the nodes that could vote: they are
     connected, and their current process is registered and has caught up with the metadata.
 
-    A return that has begun is finished even if `automatic` is False.
+    Even if `automatic` is False, a return that has begun is finished, and a node that has repaired its files gets its vote.
     """
     returning = [each.node_id for each in image.upkeep.returning]
     listed = {each.node_id for each in voters}
@@ -70,8 +70,9 @@ def next_step(
     for node_id in replaced:
         if node_id in returning:
             return Step.REMOVE, node_id
-    if replaced and automatic and image.feature_level >= UPKEEP:
-        return Step.RECORD, replaced[0]
+    due = [each.node_id for each in voters if each.node_id in replaced and (automatic or each.is_repaired)]
+    if due and image.feature_level >= UPKEEP:
+        return Step.RECORD, min(due)
     return None
 
 
@@ -144,13 +145,15 @@ class ReturningVoters:
                 if step is not None:
                     await self._try(*step)
                     continue
-            is_needed = self._store.image.upkeep.returning or (self._automatic and self._without_vote())
+            is_needed = self._store.image.upkeep.returning or self._without_vote()
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(LOOK_S if is_needed else None):
                     await self._wake.wait()
 
     def _without_vote(self) -> list[NodeId]:
-        return [each.node_id for each in self._consensus.voters() if each.connected and not each.has_vote]
+        """The connected voters whose votes are due to be returned."""
+        lacking = [each for each in self._consensus.voters() if each.connected and not each.has_vote]
+        return [each.node_id for each in lacking if self._automatic or each.is_repaired]
 
     def _next_step(self) -> tuple[Step, NodeId] | None:
         image, now = self._store.image, asyncio.get_running_loop().time()

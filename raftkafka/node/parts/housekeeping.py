@@ -27,9 +27,15 @@ def build_housekeeping(given: Given, member: Member, services: Services, isr: Is
     async def sweep_isr() -> None:
         await in_slices(isr.sweep, services.replicas)
 
+    # A starting node has the topic configs of its last snapshot, which may keep fewer records than the current ones.
     async def apply_retention() -> None:
-        await log_dirs.delete_old_segments()
-        await cleaner.trim_mirrors()
+        if services.is_current():
+            await log_dirs.delete_old_segments()
+            await cleaner.trim_mirrors()
+
+    async def compact() -> None:
+        if services.is_current():
+            await cleaner.clean_all()
 
     duties = [
         Duty(
@@ -57,7 +63,7 @@ def build_housekeeping(given: Given, member: Member, services: Services, isr: Is
             interval_s=settings.log.producer_id_expiration_check_interval_ms / 1000,
             work=log_dirs.expire_producers,
         ),
-        Duty(name=TaskKind.COMPACTION, interval_s=settings.log.cleaner_backoff_ms / 1000, work=cleaner.clean_all),
+        Duty(name=TaskKind.COMPACTION, interval_s=settings.log.cleaner_backoff_ms / 1000, work=compact),
         Duty(name=TaskKind.ISR_SWEEP, interval_s=settings.replica.lag_time_max_ms / 2000, work=sweep_isr),
         Duty(name=TaskKind.RAFT_DIRECTORY, interval_s=RAFT_DISK_CHECK_INTERVAL_S, work=consensus.check_disk),
         Duty(
