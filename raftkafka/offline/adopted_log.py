@@ -21,6 +21,7 @@ from raftkafka.record.assembling import blank_header
 from raftkafka.record.header import HEADER_BYTES, TRANSACTIONAL, BatchHeader, Buffer
 from raftkafka.record.rewrite import emptied
 from raftkafka.storage.config import LogConfig
+from raftkafka.storage.directory.state import LogState
 from raftkafka.storage.log import Log
 from raftkafka.storage.segment import inspection
 from raftkafka.storage.segment.index import RELATIVE_MAX
@@ -79,8 +80,7 @@ class AdoptedLog:
             topic=directory,
             config=config,
             clean=False,
-            recovery_point=Offset(start_offset),
-            log_start_offset=Offset(start_offset),
+            saved=LogState(start=Offset(start_offset), recovery_point=Offset(start_offset)),
             now_ms=_NO_TIME,
         )
         return cls(disk, directory, log, config)

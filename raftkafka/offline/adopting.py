@@ -16,7 +16,7 @@ from __future__ import annotations
 import os
 import time
 from collections.abc import AsyncGenerator, Iterable, Sequence
-from contextlib import aclosing, suppress
+from contextlib import aclosing, closing, suppress
 from functools import cached_property
 from glob import escape, glob
 from itertools import chain
@@ -42,8 +42,10 @@ from raftkafka.offline.other_replicas import OtherReplicas
 from raftkafka.offline.replaying import replay_journal
 from raftkafka.offline.restoring import log_paths, stopped
 from raftkafka.record.header import BatchHeader, set_producer, stamp
-from raftkafka.storage.directory import checkpoint
+from raftkafka.storage.directory.folders import with_suffix
 from raftkafka.storage.directory.log_directory import PARTITION_METADATA_FILE
+from raftkafka.storage.directory.opening import open_state
+from raftkafka.storage.directory.state import LogState
 from raftkafka.storage.segment.segment import base_offsets, file_name
 
 _REPLACED: Final = ".replaced"
@@ -220,7 +222,8 @@ async def _adopt(node: _Node, source: str) -> Adopted:
     directory = next((each for each in log_paths(settings) if _has_replica(disk, f"{each}/{log.name}")), None)
     if directory is None:
         return Adopted(partition=log.name, path=None, left_out="no replica here")
-    target, making = f"{directory}/{log.name}", f"{directory}/{log.name}.adopting"
+    target = f"{directory}/{log.name}"
+    making = with_suffix(target, ".adopting")
     if _has_records(disk, target):
         raise StartupError(f"{target} has records: only an empty partition can take over a log")
     node.check_others(log)
@@ -231,7 +234,7 @@ async def _adopt(node: _Node, source: str) -> Adopted:
         kept = KeptBatches(log, node.unfinished)
         records = CoordinatorRecords(log, node.partitions(log.topic))
         written = await _written(disk, kept, records, making, index_interval_bytes=settings.log.index_interval_bytes)
-        await _forget_checkpoints(disk, directory, log)
+        await _reset_state(disk, directory, log)
         _put_in_place(disk, making, target)
     except BaseException:
         _remove(disk, making)
@@ -278,8 +281,8 @@ async def _written(
 
 def _has_replica(disk: OsDisk, path: str) -> bool:
     """Whether the partition directory exists. Restores a directory that an interrupted adoption left renamed."""
-    if not disk.exists(path) and disk.exists(path + _REPLACED):
-        disk.rename(path + _REPLACED, path)
+    if not disk.exists(path) and disk.exists(with_suffix(path, _REPLACED)):
+        disk.rename(with_suffix(path, _REPLACED), path)
     return disk.exists(path)
 
 
@@ -288,23 +291,22 @@ def _has_records(disk: OsDisk, path: str) -> bool:
     return any(disk.file_size(f"{path}/{file_name(base)}") for base in bases)
 
 
-async def _forget_checkpoints(disk: OsDisk, directory: str, log: KafkaLog) -> None:
-    """Checkpoint the new log start offset, and remove the other checkpoint entries of the empty log."""
-    for file in (checkpoint.RECOVERY_POINT_FILE, checkpoint.HIGH_WATERMARK_FILE, checkpoint.CLEANER_FILE):
-        offsets = dict(checkpoint.read(disk, f"{directory}/{file}"))
-        if offsets.pop((log.topic, log.partition), None) is not None:
-            await checkpoint.write(disk, f"{directory}/{file}", offsets)
-    starts = checkpoint.read(disk, f"{directory}/{checkpoint.LOG_START_FILE}")
-    starts = {**starts, (log.topic, log.partition): Offset(log.log_start_offset)}
-    await checkpoint.write(disk, f"{directory}/{checkpoint.LOG_START_FILE}", starts)
+async def _reset_state(disk: OsDisk, directory: str, log: KafkaLog) -> None:
+    """Save the new log start offset, and forget all else of the empty log. The next start reads the new one."""
+    name = (log.topic, log.partition)
+    with closing(open_state(disk, disk.real_path(directory))) as state:
+        empty = state.logs.get(name, LogState())
+        state.set(name, LogState(empty.topic_id, empty.since, start=Offset(log.log_start_offset)))
+        await state.save()
 
 
 def _put_in_place(disk: OsDisk, made: str, target: str) -> None:
-    _remove(disk, target + _REPLACED)
-    disk.rename(target, target + _REPLACED)
+    replaced = with_suffix(target, _REPLACED)
+    _remove(disk, replaced)
+    disk.rename(target, replaced)
     disk.rename(made, target)
     disk.sync_dir(os.path.dirname(target))
-    disk.remove_tree(target + _REPLACED)
+    disk.remove_tree(replaced)
 
 
 def _remove(disk: OsDisk, path: str) -> None:

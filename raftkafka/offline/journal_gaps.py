@@ -18,6 +18,7 @@ from raftkafka.model.escaping import shell_command
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import PartitionIndex, TopicIdPartition
 from raftkafka.storage.directory.log_directory import PARTITION_METADATA_FILE, decode_topic_id
+from raftkafka.storage.directory.state_format import STATE_FILES
 from raftkafka.storage.journal.layout import EXPECTED_FILE, JOURNAL_FILE
 from raftkafka.storage.journal.replay import Piece, read_journal
 from raftkafka.storage.segment.segment import file_name
@@ -43,8 +44,8 @@ def journal_gaps(paths: Iterable[str]) -> list[Gap]:
             by_directory.setdefault(Path(os.path.abspath(path)).parent.parent, []).append(path)
     gaps: list[Gap] = []
     for directory, segments in by_directory.items():
-        has_journal = any(os.path.exists(directory / name) for name in (JOURNAL_FILE, EXPECTED_FILE))
-        if has_journal and (first := set(_compare(directory, segments))):
+        may_have_journal = any(os.path.exists(directory / name) for name in (JOURNAL_FILE, EXPECTED_FILE, *STATE_FILES))
+        if may_have_journal and (first := set(_compare(directory, segments))):
             gaps += [each for each in _compare(directory, segments) if each in first]
     return gaps
 

@@ -6,18 +6,18 @@ recorded. A replay that was interrupted can be repeated, also by the node.
 
 from __future__ import annotations
 
-import re
-from contextlib import closing
+from contextlib import ExitStack, closing
 from pathlib import PurePath
 
 from raftkafka.adapters.disk.os_disk import OsDisk
 from raftkafka.model.errors import CorruptionError, DiskFullError, StartupError
 from raftkafka.model.frozen import frozen
-from raftkafka.model.ids import DirectoryId, NodeId, PartitionIndex, TopicIdPartition
+from raftkafka.model.ids import Offset, PartitionIndex, TopicIdPartition
 from raftkafka.ports.disk import Disk
 from raftkafka.storage.directory.log_directory import LOCK_FILE, META_FILE, LogDirectory
-from raftkafka.storage.journal.layout import EXPECTED_FILE, JOURNAL_FILE
-from raftkafka.storage.journal.replay import read_journal, replay
+from raftkafka.storage.directory.opening import open_state
+from raftkafka.storage.journal.layout import JOURNAL_FILE
+from raftkafka.storage.journal.replay import note_replayed, read_journal, replay
 from raftkafka.storage.journal.ring import remove_journal
 
 
@@ -42,7 +42,7 @@ async def replay_journal(path: str) -> Replayed | None:
         if not disk.exists(f"{path}/{META_FILE}"):
             raise StartupError(f"{path} is not a log directory of a node: {META_FILE} is missing")
         disk.lock(f"{path}/{LOCK_FILE}").release()  # a node may run without a journal
-        if not any(disk.exists(f"{path}/{name}") for name in (JOURNAL_FILE, EXPECTED_FILE)):
+        if not disk.exists(f"{path}/{JOURNAL_FILE}") and read_journal(disk, path, {}) is None:
             return None  # opening the directory would remove its clean-shutdown marker
         try:
             with closing(_opened(disk, path)) as directory:
@@ -54,18 +54,22 @@ async def replay_journal(path: str) -> Replayed | None:
 
 
 def _opened(disk: Disk, path: str) -> LogDirectory:
-    """Open the directory as its owner. If the owner is unreadable, `LogDirectory.open` says so."""
-    owner = re.search(rb"^\s*broker\.id\s*=\s*([0-9]+)", disk.read_file(f"{path}/{META_FILE}"), re.MULTILINE)
-    broker_id = NodeId(int(owner[1]) if owner else -1)
-    return LogDirectory.open(disk, path, cluster_id="", broker_id=broker_id, new_directory_id=DirectoryId(b""))
+    """Open the directory, whichever broker owns it."""
+    with ExitStack() as stack:
+        lock = disk.lock(f"{path}/{LOCK_FILE}")
+        stack.callback(lock.release)
+        directory = LogDirectory(disk, path, lock, stack.enter_context(closing(open_state(disk, path))))
+        stack.pop_all()
+    return directory
 
 
 async def _replay(disk: Disk, directory: LogDirectory) -> Replayed | None:
-    paths = {log.topic_partition: log.path for log in directory.discover()}
-    left = read_journal(disk, directory.path, paths)
+    found, state = directory.discover(), directory.state_file
+    paths = {log.topic_partition: log.path for log in found}
+    left = read_journal(disk, directory.path, paths, state)
     if left is None:
         return None
-    for (topic, partition), listed in directory.inventory.logs.items():
+    for (topic, partition), listed in directory.state.logs.items():
         key = listed.topic_id and TopicIdPartition(listed.topic_id, PartitionIndex(partition))
         if key in left.pieces and key not in paths:
             raise StartupError(
@@ -73,12 +77,15 @@ async def _replay(disk: Disk, directory: LogDirectory) -> Replayed | None:
                 "mount it or move it back. If it is lost, start the node instead"
             )
     written, losses = [], [] if left.damage is None else [left.damage]
-    for key, path in paths.items():
+    for log in found:
+        key, is_damaged = log.topic_partition, False
         try:
-            written.append(await replay(disk, disk.real_path(path), left.pieces.get(key, [])))
+            written.append(await replay(disk, disk.real_path(log.path), left.pieces.get(key, [])))
         except CorruptionError as error:
-            losses += [] if str(error) in losses else [str(error)]
+            losses.append(str(error))
+            is_damaged = True
+        note_replayed(state, log.name, left.ends.get(key, Offset(0)), is_damaged=is_damaged)
     if losses:
-        directory.admit_loss()
-    await remove_journal(disk, directory.path)
+        directory.admit_loss(losses[0], [] if left.damage is None else left.in_doubt(directory.state.logs))
+    await remove_journal(disk, directory.path, state, keeps_file=bool(losses))
     return Replayed(restored_bytes=sum(written), logs=sum(map(bool, written)), losses=tuple(losses))

@@ -11,7 +11,7 @@ interruption at any step, the node either starts as part of the old cluster or r
 from __future__ import annotations
 
 from collections.abc import Iterator
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, closing, contextmanager
 from dataclasses import replace
 from zlib import crc32
 
@@ -35,6 +35,8 @@ from raftkafka.node.raft_contents import read
 from raftkafka.node.raft_files import default_path, raft_path, remove_raft_files, with_raft_files
 from raftkafka.ports.consensus import RaftVoter
 from raftkafka.storage.directory import log_directory
+from raftkafka.storage.directory.identity import DirectoryIdentity
+from raftkafka.storage.directory.opening import open_state
 
 
 @frozen
@@ -190,8 +192,9 @@ def _own_voter(settings: Settings, directory_id: bytes) -> RaftVoter:
 
 def _name_cluster(disk: OsDisk, settings: Settings, cluster_id: str) -> None:
     for path in log_paths(settings):
-        identity = log_directory.identify(disk, path, "", settings.node_id, DirectoryId(b""))
-        log_directory.write_identity(disk, path, replace(identity, cluster_id=cluster_id))
+        own = DirectoryIdentity(cluster_id="", broker_id=settings.node_id, directory_id=DirectoryId(b""))
+        with closing(open_state(disk, disk.real_path(path), own)) as state:
+            state.save_identity(replace(state.identity, cluster_id=cluster_id))
 
 
 async def _raise_term(disk: OsDisk, path: str, term: int) -> None:

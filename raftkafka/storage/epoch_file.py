@@ -1,4 +1,4 @@
-"""The `leader-epoch-checkpoint` file of one log.
+"""The `leader-epoch-checkpoint` file of one log. From feature level 14 on, the state file has the epochs instead.
 
 Layer 2. A new file is written beside the old one, included in the log's next group sync and then renamed. Leader
 changes, which affect many partitions at once, therefore need no sync on the event loop. Invariant: the recovery point
@@ -11,10 +11,10 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Final
 
-from raftkafka.model.errors import CorruptionError, DiskFullError
+from raftkafka.model.errors import CorruptionError, DiskFullError, FileError
 from raftkafka.model.ids import LeaderEpoch, Offset
 from raftkafka.ports.disk import Disk, File
-from raftkafka.replica.epochs import EpochHistory
+from raftkafka.replica.epochs import EpochEntry, EpochHistory
 
 EPOCHS_FILE: Final = "leader-epoch-checkpoint"
 NEXT_SUFFIX: Final = ".next"
@@ -31,6 +31,21 @@ class EpochFile:
         self._path = f"{directory}/{EPOCHS_FILE}"
         self._syncing: File | None = None
         self._unsaved_since = unsaved_from
+        self._is_retired = False
+        self._entries: tuple[EpochEntry, ...] | None = None
+
+    def retire(self) -> None:
+        """Write the file no more, because the state of the log has `entries`."""
+        self.close()
+        self._is_retired = True
+        self.unsaved_from = self._unsaved_since = None
+
+    @property
+    def entries(self) -> tuple[EpochEntry, ...]:
+        """The history as a value. It is kept, because every sync of the log asks for it."""
+        if self._entries is None:
+            self._entries = self.history.entries()
+        return self._entries
 
     def assign(self, epoch: LeaderEpoch, start_offset: int) -> None:
         if self.history.assign(epoch, Offset(start_offset)):
@@ -42,6 +57,9 @@ class EpochFile:
             self._changed_at(offset)
 
     def _changed_at(self, offset: int) -> None:
+        self._entries = None
+        if self._is_retired:
+            return
         self.unsaved_from = offset if self.unsaved_from is None else min(self.unsaved_from, offset)
         self._unsaved_since = offset if self._unsaved_since is None else min(self._unsaved_since, offset)
 
@@ -95,6 +113,9 @@ class EpochFile:
         self.history.clear()
 
     def _replace(self, history: EpochHistory) -> None:
+        self._entries = None
+        if self._is_retired:
+            return
         self._abandon()
         self._disk.write_atomic(self._path, history.encode())
         self.unsaved_from = self._unsaved_since = None
@@ -129,5 +150,5 @@ def load_epochs(disk: Disk, directory: str, names: Sequence[str]) -> EpochHistor
 def _decode(disk: Disk, path: str) -> EpochHistory | None:
     try:
         return EpochHistory.decode(disk.read_file(path))
-    except CorruptionError:
+    except (CorruptionError, FileError):
         return None

@@ -7,10 +7,13 @@ after them (I15).
 from __future__ import annotations
 
 from collections.abc import Sequence
+from contextlib import suppress
 from functools import partial
 
+from crc32c import crc32c
+
 from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode, StorageError
-from raftkafka.model.ids import NO_OFFSET, Offset, TimestampMs, TopicIdPartition
+from raftkafka.model.ids import Offset, TimestampMs, TopicIdPartition
 from raftkafka.ports.disk import Disk, File
 from raftkafka.replica.aborted import AbortedTransactions
 from raftkafka.replica.epochs import EpochHistory
@@ -23,15 +26,19 @@ from raftkafka.storage.cleanup.compaction import Compactor
 from raftkafka.storage.cleanup.log_cleanup import LogCleanup
 from raftkafka.storage.cleanup.trimming import LogTrimming
 from raftkafka.storage.config import LogConfig
+from raftkafka.storage.directory.state import LogState, SegmentState
+from raftkafka.storage.directory.state_file import StateFile
 from raftkafka.storage.epoch_file import EpochFile
-from raftkafka.storage.journal.layout import ENTRY_KEY
+from raftkafka.storage.journal.layout import ENTRY_KEY, Head
 from raftkafka.storage.journal.ring import Journal
+from raftkafka.storage.journal.voids import load_voids
 from raftkafka.storage.producers import abort_index
 from raftkafka.storage.producers.state import ProducerState
 from raftkafka.storage.read.log_reads import LogChangedError, LogReads
 from raftkafka.storage.read.planned_read import ReadResult
 from raftkafka.storage.read.reader import LogReader
-from raftkafka.storage.recovery.recover import Recovered, recover, restore_cleaned_until
+from raftkafka.storage.recovery.recover import SPARSE_FILE, Recovered, recover
+from raftkafka.storage.saved_log import SavedLog
 from raftkafka.storage.segment.open_segments import OpenSegments
 from raftkafka.storage.segment.segment import Segment
 from raftkafka.storage.segment.segments import Segments
@@ -60,7 +67,10 @@ class Log:
     ) -> None:
         self.topic_partition = topic_partition
         self.topic = topic
+        self.name = (topic, int(topic_partition.partition))
         self.directory = directory
+        self._disk = disk
+        self.saved = SavedLog(disk, directory, self.name, recovered.names)
         self.epochs: EpochHistory = recovered.epochs
         self.producers: ProducerTable = recovered.producers
         self.aborted: AbortedTransactions = recovered.aborted
@@ -70,8 +80,9 @@ class Log:
             directory,
             config,
             recovered.segments,
+            saved=self.saved,
             sparse=recovered.sparse,
-            has_sparse_mark=recovered.has_sparse_mark,
+            has_sparse_mark=SPARSE_FILE in recovered.names,
             open_segments=open_segments,
             journal=journal,
         )
@@ -87,7 +98,7 @@ class Log:
             config,
             cleaned_until=recovered.cleaned_until,
             aborted=self.aborted,
-            before_swap=partial(_before_swap, segments, producers),
+            before_swap=partial(_before_swap, segments, producers, self.saved),
         )
         state = self.appender = appender_class()(
             str(self), recovered, config, segments=segments, epoch_file=epoch_file, producer_state=producers
@@ -107,7 +118,7 @@ class Log:
             epoch_file=epoch_file,
             producers=producers,
             compactor=compactor,
-            has_recovery_limit=recovered.has_recovery_limit,
+            saved=self.saved,
         )
         segments.before_roll = producers.save_aborted
         segments.has_full_abort_index = partial(abort_index.is_full, self.aborted)
@@ -123,18 +134,18 @@ class Log:
         topic: str,
         config: LogConfig,
         clean: bool,
-        recovery_point: Offset,
-        log_start_offset: Offset,
+        saved: LogState,
         now_ms: TimestampMs,
-        cleaned_until: Offset = NO_OFFSET,
+        acknowledges_unsynced: bool = False,
         open_segments: OpenSegments | None = None,
         journal: Journal | None = None,
         run: RunsSteps = at_once,
     ) -> Log:
         """Open the log in `directory`, or create it if the directory is empty.
 
-        A `clean` log was synced and closed, and is trusted. Otherwise all batches from `recovery_point` on are checked.
-        A torn tail is truncated. Damage that precedes valid batches is kept and reported in `corruption`.
+        A `clean` log was synced and closed. Otherwise all batches from the recovery point on are checked, and a torn
+        tail is truncated. Damage is kept and reported in `corruption`. With `acknowledges_unsynced`, there may be
+        acknowledged records after the durable end.
 
         Raises:
             StorageError: a disk operation failed.
@@ -144,12 +155,11 @@ class Log:
             directory,
             config=config,
             clean=clean,
-            recovery_point=recovery_point,
-            log_start_offset=log_start_offset,
+            saved=saved,
+            acknowledges_unsynced=acknowledges_unsynced,
             now_ms=now_ms,
             run=run,
         )
-        restore_cleaned_until(disk, directory, recovered, cleaned_until)
         return cls(
             disk,
             directory,
@@ -229,7 +239,7 @@ class Log:
 
     @property
     def recovery_point(self) -> Offset:
-        """The value for `recovery-point-offset-checkpoint`. All records and epochs below it are durable."""
+        """All records below it are durable, and so are their epochs once the state has this value."""
         point: int = self.flushed_offset
         for bound in (self._epoch_file.unsaved_from, self._segments.uncertain_from):
             if bound is not None and bound < point:
@@ -243,22 +253,84 @@ class Log:
         An empty one may lack the sync of its name or its truncation. A start after a clean stop relies on both (I1).
         """
         active = self._segments.active
-        return self.recovery_point >= self.log_end_offset and active.cut_is_synced and not active.is_new
+        are_files_durable = active.cut_is_synced and not active.is_new and self._segments.are_closed_ones_synced
+        return are_files_durable and self.recovery_point >= self.log_end_offset
+
+    def keep_state_in(self, file: StateFile, journal: Head | None) -> None:
+        """Describe this log in `file` from now on. Raises as `load_voids`."""
+        before = file.logs[self.name]
+        if before.is_final:
+            file.set_now(self.name, before._replace(is_final=False))
+        if before.durable_end is None and journal is not None:
+            voids = load_voids(self._disk, self.directory, journal)
+            before = before._replace(voids=tuple(voids), voided_journal=journal.journal_id if voids else b"")
+        self.saved.file = file
+        self._epoch_file.retire()
+        if before.durable_end is None:
+            file.set(self.name, self.describe(before._replace(durable_end=Offset(0)), with_segments=True))
+
+    def describe(self, before: LogState, *, with_segments: bool = False) -> LogState:
+        """The state to save in place of `before`."""
+        state = self.appender
+        durable_end = None if before.durable_end is None else max(before.durable_end, state.flushed_offset)
+        if state.corruption is not None and self.saved.file is None:
+            return before  # the next start must find the same damage
+        if self.offline is not None or state.offline is not None:
+            return before._replace(durable_end=durable_end)
+        has_state_file = durable_end is not None
+        # A running compaction has withdrawn the segments that it replaces.
+        with_segments = with_segments and has_state_file and not self.compactor.is_running
+        return LogState(
+            topic_id=before.topic_id,
+            since=before.since,
+            start=state.log_start_offset,
+            recovery_point=self.recovery_point,
+            high_watermark=state.high_watermark,
+            cleaned_until=self.compactor.cleaned_until,
+            durable_end=durable_end,
+            epochs=self._epoch_file.entries if has_state_file else (),
+            segments=self._describe_segments() if with_segments else before.segments,
+            is_sparse=before.is_sparse or self._segments.has_sparse_mark,
+            voids=before.voids,
+            voided_journal=before.voided_journal,
+            doubt=before.doubt,
+        )
+
+    def _describe_segments(self) -> tuple[SegmentState, ...]:
+        """The active segment gets its index files only when the log is closed."""
+        described = []
+        for each in self._segments:
+            if self.reads.is_closed or not (each.is_dirty or each is self._segments.active):
+                start, end = each.base_offset, each.next_offset
+                aborted_crc = crc32c(self.aborted.encode(start, end)) if self.aborted else 0
+                described.append(SegmentState(start, end, each.size, each.max_timestamp, aborted_crc))
+        return tuple(described)
 
     def files_to_sync(self) -> tuple[list[File], Offset]:
         """The unsynced files, oldest first, and the log end that their sync covers. Only one sync may run at a time."""
         end = self.appender.syncing_offset = self.appender.log_end_offset
-        files = [*self._segments.begin_sync(), *self._epoch_file.begin_sync(), *self._producers.begin_sync()]
+        files = self._segments.begin_sync()
+        if self.appender.failure is None:
+            files += [*self._epoch_file.begin_sync(), *self._producers.begin_sync()]
         return files, end
 
     def mark_flushed(self, end: Offset, files: list[File]) -> None:
         """Record that the `files` from `files_to_sync` were synced. Offsets truncated since then do not count."""
         state = self.appender
-        state.flushed_offset = max(state.flushed_offset, min(end, state.syncing_offset))
+        before = state.flushed_offset
+        state.flushed_offset = max(before, min(end, state.syncing_offset))
         self._segments.end_sync(files)
         state.wants_sync = self._segments.wants_sync
         self._epoch_file.end_sync(files)
         self._producers.end_sync(files)
+        if (file := self.saved.file) is not None:
+            file.set(self.name, self.describe(file.logs[self.name]))
+            if state.flushed_offset > before:
+                file.write_ahead()  # the journal knows nothing of these records, and they are about to be acknowledged
+
+    def void_journal(self) -> None:
+        """Keep all entries of the journal so far out of this log. They are those of an earlier log of its partition."""
+        self._segments.void_all()
 
     def allow_journal(self) -> None:
         """The names of all files were durable when the log was opened, so its first append needs no sync of its own."""
@@ -266,7 +338,8 @@ class Log:
 
     def take_offline(self, error: StorageError) -> None:
         """Refuse further appends after a failed sync in the log directory, because unflushed records may be lost."""
-        self.compactor.stop()
+        with suppress(StorageError):  # the next start removes the files of a compaction
+            self.compactor.stop()
         if self.appender.failure is None:
             self.appender.failure = error
 
@@ -279,9 +352,10 @@ class Log:
             StorageError: the epochs could not be written, so the shutdown must not be marked as clean.
         """
         self.compactor.stop()
+        self.saved.file = None
         self.reads.is_closed = True
         self.reads.forget()
-        writes = self.offline is None and not to_be_deleted
+        writes = self.offline is None and self.appender.offline is None and not to_be_deleted
         try:
             if writes:
                 self._epoch_file.save(self.log_end_offset)
@@ -293,8 +367,9 @@ class Log:
             self._segments.close(write_indexes=writes)
 
 
-def _before_swap(segments: Segments, producers: ProducerState, group: Sequence[Segment]) -> None:
+def _before_swap(segments: Segments, producers: ProducerState, saved: SavedLog, group: Sequence[Segment]) -> None:
     """Called before compaction replaces `group` with one segment."""
+    saved.before_swap(group[0].base_offset, group[-1].next_offset)
     producers.save_aborted(*group)
     segments.allow_gaps()
     segments.void_closed(group)

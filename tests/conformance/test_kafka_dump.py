@@ -18,6 +18,7 @@ from raftkafka.record.build import encode_records
 from raftkafka.record.header import iter_headers
 from raftkafka.record.iterate import decode_records
 from raftkafka.storage.config import LogConfig
+from raftkafka.storage.directory.state import LogState
 from raftkafka.storage.log import Log
 from tests.cleaning import Workers
 
@@ -64,8 +65,7 @@ async def write(path: Path, *, compacted: bool) -> tuple[list[tuple], list[tuple
         topic="orders",
         config=LogConfig(segment_bytes=4_000, index_interval_bytes=300, cleanup_policy="compact"),
         clean=False,
-        recovery_point=Offset(0),
-        log_start_offset=Offset(0),
+        saved=LogState(start=Offset(0), recovery_point=Offset(0)),
         now_ms=TimestampMs(START_MS),
     )
     for number in range(BATCHES):

@@ -13,14 +13,27 @@ from typing import Final, Protocol
 from raftkafka.adapters.disk.open_files import NO_DESCRIPTOR, REMEDY, OpenFiles
 from raftkafka.model.errors import (
     DiskFullError,
+    FileError,
     InvariantViolationError,
     NoDescriptorError,
     StorageError,
     SyncFailedError,
+    UnreadableError,
 )
 from raftkafka.ports.disk import Bytes
 
 _FULL: Final = frozenset({errno.ENOSPC, errno.EDQUOT})
+_OF_ONE_FILE: Final = frozenset(
+    {
+        *(errno.EACCES, errno.EPERM, errno.ETXTBSY),
+        *(errno.ENAMETOOLONG, errno.EINVAL, errno.EILSEQ, errno.ENOENT, errno.EEXIST),
+        *(errno.ENOTDIR, errno.EISDIR, errno.ENOTEMPTY, errno.ELOOP, errno.EMLINK, errno.EFBIG),
+        *(errno.EXDEV, errno.EBUSY),
+    }
+)
+"""The errors of a file's rights, its name, its type or size, and its place in a mount or in the layer of an image."""
+_UNREADABLE: Final = frozenset({errno.EIO, errno.EBADMSG, errno.ENODATA, getattr(errno, "EUCLEAN", errno.EIO)})
+"""How drives and file systems answer a read of a bad sector, or of a block that fails their checksum."""
 FILE_FLAGS: Final = os.O_RDWR | os.O_APPEND | os.O_NOFOLLOW | os.O_CLOEXEC
 _NO_NOWAIT: Final = frozenset({errno.EOPNOTSUPP, errno.EINVAL, errno.ENOSYS})
 _KNOWS_NOWAIT: Final = hasattr(os, "RWF_NOWAIT")
@@ -52,15 +65,23 @@ def _failure(action: str, path: str, error: OSError) -> StorageError:
     if error.errno in NO_DESCRIPTOR:
         allowed = resource.getrlimit(resource.RLIMIT_NOFILE)[0]
         return NoDescriptorError(f"cannot {action} {path}: {error.strerror}, {allowed} are allowed ({REMEDY})")
-    kind = DiskFullError if error.errno in _FULL else StorageError
+    kind = StorageError
+    if error.errno in _FULL:
+        kind = DiskFullError
+    elif error.errno in _OF_ONE_FILE:
+        kind = FileError
+    elif error.errno in _UNREADABLE and action in ("read", "list"):
+        kind = UnreadableError
     return kind(f"cannot {action} {path}: {error.strerror or error}")
 
 
 @contextlib.contextmanager
 def failed_syncs(path: str) -> Iterator[None]:
-    """Treat every error as a failed sync, even a full disk: the unwritten data is lost from the cache too."""
+    """Treat even a full disk as a failed sync: the unwritten data is lost from the cache too."""
     try:
         yield
+    except (FileNotFoundError, NotADirectoryError, PermissionError) as error:
+        raise _failure("sync", path, error) from error  # it could not be opened, so no sync has begun
     except OSError as error:
         raise SyncFailedError(f"cannot sync {path}: {error.strerror or error}") from error
 
@@ -139,7 +160,7 @@ class OsFile:
             status = os.fstat(fd)
         if (status.st_dev, status.st_ino) != self._inode:
             os.close(fd)
-            raise StorageError(f"{self.path} was replaced by another file")
+            raise UnreadableError(f"{self.path} was replaced by another file")
         self.descriptor = fd
         self._disk.open_files.opened(self)
         return fd
@@ -214,7 +235,7 @@ class OsFile:
             if error.errno in _NO_NOWAIT:
                 self._nowait_works = False  # per file: other files may be on other file systems
                 return self.read(position, count)
-            raise StorageError(f"cannot read {self.path}: {error.strerror or error}") from error
+            raise _failure("read", self.path, error) from error
         return memoryview(buffer).toreadonly() if got == count else None
 
     def truncate(self, size: int) -> None:
@@ -227,7 +248,8 @@ class OsFile:
             os.ftruncate(fd, size)
             if before.st_size == size:
                 # Only reserved space was released. Keep the mtime: retention uses it for records without timestamps.
-                os.utime(fd, ns=(before.st_atime_ns, before.st_mtime_ns))
+                with contextlib.suppress(OSError):  # only the owner may, and a later time only keeps records longer
+                    os.utime(fd, ns=(before.st_atime_ns, before.st_mtime_ns))
         self.size = self._reserved = size
         self._cuts += 1
 

@@ -24,7 +24,7 @@ from raftkafka.model.ids import (
     TopicId,
     TopicIdPartition,
 )
-from raftkafka.storage.directory.inventory import ListedLog, LogName
+from raftkafka.storage.directory.state import LogName, LogState
 
 _log = logging.getLogger("raftkafka.log")
 
@@ -61,8 +61,8 @@ class FoundLogs:
         if other is None:
             return opened
         name = (topic, int(key.partition))
-        older, newer = sorted((other, opened), key=lambda each: each.directory.inventory.logs[name].since)
-        same_age = older.directory.inventory.logs[name].since == newer.directory.inventory.logs[name].since
+        older, newer = sorted((other, opened), key=lambda each: each.directory.state.logs[name].since)
+        same_age = older.directory.state.logs[name].since == newer.directory.state.logs[name].since
         if same_age or name in older.arrived or name in newer.arrived:
             raise StartupError(
                 f"the log of {topic}-{key.partition} is in two log directories, {other.directory.path} and "
@@ -81,27 +81,26 @@ class FoundLogs:
         return newer
 
     def match_moved_logs(self) -> None:
-        """A log that was moved by hand from one log directory to another is not lost; its checkpoints follow it."""
+        """A log that was moved by hand from one log directory to another is not lost; its state follows it."""
         here = {(topic, int(key.partition)): key for opened in self._dirs for key, topic in opened.found.items()}
         for opened in self._dirs:
             for name, listed in list(opened.lost.items()):
                 key = here.get(name)
                 if key is None or listed.topic_id not in (None, key.topic_id):
+                    opened.note_final(name)
                     continue
                 target = self._dir_of[key]
                 if listed.topic_id is not None and name in target.arrived:
-                    for file, before in opened.unopened.items():
-                        if name in before:
-                            target.unopened[file].setdefault(name, before[name])
-                if opened.upkeep.has_entries(key):
-                    _log.error(
-                        "%s-%d was moved to %s without a replay of %s: if the machine has lost power, records may be missing",
-                        *name,
-                        target.directory.path,
-                        opened.journal.path,
-                    )
-                    target.directory.admit_loss()
+                    _move_state(name, listed, opened, target)
                 opened.strike(name)
+
+    def final_state(self, key: TopicIdPartition, topic: str) -> LogState | None:
+        """The state of a log that was damaged or missing at the start, if it says exactly where the log ended."""
+        for opened in self._dirs:
+            log = opened.directory.state.logs.get((topic, key.partition))
+            if log is not None and log.topic_id == key.topic_id and log.is_final and not log.doubt:
+                return log
+        return None
 
     @property
     def previous_broker_epoch(self) -> BrokerEpoch:
@@ -136,7 +135,7 @@ class FoundLogs:
         `image` may be stale: a log of an unknown topic counts as expected, which is harmless if the topic was deleted.
         """
 
-        def may_be_expected(name: LogName, listed: ListedLog) -> bool:
+        def may_be_expected(name: LogName, listed: LogState) -> bool:
             unknown = listed.topic_id is not None and listed.topic_id not in image.topics
             return unknown or _is_expected(image, name, listed, self._node_id)
 
@@ -173,6 +172,20 @@ class FoundLogs:
             )
 
 
+def _move_state(name: LogName, log: LogState, source: OpenLogDir, target: OpenLogDir) -> None:
+    """Raises StorageError."""
+    assert log.topic_id is not None
+    if source.directory.state_file is not None and target.directory.state_file is None:
+        target.begin_state_file_now()  # a new directory, which has not heard of the feature level yet
+    target.directory.state.set(name, log)
+    if (file := target.directory.state_file) is not None:
+        file.sync_now()  # before the source forgets the log
+    if source.upkeep.give_up(TopicIdPartition(log.topic_id, PartitionIndex(name[1]))):
+        why = f"{name[0]}-{name[1]} was moved to {target.directory.path} without a replay of {source.journal.path}"
+        _log.error("%s: if the machine has lost power, records may be missing", why)
+        target.directory.admit_loss(why, [name])
+
+
 def _counted(names: list[str]) -> str:
     return "1 log is" if len(names) == 1 else f"{len(names)} logs are"
 
@@ -182,7 +195,7 @@ def _listed(names: list[str]) -> str:
     return ", ".join(names[:NAMES_MAX]) + more
 
 
-def _is_expected(image: Image, name: LogName, listed: ListedLog, node_id: NodeId) -> bool:
+def _is_expected(image: Image, name: LogName, listed: LogState, node_id: NodeId) -> bool:
     """Whether `image` assigns the log to this broker; a log without a topic id is matched by topic name."""
     topic_id = listed.topic_id or image.topic_ids.get(name[0])
     return topic_id is not None and is_wanted(image, TopicIdPartition(topic_id, PartitionIndex(name[1])), node_id)

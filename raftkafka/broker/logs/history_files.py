@@ -58,7 +58,7 @@ def _framed(rest: bytes) -> bytes:
 def _is_outdated(lineage: Lineage, opened: OpenLogDir) -> bool:
     """Whether the node has registered since the file was written, as after a rollback. An epoch is a Raft index."""
     directory = opened.directory
-    epochs = [directory.previous_broker_epoch, *(each.since for each in directory.inventory.logs.values())]
+    epochs = [directory.previous_broker_epoch, *(each.since for each in directory.state.logs.values())]
     return max(epochs) > lineage.last_index
 
 

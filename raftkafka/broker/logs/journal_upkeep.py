@@ -1,7 +1,8 @@
 """The life of a log directory's journal: its replay after a crash, its checkpoints, and its removal at a clean stop.
 
 Layer 3. Invariants: a commit is released only after its bytes are synced in their segments (I1). A log is opened only after
-its entries are replayed, and is created only when no entry of an earlier log of that partition is live.
+its entries are replayed, and no entry of an earlier log of its partition can reach a new one. The journal stays until all
+of it is applied, or the cluster has given up the logs that are missing.
 """
 
 from __future__ import annotations
@@ -9,21 +10,24 @@ from __future__ import annotations
 import asyncio
 import logging
 from asyncio.tasks import sleep
-from collections.abc import Callable, Iterator
-from contextlib import AbstractContextManager, suppress
-from typing import Final, Protocol
+from collections.abc import AsyncIterator, Callable, Iterator
+from contextlib import asynccontextmanager, suppress
+from typing import TYPE_CHECKING, Final
 
 from raftkafka.broker import background
 from raftkafka.broker.logs.flusher import SHARE, SHARE_MIN, Flusher
 from raftkafka.broker.logs.journal_writer import PORTION_BYTES, JournalWriter
+from raftkafka.broker.logs.late_sync import AFTER_JOURNAL_S, LateSync
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.task_kinds import TaskKind
-from raftkafka.model.errors import CorruptionError, DiskFullError, StorageError
-from raftkafka.model.ids import TopicIdPartition
-from raftkafka.model.settings.values import INT64_MAX
+from raftkafka.model.errors import CorruptionError, DiskFullError, FileError, StorageError
+from raftkafka.model.ids import Offset, TopicIdPartition
 from raftkafka.ports.disk import Disk
-from raftkafka.storage.journal.replay import Journaled, Piece, replay
+from raftkafka.storage.journal.replay import Journaled, Piece, note_replayed, replay
 from raftkafka.storage.journal.ring import Journal
+
+if TYPE_CHECKING:
+    from raftkafka.broker.logs.log_dir import OpenLogDir
 
 _log = logging.getLogger("raftkafka.log")
 
@@ -34,18 +38,6 @@ RETRY_S: Final = 1.0
 WARN_EVERY_S: Final = 60.0
 
 
-class Directory(Protocol):
-    """The log directory, as the upkeep sees it."""
-
-    failed: StorageError | None
-
-    def found_path(self, key: TopicIdPartition) -> str | None: ...
-
-    def taking_offline(
-        self, failures: type[StorageError], *, unless: type[StorageError] | tuple[()] = ()
-    ) -> AbstractContextManager[None]: ...
-
-
 class JournalUpkeep:
     """Methods raise StorageError if the disk is full or has failed. A failure takes the directory offline."""
 
@@ -54,7 +46,7 @@ class JournalUpkeep:
         journal: Journal,
         left: Journaled | None,
         *,
-        directory: Directory,
+        directory: OpenLogDir,
         writer: JournalWriter,
         flusher: Flusher,
         disk: Disk,
@@ -76,26 +68,52 @@ class JournalUpkeep:
         self._warned_at = float("-inf")
         self._is_left = left is not None
         self._unreplayed: dict[TopicIdPartition, list[Piece]] = {} if left is None else left.pieces
+        self._ends = {} if left is None else left.ends
+        self._obstacles: dict[TopicIdPartition, StorageError] = {}
+        """Why the logs in `_unreplayed` could not be replayed."""
+        self._keeps_file = left is not None and left.damage is not None
         self._departed = dict.fromkeys(self._unreplayed, 0)
         """Logs that may be gone, with the last commit that may name them."""
         if left is not None:
             journal.head, journal.next_sequence = left.head, left.next_sequence
-        writer.on_filling = self._start
+        self._late_sync = LateSync(self._note_durable, pause_s=AFTER_JOURNAL_S, of=journal.path)
+        writer.on_filling, writer.on_durable = self._start, self._late_sync.request
+
+    async def _note_durable(self) -> None:
+        self._journal.note_durable(*self._writer.durable)
+        await self._directory.sync_state()
+
+    @asynccontextmanager
+    async def at_rest(self) -> AsyncIterator[None]:
+        """Meanwhile, the journal is neither created, replayed nor removed."""
+        async with self._turn:
+            yield
 
     # Logs that come and go
 
-    def has_entries(self, key: TopicIdPartition) -> bool:
-        """Whether an earlier process has left bytes of this log that are not replayed."""
-        return key in self._unreplayed
+    def give_up(self, key: TopicIdPartition) -> bool:
+        """This log has left the directory. True if it has entries, which then remain in a copy of the file."""
+        has_entries = self._unreplayed.pop(key, None) is not None
+        self._keeps_file = self._keeps_file or has_entries
+        return has_entries
 
-    async def before_open(self, key: TopicIdPartition, *, is_new: bool) -> None:
+    async def before_open(self, key: TopicIdPartition) -> None:
         if self._is_left:
             async with self._turn:
                 await self._replay(only=key if self._has_tried else None)
-        if is_new and key in self._departed:
+        if key in self._unreplayed:
+            obstacle = self._obstacles[key]
+            raise type(obstacle)(f"{self._journal.path} cannot be replayed: {obstacle}")
+
+    async def before_create(self, key: TopicIdPartition) -> None:
+        """Try to release the entries of an earlier log of this partition. See `may_name`."""
+        self._unreplayed.pop(key, None)
+        if self.may_name(key):
             await self.checkpoint()
-        if key in self._unreplayed or (is_new and key in self._departed):
-            raise DiskFullError(f"{self._journal.path} cannot be replayed until the disk has space")
+
+    def may_name(self, key: TopicIdPartition) -> bool:
+        """Whether a log that is gone may have live entries. A new log of its partition must then void them."""
+        return key in self._departed
 
     async def before_removal(self, partition: Partition) -> None:
         """Return once the files of a log that takes no more appends may be closed."""
@@ -106,7 +124,7 @@ class JournalUpkeep:
     # The replay
 
     async def replay(self) -> None:
-        """Replay what the disk has space for."""
+        """Replay into all logs that are there and can be written."""
         if self._is_left:
             async with self._turn:
                 await self._replay(only=None)
@@ -119,29 +137,44 @@ class JournalUpkeep:
             for at in range(0, len(keys), REPLAYS_AT_ONCE):
                 replays = map(self._replay_log, keys[at : at + REPLAYS_AT_ONCE])
                 for result in await asyncio.gather(*replays, return_exceptions=True):
-                    if isinstance(result, int):
-                        written.append(result)
-                    elif not isinstance(result, DiskFullError):
+                    if not isinstance(result, int):
                         raise result
+                    written.append(result)
             if any(written):
                 count = sum(map(bool, written))
                 _log.info("%s: restored %d bytes in %d logs", self._journal.path, sum(written), count)
-            if self._unreplayed:
-                self._warn(f"{len(self._unreplayed)} logs stay closed, because the disk has no space to replay them")
-            elif self._is_left:
-                await self._journal.remove()
+        if self._unreplayed:
+            self._warn(self._why_it_stays())
+        elif self._is_left:
+            with suppress(DiskFullError), self._directory.taking_offline(StorageError, unless=DiskFullError):
+                await self._journal.remove(keeps_file=self._keeps_file)
                 self._is_left = False
                 self._departed.clear()
 
+    def _why_it_stays(self) -> str:
+        obstacle = next(
+            (self._obstacles[key] for key in self._unreplayed if key in self._obstacles), "the disk is full"
+        )
+        return f"it stays, and {len(self._unreplayed)} logs stay closed until they can be replayed: {obstacle}"
+
     async def _replay_log(self, key: TopicIdPartition) -> int:
-        written, path = 0, self._directory.found_path(key)
-        if path is not None:
+        opened, written, is_damaged = self._directory, 0, False
+        if key not in opened.found and opened.lacks(key):
+            self._obstacles[key] = FileError("the directory of a log is missing")
+            return 0
+        if key in opened.found and self._unreplayed.get(key):
+            name = (opened.found[key], int(key.partition))
             try:
-                written = await replay(self._disk, path, self._unreplayed[key])
-            except CorruptionError:
-                # The start has reported this gap. The log may grow to that position before a second replay.
-                self._journal.void(path, base_offset=0, position=0, end=INT64_MAX)
-        del self._unreplayed[key]
+                written = await replay(self._disk, opened.directory.log_path(*name), self._unreplayed[key])
+            except (DiskFullError, FileError) as error:
+                self._obstacles[key] = error
+                return 0
+            except CorruptionError as error:
+                _log.error("%s", error)
+                is_damaged = self._keeps_file = True
+                opened.directory.admit_loss(str(error), [])  # the recovery of this log finds the gap
+            note_replayed(self._journal.state, name, self._ends.get(key, Offset(0)), is_damaged=is_damaged)
+        self._unreplayed.pop(key, None)
         return written
 
     # Checkpoints
@@ -172,6 +205,8 @@ class JournalUpkeep:
             journal, mark = self._journal, self._journal.mark()
             if journal.file is not None and journal.is_live(mark.sequence - 1):
                 await self._save()
+                with suppress(DiskFullError):  # the state takes over what the commits know of the logs' ends
+                    await self._directory.sync_state()
                 with self._directory.taking_offline(StorageError, unless=DiskFullError):
                     size_bytes = journal.file.size
                     await self._writer.release(mark)
@@ -183,15 +218,20 @@ class JournalUpkeep:
         unsaved = self._writer.unsaved
         for some in self._portions(list(unsaved)):
             before = self._journal.next_sequence
-            for partition in some:
-                self._flusher.request(partition)
-            await self._flusher.next_sync(some)
-            self._check()
+            await self._sync(some)
+            # An error of a side file may have ended a log's sync before it reached the segments.
+            await self._sync([each for each in some if each.offline is not None and each in unsaved])
             for partition in some:
                 if unsaved.get(partition, before) < before:
                     del unsaved[partition]
             if self._journal.is_full:
                 self._warn("it has filled up before its checkpoint ended, so each log is synced by itself for now")
+
+    async def _sync(self, partitions: list[Partition]) -> None:
+        for partition in partitions:
+            self._flusher.request(partition)
+        await self._flusher.next_sync(partitions)
+        self._check()
 
     def _portions(self, partitions: list[Partition]) -> Iterator[list[Partition]]:
         gentle = max(1, min(SHARE_MIN, PORTION_BYTES * len(partitions) // max(1, self._journal.used_bytes)))
@@ -218,7 +258,7 @@ class JournalUpkeep:
         async with self._turn:
             self._task.cancel()
             if self._is_left:
-                raise DiskFullError(f"{self._journal.path} cannot be replayed until the disk has space")
+                raise StorageError(f"{self._journal.path}: {self._why_it_stays()}")
             await self._writer.next_sync(())
             # From here on, a late request goes to the flusher.
             self._journal.close()
@@ -231,4 +271,5 @@ class JournalUpkeep:
         """Write nothing more."""
         self._is_closed = True
         self._task.cancel()
+        self._late_sync.stop()
         self._journal.close()

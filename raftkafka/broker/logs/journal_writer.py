@@ -48,11 +48,13 @@ def journaled_logs_max(disk: Disk, directories: int) -> int:
 class _Commit:
     """One sync of the journal, with the rows and the head that were written before it."""
 
-    __slots__ = ("is_durable", "mark", "requests_before", "rows", "sequence")
+    __slots__ = ("is_durable", "mark", "requests_before", "rows", "sequence", "size_bytes")
 
     def __init__(self, sequence: int, requests_before: int, mark: Mark | None) -> None:
         self.sequence, self.requests_before, self.mark = sequence, requests_before, mark
         self.rows: entries.Rows[Partition] = []
+        self.size_bytes = 0
+        """The size of the file."""
         self.is_durable = False
 
 
@@ -79,6 +81,9 @@ class JournalWriter:
         self._loop = asyncio.get_running_loop()
         self._gather, self._end_commit = entries.steps()
         self.on_filling: Callable[[], None] = lambda: None
+        self.on_durable: Callable[[], None] = lambda: None
+        self.durable = (0, 0)
+        """The sequence after the last durable commit, and the size that the file had then."""
         self.unsaved: dict[Partition, int] = {}
         """The partitions that may rely on the journal, each with its last commit. Checkpoints remove them."""
         self.waiting: dict[Partition, Appender] = {}
@@ -158,6 +163,7 @@ class JournalWriter:
             running.append(commit)
             # Commits end in order, so no running one has this handle.
             handle, self._syncs = journal.handles[self._syncs % SYNCS_AT_ONCE], self._syncs + 1
+            commit.size_bytes = journal.handles[0].size
             self._disk.sync_then([handle], partial(self._synced, commit, self._loop.time()))
 
     def _write_head(self, mark: Mark) -> Mark | None:
@@ -218,6 +224,8 @@ class JournalWriter:
         if commit.mark is not None:
             self._journal.release(commit.mark)
             self._end_release(None)
+        self.durable = commit.sequence + bool(commit.rows), commit.size_bytes
+        self.on_durable()
         for partition in self._end_commit(commit.rows):
             try:
                 partition.watermark_moved()

@@ -1,8 +1,8 @@
-"""One log directory that is in use: its partitions, its checkpoints, and what happens when its device fails.
+"""One log directory that is in use: its partitions, their saved state, and what happens when its device fails.
 
 Layer 3. A directory whose device failed, or that has disappeared, is offline until the process ends: after a failed
 sync the data may be gone although a second try succeeds. A full disk is not a failure: its data can be read (see
-`disk_space`).
+`disk_space`). Neither is an error of one file, which costs at most its partition.
 """
 
 from __future__ import annotations
@@ -10,39 +10,32 @@ from __future__ import annotations
 import asyncio
 import logging
 from collections.abc import Callable, Container, Iterable, Iterator
-from contextlib import contextmanager, suppress
+from contextlib import AbstractContextManager, contextmanager, suppress
 from dataclasses import dataclass, field
-from operator import attrgetter
 from typing import Final
 
+from raftkafka.broker.logs.damaged_copies import DamagedCopies
 from raftkafka.broker.logs.disk_space import DiskSpace
 from raftkafka.broker.logs.flusher import Flusher
 from raftkafka.broker.logs.journal_upkeep import JournalUpkeep
 from raftkafka.broker.logs.journal_writer import JournalWriter
+from raftkafka.broker.logs.late_sync import AFTER_SEGMENTS_S, LateSync
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.disk_room import DiskRoom
-from raftkafka.model.errors import DiskFullError, StorageError
-from raftkafka.model.ids import NO_BROKER_EPOCH, BrokerEpoch, Offset, TopicId, TopicIdPartition
+from raftkafka.model.errors import CorruptionError, DiskFullError, FileError, StorageError
+from raftkafka.model.ids import NO_BROKER_EPOCH, BrokerEpoch, TopicId, TopicIdPartition
 from raftkafka.model.slices import sliced
 from raftkafka.ports.probe import LogDirectoryStatistics
-from raftkafka.storage.directory import checkpoint
-from raftkafka.storage.directory.inventory import ListedLog, LogName
 from raftkafka.storage.directory.log_directory import LogDirectory
+from raftkafka.storage.directory.state import ExpectedJournal, LogName, LogState
 from raftkafka.storage.journal.ring import Journal
+from raftkafka.storage.log import Log
 
 _log = logging.getLogger("raftkafka.log")
 
 OFFLINE_AT_ONCE: Final = 64
 """So many replicas of a failed directory go offline at once and get a line in the log. The others follow in slices."""
-
-_Offsets = dict[LogName, Offset]
-_OFFSET_OF: Final[dict[str, Callable[[Partition], Offset]]] = {
-    checkpoint.HIGH_WATERMARK_FILE: attrgetter("high_watermark"),
-    checkpoint.CLEANER_FILE: attrgetter("log.compactor.cleaned_until"),
-    checkpoint.RECOVERY_POINT_FILE: attrgetter("log.recovery_point"),
-    checkpoint.LOG_START_FILE: attrgetter("log.log_start_offset"),
-}
 
 
 @dataclass(slots=True, eq=False)
@@ -56,12 +49,12 @@ class OpenLogDir:
     space: DiskSpace
     on_failure: Callable[[StorageError], None]
     found: dict[TopicIdPartition, str]
-    lost: dict[LogName, ListedLog]
-    """Logs that are in the inventory but missing from the directory."""
+    lost: dict[LogName, LogState]
+    """Logs that are listed in the state but missing from the directory."""
     arrived: set[LogName]
-    """Logs that are in the directory but not in its inventory."""
-    unopened: dict[str, _Offsets]
-    """For each checkpoint file, the offsets that were read from it, without those of logs that have been opened since."""
+    """Logs that are in the directory but were not listed."""
+    damaged: dict[TopicIdPartition, CorruptionError] = field(default_factory=dict)
+    """Logs that are not open, and cannot be opened again before they are replaced."""
     unfinished: dict[TopicIdPartition, str] = field(default_factory=dict)
     """Logs that could not be created or deleted as a whole, on a full disk for example, with the names of their topics."""
     writing: asyncio.Lock = field(default_factory=asyncio.Lock)
@@ -71,10 +64,10 @@ class OpenLogDir:
     """Logs that have left `partitions`, but are still open under their own names."""
     failed: StorageError | None = None
     upkeep: JournalUpkeep = field(init=False)
-    stored: dict[str, _Offsets] = field(init=False)
-    """The content of each checkpoint file. It is unknown, and missing here, after a write has failed."""
-    written: set[str] = field(default_factory=set)
-    """The checkpoint files that this process has written."""
+    copies: DamagedCopies = field(init=False)
+    disputed: set[TopicIdPartition] = field(init=False)
+    """Found logs that are listed under another topic id. Either id may be damaged, so they are never deleted."""
+    _late_sync: LateSync = field(init=False)
     found_by_name: dict[LogName, TopicIdPartition] = field(init=False)
     """`found` indexed by name, which is unique within a directory."""
     _summed: tuple[float, int] = (float("-inf"), 0)
@@ -82,89 +75,112 @@ class OpenLogDir:
 
     def __post_init__(self) -> None:
         self.found_by_name = {(topic, int(key.partition)): key for key, topic in self.found.items()}
-        self.stored = {file: dict(offsets) for file, offsets in self.unopened.items()}
+        self.disputed = {self.found_by_name[name] for name in self.lost if name in self.found_by_name}
+        self._late_sync = LateSync(self.sync_state, pause_s=AFTER_SEGMENTS_S, of=self.directory.path)
+        self._use_state_file()
 
-    def found_path(self, key: TopicIdPartition) -> str | None:
-        """The directory of a log that was here at the start, unless it has been removed since."""
-        topic = self.found.get(key)
-        return None if topic is None else self.directory.log_path(topic, key.partition)
+    def lacks(self, key: TopicIdPartition) -> bool:
+        """Whether this log is missing, and may still return with its disk."""
+        return any((log.topic_id, name[1]) == key for name, log in self.lost.items())
 
     def strike(self, name: LogName) -> None:
-        """Stop expecting this log in the directory."""
-        self.lost.pop(name, None)
-        self.directory.inventory.remove(name)
+        """Stop expecting a missing log in the directory."""
+        if self.lost.pop(name, None) is not None and name not in self.found_by_name:
+            self.directory.state.remove(name)
 
-    def drop_offsets(self, names: Iterable[LogName]) -> None:
-        """Leave the offsets that were read for these logs out of later checkpoints."""
-        for name in names:
-            for offsets in self.unopened.values():
-                offsets.pop(name, None)
+    # The saved state
+
+    async def begin_state_file(self) -> None:
+        """Move to the checksummed state, once the feature level allows it. On a full disk, a later call does."""
+        with suppress(DiskFullError):
+            async with self.upkeep.at_rest(), self.writing:
+                if self.directory.state_file is None and self.is_there():
+                    with self.taking_offline(StorageError, unless=DiskFullError):
+                        self.begin_state_file_now()
+                        await in_slices(self._move_logs_to_state_file)
+
+    def begin_state_file_now(self) -> None:
+        """No checkpoint may be running."""
+        head = self.journal.head
+        self.directory.begin_state_file(None if head is None else ExpectedJournal(*head))
+        self._use_state_file()
+
+    def _use_state_file(self) -> None:
+        if (file := self.directory.state_file) is not None:
+            self.journal.state, file.on_unsynced = file, self._late_sync.request
+
+    def _move_logs_to_state_file(self) -> None:
+        for partition in self.online():
+            try:
+                self.keep_state_of(partition.log)
+            except (CorruptionError, FileError) as error:
+                partition.take_offline(error)
+
+    def keep_state_of(self, log: Log) -> None:
+        if (file := self.directory.state_file) is not None:
+            log.keep_state_in(file, self.journal.head)
+
+    def note_final(self, name: LogName) -> None:
+        """This log cannot be opened. After a clean stop, its saved end is exactly where it ended."""
+        state = self.directory.state
+        if self.directory.was_clean and (log := state.logs.get(name)) and log.durable_end is not None:
+            state.set(name, log._replace(is_final=True))
 
     def drop_offsets_of_deleted(self, topics: Container[TopicId]) -> None:
-        """Drop the offsets of all logs that cannot return, so that one write serves all topics that reuse their names."""
-        self.drop_offsets([name for name, key in self.found_by_name.items() if key.topic_id not in topics])
-        for offsets in self.unopened.values():
-            self.drop_offsets(set(offsets).difference(self.found_by_name, self.lost))
+        """Drop the offsets of all logs that cannot return, so that one write of each checkpoint serves all topics that
+        reuse their names. A state file needs no such write.
+        """
+        state = self.directory.state
+        for name, log in list(state.logs.items()) if self.directory.state_file is None else ():
+            if log.topic_id is not None and log.topic_id not in topics and name not in self.lost:
+                state.set(name, LogState(log.topic_id, log.since))
 
-    async def forget_checkpoints(self, name: LogName) -> None:
-        """Durably remove the offsets of this name, so that a new topic never inherits those of an older one."""
-        self.drop_offsets([name])
+    async def forget(self, name: LogName) -> None:
+        """Durably remove what is known under this name, so that a new log never inherits from an older one."""
+        self.lost.pop(name, None)
         async with self.writing:
-            for file in _OFFSET_OF:
-                # A new log starts with 0 in every checkpoint.
-                if file not in self.stored or self.stored[file].get(name):
-                    await self._write(file)
+            with self.taking_offline(StorageError, unless=DiskFullError):
+                await self.directory.state.forget(name, in_slices)
 
-    async def write_checkpoint(self, file: str) -> None:
-        """Bring a checkpoint up to date. This happens every few seconds, so it also detects that an idle directory has
-        disappeared.
+    async def sync_state(self) -> None:
+        """Make durable what the logs and the journal have noted in the state file. Raises as `save`."""
+        if (file := self.directory.state_file) is not None:
+            with self.taking_offline(StorageError, unless=DiskFullError):
+                await file.sync()
+
+    async def save(self, partitions: Iterable[Partition] | None = None, *, with_segments: bool = False) -> None:
+        """Bring the state of these logs, or of all, up to date. This happens every few seconds, so it also detects that
+        an idle directory has disappeared.
 
         Raises:
             StorageError: the write failed; unless the disk is full, the directory is offline.
         """
         async with self.writing:
-            await self._write(file)
+            if not self.is_there():
+                raise StorageError(f"the log directory {self.directory.path} is offline: {self.failed}")
+            chosen = list(self.partitions.values() if partitions is None else partitions)
+            with self.taking_offline(StorageError, unless=DiskFullError):
+                waiting = await in_slices(self._describe, chosen, with_segments)
+                await self.directory.state.save(in_slices)
+                await in_slices(self._tell_saved, waiting)
 
-    async def write_recovery_points(self) -> None:
-        async with self.writing:
-            # Write these first: a truncated log needs its limit until this checkpoint no longer exceeds its end.
-            partitions = list(self.partitions.values())
-            cleaned = await self._write(checkpoint.CLEANER_FILE)
-            points = await self._write(checkpoint.RECOVERY_POINT_FILE)
-            await in_slices(self._note_saved, partitions, points, cleaned)
-
-    def _note_saved(self, partitions: list[Partition], points: _Offsets, cleaned: _Offsets) -> None:
+    def _describe(self, partitions: list[Partition], with_segments: bool) -> list[tuple[Partition, LogState]]:
+        """Return the logs that wait for this save, each with what is saved of it."""
+        state, waiting = self.directory.state, []
         for each in sliced(partitions):
-            log, name = each.log, each.name
-            # A log that was truncated meanwhile still needs its limit: a checkpoint exceeds its end.
-            is_covered = log.recovery_point >= points.get(name, 0) and log.compactor.cleaned_until >= cleaned.get(
-                name, 0
-            )
-            if is_covered and self.holds(each):
-                log.truncation.recovery_point_saved()
+            if self.holds(each):
+                described = each.log.describe(state.logs[each.name], with_segments=with_segments)
+                state.set(each.name, described)
+                if each.log.saved.awaits_save:
+                    waiting.append((each, described))
+        return waiting
 
-    async def _write(self, file: str) -> _Offsets:
-        """Replace a checkpoint if it is outdated, and return its content. The caller holds `writing`."""
-        if not self.is_there():
-            raise StorageError(f"the log directory {self.directory.path} is offline: {self.failed}")
-        offsets = await in_slices(self._offsets, file)
-        if offsets == self.stored.get(file) and (file in self.written or file == checkpoint.CLEANER_FILE):
-            return offsets
-        content = await in_slices(checkpoint.encode, offsets)
-        self.stored.pop(file, None)
-        with self.taking_offline(StorageError, unless=DiskFullError):
-            await self.directory.write_checkpoint(file, content)
-        self.stored[file] = offsets
-        self.written.add(file)
-        return offsets
+    def _tell_saved(self, waiting: list[tuple[Partition, LogState]]) -> None:
+        for each, saved in sliced(waiting):
+            if self.holds(each) and each.offline is None:
+                each.log.saved.on_saved(saved, each.log.describe(saved))
 
-    def _offsets(self, file: str) -> _Offsets:
-        offset_of, keeps_zero = _OFFSET_OF[file], file != checkpoint.CLEANER_FILE
-        offsets = dict(self.unopened[file])
-        for each in sliced(list(self.partitions.values())):
-            if (offset := offset_of(each)) > 0 or keeps_zero:
-                offsets[each.name] = offset
-        return offsets
+    # The partitions
 
     def holds(self, partition: Partition) -> bool:
         """False once the log is being deleted or set aside."""
@@ -187,22 +203,35 @@ class OpenLogDir:
                 partition.log.close()
             except DiskFullError as error:
                 refusal = error
+            except FileError as error:
+                partition.take_offline(error)
         if refusal is not None:
             raise refusal
 
     async def close(self, broker_epoch: BrokerEpoch) -> None:
         await self.upkeep.close()
-        if any(each.offline is not None for each in self.partitions.values()):
-            return
         await in_slices(self._close_logs)
-        await self.write_checkpoint(checkpoint.HIGH_WATERMARK_FILE)
-        await self.write_recovery_points()
-        await self.write_checkpoint(checkpoint.LOG_START_FILE)
+        await self.save(with_segments=True)
         # A log that was never opened was never recovered, and a clean marker would make the next start trust it.
-        known = self.directory.was_clean or self.found.keys() <= self.partitions.keys()
-        if self.failed is None and known and not self.leaving:
+        known = self.directory.was_clean or (self.found.keys() <= self.partitions.keys() and not self.lost)
+        is_whole = not self.damaged and all(each.offline is None for each in self.partitions.values())
+        if self.failed is None and known and is_whole and not self.leaving:
             never_registered = broker_epoch == NO_BROKER_EPOCH
             self.directory.mark_clean(self.directory.previous_broker_epoch if never_registered else broker_epoch)
+
+    def release(self) -> None:
+        """Write nothing more, and unlock the directory."""
+        self.upkeep.stop()
+        self.copies.stop()
+        self._late_sync.stop()
+        self.space.close()
+        self.directory.close()
+
+    # Failures
+
+    def using_device(self) -> AbstractContextManager[None]:
+        """Guard work on the files of single logs: only an error of the device takes the directory offline."""
+        return self.taking_offline(StorageError, unless=(DiskFullError, FileError))
 
     def is_there(self) -> bool:
         """False if the directory is offline. A directory that has disappeared is taken offline."""
@@ -213,7 +242,7 @@ class OpenLogDir:
 
     @contextmanager
     def taking_offline(
-        self, failures: type[StorageError], *, unless: type[StorageError] | tuple[()] = ()
+        self, failures: type[StorageError], *, unless: type[StorageError] | tuple[type[StorageError], ...] = ()
     ) -> Iterator[None]:
         try:
             yield
@@ -230,6 +259,8 @@ class OpenLogDir:
     def fail(self, error: StorageError) -> None:
         if self.failed is not None:
             return
+        if isinstance(error, FileError):
+            error = StorageError(str(error))  # a file that all logs need has failed, but no log is damaged
         self.failed = error
         partitions = list(self.partitions.values())
         # Every log refuses appends from now on, even if its replica goes offline a little later.

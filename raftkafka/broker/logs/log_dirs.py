@@ -16,7 +16,8 @@ from typing import Final
 
 from raftkafka.broker import background
 from raftkafka.broker.configs.live_settings import LiveSettings
-from raftkafka.broker.logs.disk_space import DiskSpace
+from raftkafka.broker.logs.damaged_copies import DamagedCopies
+from raftkafka.broker.logs.disk_space import DiskSpace, Health
 from raftkafka.broker.logs.flusher import Flusher
 from raftkafka.broker.logs.found_logs import FoundLogs, is_wanted
 from raftkafka.broker.logs.history_files import HistoryFiles
@@ -31,13 +32,14 @@ from raftkafka.model.disk_room import roomiest
 from raftkafka.model.errors import (
     CorruptionError,
     DiskFullError,
+    FileError,
     StartupError,
     StorageError,
     SyncFailedError,
     UnfitSettingsError,
 )
-from raftkafka.model.features import WRITE_JOURNAL
-from raftkafka.model.ids import NO_BROKER_EPOCH, BrokerEpoch, DirectoryId, NodeId, Offset, TopicIdPartition
+from raftkafka.model.features import LOG_STATE, WRITE_JOURNAL
+from raftkafka.model.ids import NO_BROKER_EPOCH, BrokerEpoch, DirectoryId, NodeId, TopicIdPartition
 from raftkafka.model.settings.values import FlushPolicy, LogSettings
 from raftkafka.model.slices import pause, sliced
 from raftkafka.ports.clock import Clock
@@ -45,8 +47,7 @@ from raftkafka.ports.disk import Disk
 from raftkafka.ports.probe import LogDirectoryStatistics, Probe
 from raftkafka.replica.uncommitted import Backlog
 from raftkafka.storage.config import LogConfig, log_config
-from raftkafka.storage.directory import checkpoint
-from raftkafka.storage.directory.log_directory import FoundLog, LogDirectory, write_identity
+from raftkafka.storage.directory.log_directory import FoundLog, LogDirectory
 from raftkafka.storage.journal.replay import Journaled, read_journal
 from raftkafka.storage.journal.ring import Journal
 from raftkafka.storage.log import Log
@@ -104,6 +105,7 @@ class LogDirs:
         self._last_config: tuple[LogSettings, Mapping[str, str], LogConfig] | None = None
         self._unusable: dict[str, StorageError] = {}
         """Log directories that could not be opened; they are offline."""
+        self._is_closing = False
         self.cluster_id = ""
         try:
             for path in settings.log_dirs:
@@ -149,11 +151,7 @@ class LogDirs:
         self.cluster_id = self.cluster_id or directory.identity.cluster_id
         try:
             found = directory.discover()
-            arrived = {
-                (log.topic, int(log.topic_partition.partition)) for log in found
-            } - directory.inventory.logs.keys()
-            offsets = {file: directory.read_offsets(file) for file in checkpoint.FILES}
-            named = [*offsets[checkpoint.RECOVERY_POINT_FILE], *offsets[checkpoint.HIGH_WATERMARK_FILE]]
+            arrived = {log.name for log in found} - directory.state.logs.keys()
 
             def fail(error: StorageError) -> None:
                 opened.fail(error)
@@ -171,10 +169,10 @@ class LogDirs:
                 space=DiskSpace(self._disk, path, changed=self._went_offline),
                 on_failure=self._failed,
                 found={log.topic_partition: log.topic for log in found},
-                lost=directory.take_inventory(found, named),
+                lost=directory.take_inventory(found),
                 arrived=arrived,
-                unopened=offsets,
             )
+            opened.copies = DamagedCopies(disk, opened)
             opened.upkeep = JournalUpkeep(
                 journal,
                 self._read_journal(directory, found),
@@ -193,10 +191,14 @@ class LogDirs:
         return opened
 
     def _read_journal(self, directory: LogDirectory, found: list[FoundLog]) -> Journaled | None:
-        left = read_journal(self._disk, directory.path, {log.topic_partition: log.path for log in found})
+        left = read_journal(
+            self._disk, directory.path, {log.topic_partition: log.path for log in found}, directory.state_file
+        )
         if left is not None and left.damage is not None:
             _log.error("%s: if the machine has lost power, records in %s may be missing", left.damage, directory.path)
-            directory.admit_loss()
+            directory.admit_loss(left.damage, left.in_doubt(directory.state.logs))
+        elif left is not None and left.is_torn:
+            _log.warning("the journal of %s ends with a write that a crash has left incomplete", directory.path)
         return left
 
     def _wants_journal(self) -> bool:
@@ -231,8 +233,7 @@ class LogDirs:
                     f"the log directory {opened.directory.path} belongs to cluster {identity.cluster_id}, "
                     f"this is cluster {cluster_id}"
                 )
-            opened.directory.identity = replace(identity, cluster_id=cluster_id)
-            write_identity(self._disk, opened.directory.path, opened.directory.identity)
+            opened.directory.state.save_identity(replace(identity, cluster_id=cluster_id))
         self.cluster_id = cluster_id
 
     def writer_of(self, partition: Partition) -> JournalWriter:
@@ -245,6 +246,8 @@ class LogDirs:
         opened = self._dir_of.get(key) or self._emptiest(topic.partition(key.partition))
         if not opened.is_there():
             raise StorageError(f"the log directory {opened.directory.path} is offline: {opened.failed}")
+        if key in opened.damaged:
+            raise CorruptionError(str(opened.damaged[key]))
         self._forget_displaced(opened, key, topic.name)
         # Files may exist from here on, so a retry must choose the same directory.
         self._dir_of[key] = opened
@@ -255,50 +258,82 @@ class LogDirs:
             # A retry must not mistake a failed sync for a completed one.
             with opened.taking_offline(SyncFailedError):
                 partition = await self._open_in(opened, key, topic)
+        except CorruptionError as error:
+            if key in opened.found:
+                opened.damaged[key] = CorruptionError(str(error))
+                opened.note_final((topic.name, key.partition))
+            raise
         finally:
             opened.opening -= 1
         opened.unfinished.pop(key, None)
         return partition
 
-    async def _open_in(self, opened: OpenLogDir, key: TopicIdPartition, topic: Topic) -> Partition:
-        settings = self._settings
-        await opened.upkeep.before_open(key, is_new=key not in opened.found)
-        name = (topic.name, int(key.partition))
-        if key not in opened.found:
-            await self.history.save(opened)
-            await opened.forget_checkpoints(name)  # first, because after a crash the new log counts as found
-        path = await opened.directory.create(topic.name, key, since=self._broker_epoch)
-        existed = key in opened.found
-        if not existed:
-            for each in self._online():
-                if each is not opened:
-                    each.strike(name)
-                await each.forget_checkpoints(name)
-        offsets = {file: Offset(known.get(name, 0)) for file, known in opened.unopened.items()}
+    async def _open_log(self, opened: OpenLogDir, key: TopicIdPartition, topic: Topic) -> Log:
+        directory, name = opened.directory, (topic.name, int(key.partition))
+        await self._follow_feature_level(opened)
+        if existed := key in opened.found:
+            await opened.upkeep.before_open(key)
+            path = await directory.reopen(topic.name, key, since=self._broker_epoch)
+        else:
+            path = await self._create(opened, key, topic.name)
+        saved = directory.state.logs[name]
+        # The clean stop says nothing of a log that was copied here since.
+        is_copied = directory.state_file is not None and saved.durable_end is None and not saved.recovery_point
+        is_clean = directory.was_clean and existed and not is_copied
         log = await Log.open(
             self._disk,
             path,
             topic_partition=key,
             topic=topic.name,
             config=self._config_of(topic),
-            clean=opened.directory.was_clean and existed,
-            recovery_point=offsets[checkpoint.RECOVERY_POINT_FILE],
-            log_start_offset=offsets[checkpoint.LOG_START_FILE],
+            clean=is_clean,
+            saved=saved,
             now_ms=self._clock.now_ms(),
-            cleaned_until=offsets[checkpoint.CLEANER_FILE],
+            acknowledges_unsynced=self._settings.log.flush_policy is not FlushPolicy.GROUP,
             open_segments=self._open_segments,
             journal=opened.journal,
             run=in_slices,
         )
-        if opened.directory.was_clean or not existed:
+        try:
+            if log.corruption is None:
+                opened.keep_state_of(log)
+            else:
+                opened.note_final(name)
+            if not existed and opened.upkeep.may_name(key):
+                log.void_journal()
+        except BaseException:
+            log.close(to_be_deleted=True)
+            raise
+        if is_clean or not existed:
             log.allow_journal()
+        return log
+
+    async def _create(self, opened: OpenLogDir, key: TopicIdPartition, topic: str) -> str:
+        name = (topic, int(key.partition))
+        await self.history.save(opened)
+        await opened.forget(name)  # first, because after a crash the new log counts as found
+        await opened.upkeep.before_create(key)
+        path = await opened.directory.create(topic, key, since=self._broker_epoch)
+        for each in self._online():
+            if each is not opened:
+                each.strike(name)
+                each.copies.forget(key)
+        return path
+
+    async def _follow_feature_level(self, opened: OpenLogDir) -> None:
+        if opened.directory.state_file is None and self._feature_level() >= LOG_STATE:
+            await opened.begin_state_file()
+
+    async def _open_in(self, opened: OpenLogDir, key: TopicIdPartition, topic: Topic) -> Partition:
+        settings = self._settings
+        log = await self._open_log(opened, key, topic)
         partition = Partition(
             log=log,
             topic=topic.name,
             node_id=settings.node_id,
             flusher=opened.writer,
             flush_policy=settings.log.flush_policy,
-            high_watermark=offsets[checkpoint.HIGH_WATERMARK_FILE],
+            high_watermark=opened.directory.state.logs[log.name].high_watermark,
             now=self._now,
             lag_time_max_s=settings.replica.lag_time_max_ms / 1000,
             isr_may_change=self._isr_may_change,
@@ -310,7 +345,6 @@ class LogDirs:
         )
         log.appender.unsynced = opened.writer.waiting
         opened.partitions[key] = partition
-        opened.drop_offsets([name])
         if not log.is_saved:
             # Recovered bytes may still be in the page cache only.
             opened.flusher.request(partition)
@@ -351,7 +385,7 @@ class LogDirs:
     def _emptiest(self, state: PartitionState | None) -> OpenLogDir:
         """The directory with the fewest logs among those with room. The controller relies on `roomiest` for moves."""
         # A removed or unmounted directory would be recreated, possibly on another file system.
-        online = [opened for opened in self._dirs if opened.is_there()]
+        online = [opened for opened in self._responsive() or self._dirs if opened.is_there()]
         if not online:
             raise StorageError("every log directory is offline")
         online = [each for each in online if each.space.refusal is None] or online
@@ -366,15 +400,15 @@ class LogDirs:
         """Remove the log of a partition permanently, or set it aside if it may belong to another history.
 
         Raises:
-            StorageError: the deletion failed; the directory is offline, and its next start removes what is left.
-                After any other exception, `delete_strays` removes it.
+            StorageError: the deletion failed. If the directory is offline now, its next start removes what is left.
+                Otherwise `delete_strays` removes it.
         """
         opened = self._let_go(partition)
         opened.unfinished[partition.topic_partition] = partition.topic
         await opened.before_removal(partition)
         path = opened.directory.partition_path(partition.topic, partition.topic_partition.partition)
         partition.log.close(to_be_deleted=True)
-        with opened.taking_offline(StorageError, unless=DiskFullError):
+        with opened.using_device():
             if self.history.is_proven(opened, partition.topic_partition):
                 await self._delete_directory(opened, path)
             else:
@@ -392,18 +426,29 @@ class LogDirs:
         opened = self._dir_of[partition.topic_partition]
         opened.partitions.pop(partition.topic_partition, None)
         opened.found.pop(partition.topic_partition, None)
+        opened.copies.forget(partition.topic_partition)
         return opened
 
-    async def set_aside(self, partition: Partition) -> None:
-        """Take a damaged log out of use and keep its files for inspection; the next `open` creates an empty one."""
-        opened = self._let_go(partition)
-        await opened.before_removal(partition)
-        path = opened.directory.partition_path(partition.topic, partition.topic_partition.partition)
-        partition.log.close()
-        with opened.taking_offline(StorageError):
-            kept = opened.directory.set_aside(path)
-        del self._dir_of[partition.topic_partition]
-        _log.warning("%s: the damaged log is kept in %s, a new one is fetched from the leader", partition, kept)
+    async def set_aside(self, key: TopicIdPartition, state: PartitionState) -> None:
+        """Take a damaged log out of use, whether it is open or not. The next `open` creates an empty one.
+
+        Its files are kept for inspection, unless the disk has no room for both logs. After a StorageError, call it again.
+        """
+        opened = self._dir_of[key]
+        if (partition := opened.partitions.pop(key, None)) is not None:
+            opened.found[key], opened.damaged[key] = partition.topic, CorruptionError(str(partition.offline))
+            await opened.before_removal(partition)
+            partition.log.close(to_be_deleted=True)
+        if key not in opened.found:
+            return  # its creation has failed
+        topic = opened.found[key]
+        with opened.using_device():
+            kept = opened.directory.set_aside(opened.directory.partition_path(topic, key.partition))
+        del self._dir_of[key], opened.found[key], opened.damaged[key]
+        _log.warning(
+            "%s-%d: the damaged log is kept in %s, a new one is fetched from the leader", topic, key.partition, kept
+        )
+        await opened.copies.add(key, kept, state)
 
     async def delete_strays(self, image: Image) -> None:
         """Delete the logs that the image does not assign to this broker: those found at the start, and unfinished ones."""
@@ -419,40 +464,44 @@ class LogDirs:
                     for error in filter(None, await asyncio.gather(*deletions, return_exceptions=True)):
                         raise error
             if opened.failed is None:
-                with suppress(StorageError), opened.taking_offline(StorageError, unless=DiskFullError):
+                with suppress(StorageError), opened.using_device():
                     await in_slices(opened.directory.finish_deletions)
             self.history.settle(opened)
 
     async def _delete_stray(self, opened: OpenLogDir, key: TopicIdPartition, topic: str) -> None:
         opened.found.pop(key, None)
+        opened.damaged.pop(key, None)
+        opened.copies.forget(key)
         opened.unfinished[key] = topic
-        await self._clear_away(opened, key, topic)
+        try:
+            with opened.using_device():
+                await self._clear_away(opened, key, topic)
+        except StorageError as error:
+            _log.warning("%s-%d is no longer needed, but stays for now: %s", topic, key.partition, error)
+            return
         del opened.unfinished[key]
         self._dir_of.pop(key, None)
 
     async def _clear_away(self, opened: OpenLogDir, key: TopicIdPartition, topic: str) -> None:
         if opened.directory.has(topic, key):
-            opened.drop_offsets([(topic, int(key.partition))])
-            if not self.history.is_proven(opened, key):
+            if key in opened.disputed or not self.history.is_proven(opened, key):
                 self._keep_stray(opened, key, topic)
                 return
             _log.info(
                 "%s-%d: deleting the log, the partition is no longer assigned to this broker", topic, key.partition
             )
-            with suppress(StorageError), opened.taking_offline(StorageError):
-                await self._delete_directory(opened, opened.directory.partition_path(topic, key.partition))
+            await self._delete_directory(opened, opened.directory.partition_path(topic, key.partition))
 
     @staticmethod
     def _keep_stray(opened: OpenLogDir, key: TopicIdPartition, topic: str) -> None:
-        with suppress(StorageError), opened.taking_offline(StorageError):
-            kept = opened.directory.set_aside(opened.directory.partition_path(topic, key.partition))
-            _log.warning(
-                "%s-%d is not assigned to this broker, but may belong to another history of the cluster: "
-                "the log is kept in %s; remove it if its records are not needed",
-                topic,
-                key.partition,
-                kept,
-            )
+        kept = opened.directory.set_aside(opened.directory.partition_path(topic, key.partition))
+        _log.warning(
+            "%s-%d is not assigned to this broker, but %s: the log is kept in %s; remove it if its records are not needed",
+            topic,
+            key.partition,
+            "its topic id may be damaged" if key in opened.disputed else "may belong to another history of the cluster",
+            kept,
+        )
 
     def _strays(self, opened: OpenLogDir, image: Image) -> list[tuple[TopicIdPartition, str]]:
         logs = {**opened.found, **opened.unfinished}
@@ -465,17 +514,18 @@ class LogDirs:
     # Maintenance
 
     async def checkpoint_watermarks(self) -> None:
-        await self._in_each(lambda opened: opened.write_checkpoint(checkpoint.HIGH_WATERMARK_FILE))
+        await self._in_each(self._follow_feature_level)
+        await self._in_each(OpenLogDir.save)
 
     async def checkpoint_recovery_points(self) -> None:
         """Sync dirty logs, then record the offsets at which crash recovery can start."""
         with suppress(StorageError):  # a full disk must not hold up the recovery points
             await self._in_each(lambda opened: opened.upkeep.checkpoint())
         await self.flush_all()
-        await self._in_each(OpenLogDir.write_recovery_points)
+        await self._in_each(lambda opened: opened.save(with_segments=True))
 
     async def checkpoint_log_starts(self) -> None:
-        await self._in_each(lambda opened: opened.write_checkpoint(checkpoint.LOG_START_FILE))
+        await self._in_each(OpenLogDir.save)
 
     async def save_log_starts(self, partitions: Iterable[Partition]) -> None:
         """Make the log starts of these partitions durable (DeleteRecords), then remove the segments that are entirely
@@ -491,11 +541,11 @@ class LogDirs:
                 moved.setdefault(opened, []).append(partition)
         for opened, here in moved.items():
             try:
-                await opened.write_checkpoint(checkpoint.LOG_START_FILE)
+                await opened.save(here)
             except DiskFullError:
                 # Delete the segments first to make room for the checkpoint. The request is not answered yet.
                 await in_slices(self._delete_segments_of, opened, here)
-                await opened.write_checkpoint(checkpoint.LOG_START_FILE)
+                await opened.save(here)
             await in_slices(self._delete_segments_of, opened, here)
 
     def _delete_segments_of(self, opened: OpenLogDir, partitions: Iterable[Partition]) -> None:
@@ -521,7 +571,7 @@ class LogDirs:
         """Note how far the log has been compacted."""
         opened = self._dir_of.get(partition.topic_partition)
         if opened is not None and opened.failed is None:
-            await opened.write_checkpoint(checkpoint.CLEANER_FILE)
+            await opened.save(with_segments=True)
 
     async def sync_files(self, partition: Partition) -> None:
         """Sync the segments of one log, even if the journal has their records."""
@@ -536,7 +586,7 @@ class LogDirs:
                 if not partition.log.is_saved:
                     opened.flusher.request(partition)
 
-        for opened in self._online():
+        for opened in self._responsive():
             await in_slices(request_in, opened)
             await opened.flusher.next_sync()
 
@@ -545,7 +595,7 @@ class LogDirs:
 
         async def delete_in(opened: OpenLogDir) -> None:
             await in_slices(self._delete_segments_of, opened, list(opened.partitions.values()))
-            await opened.write_checkpoint(checkpoint.LOG_START_FILE)
+            await opened.save()
 
         await self._in_each(delete_in)
 
@@ -554,7 +604,7 @@ class LogDirs:
         opened = self._dir_of.get(partition.topic_partition)
         if opened is not None and opened.failed is None:
             await in_slices(self._delete_segments_of, opened, [partition])
-            await opened.write_checkpoint(checkpoint.LOG_START_FILE)
+            await opened.save([partition])
 
     def _delete_some_segments(self, opened: OpenLogDir, partition: Partition) -> int:
         try:
@@ -587,7 +637,9 @@ class LogDirs:
 
     async def close(self, *, broker_epoch: BrokerEpoch) -> None:
         """Sync and close everything; a directory where that worked is marked as cleanly closed."""
+        self._is_closing = True
         try:
+            await self._in_each(self._follow_feature_level)
             await self.history.save_all()
             await self.flush_all()
             await self._in_each(lambda opened: opened.close(broker_epoch))
@@ -614,19 +666,21 @@ class LogDirs:
 
     def release(self) -> None:
         for opened in self._dirs:
-            opened.upkeep.stop()
-            opened.space.close()
-            opened.directory.close()
+            opened.release()
 
     # Internals
 
     def _online(self) -> list[OpenLogDir]:
         return [opened for opened in self._dirs if opened.failed is None]
 
+    def _responsive(self) -> list[OpenLogDir]:
+        """A disk that hangs must not hold up the work on the others. Only a stop waits for it."""
+        return [opened for opened in self._online() if self._is_closing or opened.space.health is not Health.HUNG]
+
     async def _in_each(self, work: Callable[[OpenLogDir], Awaitable[None]]) -> None:
-        """Run `work` in every online directory, then raise the last storage error, if any."""
+        """Run `work` in every responsive directory, then raise the last storage error, if any."""
         refusal: StorageError | None = None
-        for opened in self._online():
+        for opened in self._responsive():
             try:
                 await work(opened)
             except StorageError as error:
@@ -636,11 +690,16 @@ class LogDirs:
 
     def device_failed(self, partition: Partition, error: StorageError) -> None:
         """Take the whole directory offline after a write or sync failed outside the flusher: the device may have lost
-        other data too.
+        other data too. An error of one file concerns only its partition.
         """
         opened = self._dir_of.get(partition.topic_partition)
         if opened is None or not opened.holds(partition):
             return  # deleted meanwhile, and its files with it
+        if isinstance(error, FileError):
+            partition.log.take_offline(error)
+            partition.take_offline(error)
+            opened.is_there()  # all files may have gone with this one
+            return
         if opened.failed is None:
             _log.error("%s: %s, the log directory %s goes offline", partition, error, opened.directory.path)
         opened.fail(error)

@@ -27,6 +27,7 @@ from raftkafka.metadata.changes import Changes
 from raftkafka.metadata.image import Image, PartitionState, Topic
 from raftkafka.model.api.broker_lifecycle import OfflineReplica
 from raftkafka.model.errors import CorruptionError, DiskFullError, ErrorCode, InvariantViolationError, StorageError
+from raftkafka.model.escaping import shell_command
 from raftkafka.model.ids import NO_NODE, NodeId, TopicId, TopicIdPartition
 from raftkafka.model.slices import sliced
 
@@ -57,7 +58,7 @@ class OpensPartitions(Protocol):
 
     async def delete(self, partition: Partition) -> None: ...
 
-    async def set_aside(self, partition: Partition) -> None: ...
+    async def set_aside(self, key: TopicIdPartition, state: PartitionState) -> None: ...
 
     async def delete_strays(self, image: Image) -> None: ...
 
@@ -268,7 +269,7 @@ class Reconciler:
             # Keep the log until the image is current. The replica may since have been assigned here again and hold
             # acknowledged records.
             return (partition is None and key not in self.failed) or not self._may_lead
-        if partition is None or key in self._dirty or self._is_to_be_rebuilt(partition, state):
+        if partition is None or key in self._dirty or self._is_to_be_rebuilt(partition.offline, state):
             return False
         topic = image.topics[key.topic_id]
         # Apply configs before roles: a leader needs the new minimum before it adopts a smaller ISR.
@@ -294,6 +295,8 @@ class Reconciler:
             self._fetchers.forget(key)
             return
         try:
+            if self._may_lead and self._node_id in state.isr:
+                _settle_doubt(partition, state)
             if state.leader == self._node_id:
                 self._fetchers.forget(key)
                 if not self._may_lead:
@@ -304,9 +307,9 @@ class Reconciler:
                 return
             moved = (partition.leader_id, partition.leader_epoch) != (state.leader, state.leader_epoch)
             partition.follow(state)
-        except (StorageError, InvariantViolationError) as error:
+        except (CorruptionError, StorageError, InvariantViolationError) as error:
             self._fetchers.forget(key)
-            partition.take_offline(error if isinstance(error, StorageError) else StorageError(str(error)))
+            partition.take_offline(StorageError(str(error)) if isinstance(error, InvariantViolationError) else error)
             return
         if state.leader == NO_NODE:
             self._fetchers.forget(key)
@@ -376,8 +379,8 @@ class Reconciler:
                     # Clean up the remains of a log that could not be created.
                     self._strays_wanted = True
             else:
-                if partition is not None and self._is_to_be_rebuilt(partition, state):
-                    await self._set_aside(partition)
+                if self._is_to_be_rebuilt(self.failed.get(key) if partition is None else partition.offline, state):
+                    await self._set_aside(key, state)
                     partition = None
                 if partition is None and (self._logs.holds(key) or self._may_create(state)):
                     self._replicas.add(await self._logs.open(key, image.topics[key.topic_id]))
@@ -409,25 +412,41 @@ class Reconciler:
         """
         return self._may_lead and not (state.leader == NO_NODE and self._node_id in state.emptied)
 
-    def _is_to_be_rebuilt(self, partition: Partition, state: PartitionState) -> bool:
+    def _is_to_be_rebuilt(self, error: Exception | None, state: PartitionState) -> bool:
         """Whether to replace a damaged log with a copy from the leader (I15). The replica must no longer be eligible,
         or the empty replacement could be elected (I4). The image must be current, because this replica may since have
         become the last eligible one.
         """
         return (
             self._may_lead
-            and isinstance(partition.offline, CorruptionError)
+            and isinstance(error, CorruptionError)
             and self._node_id not in (*state.isr, *state.elr)
             and state.leader not in (NO_NODE, self._node_id)
         )
 
-    async def _set_aside(self, partition: Partition) -> None:
-        self._fetchers.forget(partition.topic_partition)
-        self._replicas.remove(partition.topic_partition)
-        self._role_changed(partition)
-        await self._logs.set_aside(partition)
+    async def _set_aside(self, key: TopicIdPartition, state: PartitionState) -> None:
+        self._fetchers.forget(key)
+        if (partition := self._replicas.remove(key)) is not None:
+            self._role_changed(partition)
+        if self._logs.holds(key):
+            await self._logs.set_aside(key, state)
 
     async def _delete(self, partition: Partition) -> None:
         self._replicas.remove(partition.topic_partition)
         self._retire(partition)
         await self._logs.delete(partition)
+
+
+def _settle_doubt(partition: Partition, state: PartitionState) -> None:
+    """A log that may lack records has left the ISR with its registration, and is now in it again.
+
+    Raises:
+        CorruptionError: no leader has confirmed it. It was elected because no other replica is eligible.
+    """
+    if doubt := partition.log.saved.doubt:
+        if len(state.isr) == 1:
+            remedy = shell_command("rk log repair", partition.log.directory)
+            raise CorruptionError(
+                f"its last records may be missing: {doubt}. To accept that, stop the node and run {remedy}"
+            )
+        partition.log.saved.confirm()

@@ -20,7 +20,7 @@ from raftkafka.storage.producers import replay as producer_replay
 from raftkafka.storage.producers.state import ProducerState, encode
 from raftkafka.storage.read import lookup
 from raftkafka.storage.read.log_reads import LogChangedError, LogReads
-from raftkafka.storage.recovery.recover import drop_recovery_limit, save_recovery_limit
+from raftkafka.storage.saved_log import SavedLog
 from raftkafka.storage.segment.segments import Segments
 
 
@@ -38,7 +38,7 @@ class LogTruncation:
         epoch_file: EpochFile,
         producers: ProducerState,
         compactor: Compactor,
-        has_recovery_limit: bool,
+        saved: SavedLog,
     ) -> None:
         self._state = state
         self._disk = disk
@@ -48,7 +48,7 @@ class LogTruncation:
         self._epoch_file = epoch_file
         self._producers = producers
         self._compactor = compactor
-        self._has_recovery_limit = has_recovery_limit
+        self._saved = saved
         self._half_cut = False
         self._prepared: tuple[Offset, ProducerTable] | None = None
         """The offset of the next truncation, and the producers below it."""
@@ -144,21 +144,21 @@ class LogTruncation:
         lookup.require_indexes(segment)
         found = lookup.locate(segment, offset)
         position, end = (segment.size, segment.next_offset) if found is None else found
-        # Lower the recovery limit first, so a restart does not trust new bytes at previously synced positions. Steps
+        # Lower the durable end first, so a restart does not trust new bytes at previously synced positions. Steps
         # that need space also come first, so a full disk changes nothing. Recovery restores epochs that were dropped
         # too early.
-        self._limit_recovery(segment.base_offset)
+        self._saved.before_cut(segment.base_offset, end)
         if self._segments.void_from(segment, position):
             self._state.limit_durable(Offset(end))  # the next step may fail
         self._epoch_file.cut(Offset(end))
         self._half_cut = True
+        self._state.limit_durable(Offset(end))
         self._producers.drop_above(end)
         self._segments.cut(segment, position, end)
         self._state.log_end_offset = Offset(end)
         if not self._state.producers.truncate(end):
             self._rebuild_producers(prepared[1] if prepared is not None and prepared[1].end <= end else None)
         self._producers.aborted.truncate(end)
-        self._state.limit_durable(Offset(end))
         self._compactor.cut(Offset(end))
         if end <= self._state.corrupt_from:
             self._state.corruption = None
@@ -170,16 +170,6 @@ class LogTruncation:
         table.end = self._state.log_end_offset
         self._state.producers.restore(table)
 
-    def _limit_recovery(self, offset: int) -> None:
-        save_recovery_limit(self._disk, self._directory, Offset(offset))
-        self._has_recovery_limit = True
-
-    def recovery_point_saved(self) -> None:
-        """Call once a recent `recovery_point` is durable in the checkpoint, so an older, higher one cannot return."""
-        if self._has_recovery_limit:
-            drop_recovery_limit(self._disk, self._directory)
-            self._has_recovery_limit = False
-
     def truncate_fully_and_start_at(self, offset: Offset, producers: ProducerTable | None = None) -> None:
         """Remove all records; the log then starts and ends at `offset` (a follower behind the leader's log start).
 
@@ -190,7 +180,7 @@ class LogTruncation:
         self._prepared = None
         with self._changing_whole():
             # A crash may leave only the oldest segments, which can end below the log start.
-            self._limit_recovery(min(offset, self._segments.first.base_offset))
+            self._saved.before_cut(0, 0)
             self._segments.void_all()
             self._state.limit_durable(min(offset, self._state.log_start_offset))  # the next step may fail
             if producers is not None:
@@ -202,6 +192,7 @@ class LogTruncation:
             self._segments.begin_anew(offset)
             self._producers.clear(offset, producers)
             self._disk.sync_dir(self._directory)
+            self._saved.after_restart(offset)
             self._state.log_start_offset = offset
             self._state.log_end_offset = offset
             self._state.flushed_offset = offset

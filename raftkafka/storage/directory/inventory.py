@@ -1,9 +1,7 @@
 """The inventory of a log directory: the list of logs that it should hold.
 
 Layer 2. A directory listing cannot distinguish a new partition from a lost one, because neither has a directory.
-Invariants: a log is durably listed before its first record is acknowledged. It is listed only after its directory is
-durable, so a crash never makes a new log look lost. A deleted log must not look lost either, because the broker's new
-partitions without a log would then count as lost too. So the removal of its line is durable before its files go.
+From feature level 14 on, the state file has this list.
 
 The file has a version line, then one line per change. The latest line for a log applies:
 
@@ -25,14 +23,12 @@ from raftkafka.model.errors import DiskFullError
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import BrokerEpoch, TopicId
 from raftkafka.ports.disk import Disk, File
+from raftkafka.storage.directory.state import LogName
 from raftkafka.storage.directory.topic_ids import decode_topic_id, encode_topic_id
 
 INVENTORY_FILE: Final = "partition-inventory"
 _VERSION: Final = "0"
 _UNKNOWN: Final = "?"
-
-LogName = tuple[str, int]
-"""`(topic, partition)`; a log directory holds one log per name."""
 
 
 @frozen

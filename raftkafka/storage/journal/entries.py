@@ -12,6 +12,7 @@ from operator import attrgetter
 from typing import TypeVar
 
 from raftkafka.compiled import COMPILED
+from raftkafka.model.errors import FileError
 from raftkafka.ports.disk import File
 from raftkafka.replica.append_rules import advance_watermark
 from raftkafka.replica.append_state import IS_COMPILED
@@ -66,7 +67,10 @@ def add_entry(state: Appender, room: memoryview, sequence: int, size_max: int) -
 
 def _read_back(file: File, position: int, size: int) -> bytes:
     """A replay cannot continue a file that another process has removed or shortened."""
-    return b"" if file.is_removed else file.read(position, size)
+    try:
+        return b"" if file.is_removed else file.read(position, size)
+    except FileError:
+        return b""  # the log is synced by itself, and fails alone
 
 
 def abandon(state: Appender) -> None:

@@ -24,7 +24,8 @@ from raftkafka.model.errors import StartupError
 
 JOURNAL_FILE: Final = "write-journal"
 EXPECTED_FILE: Final = "journal-expected"
-"""It exists while the logs may rely on a journal. Its lines are version 0, and a size that the journal has durably reached."""
+"""Below feature level 14, it exists while the logs may rely on a journal. Its lines are version 0, and a size that the
+journal has durably reached."""
 PAGE_BYTES: Final = 4096
 ENTRY: Final = Struct(">16sIQII")
 ENTRY_KEY: Final = Struct(">16sI")
@@ -102,6 +103,23 @@ def live_commits(content: bytes, head: Head) -> tuple[dict[int, memoryview], int
                 found[sequence], durable_below, at = entries, max(durable_below, unsynced_from), start + size
         at = content.find(head.journal_id, at)
     return found, durable_below
+
+
+def topics_of_damaged(content: bytes, head: Head, sequence: int) -> set[bytes] | None:
+    """The topic ids in a commit that fails its checksum. None unless its entries still fill it exactly."""
+    at = content.find(head.journal_id + sequence.to_bytes(8), PAGE_BYTES)
+    if not 0 <= at <= len(content) - COMMIT.size:
+        return None
+    _, _, _, size, _ = COMMIT.unpack_from(content, at)
+    at += COMMIT.size
+    end, topics = at + size, set()
+    while at + ENTRY.size <= end <= len(content):
+        topic_id, _, _, _, size = ENTRY.unpack_from(content, at)
+        topics.add(topic_id)
+        at += ENTRY.size + size
+    # The size itself may be damaged. A true end is followed by the next commit, or by zeros up to the end of the page.
+    following = content[end : end + min(len(head.journal_id), -end % PAGE_BYTES or PAGE_BYTES)]
+    return topics if at == end and (head.journal_id.startswith(following) or not any(following)) else None
 
 
 def entries_of(commit: memoryview) -> Iterator[tuple[tuple[bytes, int], int, int, memoryview]]:

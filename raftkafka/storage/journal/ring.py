@@ -5,12 +5,16 @@ Layer 2. Invariants: a live commit is never overwritten, and a commit stays live
 
 from __future__ import annotations
 
+import logging
 from contextlib import ExitStack, closing, suppress
+from itertools import count
 from typing import Final, NamedTuple
 
 from raftkafka.model.disk_room import DiskRoom
 from raftkafka.model.errors import DiskFullError
 from raftkafka.ports.disk import Disk, File
+from raftkafka.storage.directory.state import ExpectedJournal
+from raftkafka.storage.directory.state_file import StateFile
 from raftkafka.storage.journal.layout import (
     COMMIT,
     EXPECTED_FILE,
@@ -21,7 +25,8 @@ from raftkafka.storage.journal.layout import (
     encode_expected,
     encode_head,
 )
-from raftkafka.storage.journal.voids import Void, add_void
+
+_log = logging.getLogger("raftkafka.log")
 
 STEP_MAX_BYTES: Final = 1 << 20
 SYNCS_AT_ONCE: Final = 4
@@ -48,6 +53,8 @@ class Journal:
         self._directory = directory
         self._size_max_bytes = size_max_bytes
         self.path = f"{directory}/{JOURNAL_FILE}"
+        self.state: StateFile | None = None
+        """The state of the directory, from feature level 14 on. It records how far the journal has come."""
         self.file: File | None = None
         self.handles: list[File] = []
         """The file, opened once for each concurrent sync. The kernel reports a failed write once per open file."""
@@ -68,8 +75,13 @@ class Journal:
         """Begin an empty journal. Raises StorageError."""
         assert self.head is None
         head = Head(journal_id, self.next_sequence)
+        if self.state is not None and self.state.directory.journal is not None:
+            await self.remove()  # an earlier attempt has failed, and the state must not outlast its file
         await self._disk.replace(self.path, encode_head(head))
         self._expected_bytes = 0
+        if self.state is not None:
+            self.state.directory = self.state.directory._replace(journal=ExpectedJournal(*head))
+            await self.state.sync()
         await self.expect(PAGE_BYTES)
         with ExitStack() as stack:
             self.handles = [
@@ -83,14 +95,19 @@ class Journal:
 
     async def expect(self, size_bytes: int) -> None:
         """The file has durably reached this size, so a start must report one that is shorter. Raises StorageError."""
-        if size_bytes > self._expected_bytes:
+        if self.state is None and size_bytes > self._expected_bytes:
             await self._disk.replace(f"{self._directory}/{EXPECTED_FILE}", encode_expected(size_bytes))
             self._expected_bytes = size_bytes
 
-    async def remove(self) -> None:
-        """Durably remove the file, once all its bytes are synced in their segments. Raises StorageError."""
+    def note_durable(self, below: int, size_bytes: int) -> None:
+        """Let the state say that the commits below a sequence are durable, in a file of this size."""
+        if self.state is not None and self.head is not None and self.file is not None:
+            self.state.directory = self.state.directory._replace(journal=ExpectedJournal(*self.head, below, size_bytes))
+
+    async def remove(self, *, keeps_file: bool = False) -> None:
+        """See `remove_journal`."""
         self.close()
-        await remove_journal(self._disk, self._directory)
+        await remove_journal(self._disk, self._directory, self.state, keeps_file=keeps_file)
         self.head = None
 
     def close(self) -> None:
@@ -197,17 +214,29 @@ class Journal:
         """Whether a crash could replay this commit. Any commit of an earlier process counts."""
         return self.head is not None and (self.file is None or sequence >= self.head.first_live)
 
-    def void(self, directory: str, *, base_offset: int, position: int, end: int) -> None:
-        """Durably keep all commits so far out of a range of the log in `directory`. Raises as `add_void`."""
-        if self.head is not None:
-            add_void(self._disk, directory, self.head, Void(self.next_sequence, base_offset, position, end))
 
+async def remove_journal(disk: Disk, directory: str, state: StateFile | None, *, keeps_file: bool = False) -> None:
+    """Durably end the journal, once its bytes are synced in their segments. Raises StorageError.
 
-async def remove_journal(disk: Disk, directory: str) -> None:
-    """Remove the files in this order, so that a crash in between does not look like a lost journal."""
-    for name in (EXPECTED_FILE, JOURNAL_FILE):
-        disk.remove(f"{directory}/{name}")
+    With `keeps_file`, some of them could not be, and the file only gets another name.
+    """
+    path = f"{directory}/{JOURNAL_FILE}"
+    if keeps_file and disk.exists(path):
+        if state is not None:
+            await state.sync()
+        kept = next(each for number in count() if not disk.exists(each := f"{path}.{number}-damaged"))
+        disk.rename(path, kept)
         await disk.sync_names(directory)
+        _log.warning("%s could not be applied completely, and is kept as %s", path, kept)
+    # Stop expecting the file first, so that a crash in between does not look like a lost journal.
+    if state is None:
+        disk.remove(f"{directory}/{EXPECTED_FILE}")
+        await disk.sync_names(directory)
+    else:
+        state.directory = state.directory._replace(journal=None)
+        await state.sync()
+    disk.remove(path)
+    await disk.sync_names(directory)
 
 
 def _page_start(position: int) -> int:

@@ -2,6 +2,7 @@
 
 Layer 2. Invariant: a void is durable before its range is truncated or compacted. A replay therefore never brings back
 what was removed, and never overwrites what took its place. Only a log with live entries in such a range gets the file.
+From feature level 14 on, the state of the log has its voids instead.
 
     0
     <journal id in hexadecimal> <sequence> <base offset> <position> <end>

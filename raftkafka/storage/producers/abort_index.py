@@ -2,7 +2,8 @@
 
 Layer 2. A segment with aborted transactions gets this file when it is closed. The index of the active segment is kept
 in memory and rebuilt from its batches after an unclean shutdown. Invariant: the file is durable before the next segment
-exists, so every segment that recovery skips has its index on disk.
+exists, so every segment that recovery skips has its index on disk. The state of the log has its checksum, and a
+start derives a missing or damaged index from the batches.
 
 Each transaction takes 34 bytes, big-endian:
 `version i16 = 0 | producer id i64 | first offset i64 | last offset i64 | last stable offset i64`.
@@ -10,12 +11,12 @@ Each transaction takes 34 bytes, big-endian:
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Container, Iterator
+from contextlib import suppress
 from struct import Struct
 from typing import Final
 
-from raftkafka.model.errors import CorruptionError
-from raftkafka.model.slices import sliced
+from raftkafka.model.errors import CorruptionError, FileError
 from raftkafka.ports.disk import Disk
 from raftkafka.replica.aborted import Aborted, AbortedTransactions
 from raftkafka.storage.segment.segment import ABORT_INDEX_SUFFIX, Segment, file_name
@@ -38,28 +39,34 @@ def save(disk: Disk, directory: str, aborted: AbortedTransactions, *, base_offse
         disk.remove(_path(directory, base_offset))
 
 
-def correct(disk: Disk, directory: str, aborted: AbortedTransactions, *, base_offset: int, next_offset: int) -> None:
-    """Like `save`, for a closed segment that recovery has rescanned.
+def correct(disk: Disk, directory: str, aborted: AbortedTransactions, closed: Segment) -> None:
+    """Like `save`, for a segment that recovery has rescanned.
 
     A power loss can undo a truncation and keep the index of the records that replaced the truncated ones.
     """
-    path = _path(directory, base_offset)
-    if (disk.read_file(path) if disk.exists(path) else b"") != aborted.encode(base_offset, next_offset):
-        save(disk, directory, aborted, base_offset=base_offset, next_offset=next_offset)
-        disk.sync_dir(directory)
+    path = _path(directory, closed.base_offset)
+    with suppress(FileError):
+        stored = disk.read_file(path) if disk.exists(path) else b""
+        if stored == aborted.encode(closed.base_offset, closed.next_offset):
+            return
+    save(disk, directory, aborted, base_offset=closed.base_offset, next_offset=closed.next_offset)
+    disk.sync_dir(directory)
 
 
-def load(disk: Disk, directory: str, names: Iterable[str], base_offset: int, into: AbortedTransactions) -> None:
-    """Add the rows from the index file of a closed segment. Has marks.
+def read(disk: Disk, directory: str, names: Container[str], base_offset: int) -> bytes:
+    """The content of a segment's index, which `decode` accepts. It is empty if `names` has no such file.
 
     Raises:
-        CorruptionError: the file is damaged.
+        CorruptionError: the file is malformed.
     """
     if file_name(base_offset, ABORT_INDEX_SUFFIX) not in names:
-        return
+        return b""
     path = _path(directory, base_offset)
-    for row in sliced(decode(path, disk.read_file(path))):
-        into.add(row)
+    content = disk.read_file(path)
+    versions = content[:: _ROW.size] + content[1 :: _ROW.size]
+    if len(content) % _ROW.size or any(versions):
+        raise CorruptionError(f"{path} is damaged")
+    return content
 
 
 def decode(path: str, content: bytes) -> Iterator[Aborted]:

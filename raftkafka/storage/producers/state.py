@@ -25,7 +25,7 @@ from typing import Final, NamedTuple
 
 from crc32c import crc32c
 
-from raftkafka.model.errors import CorruptionError, DiskFullError, NoDescriptorError
+from raftkafka.model.errors import CorruptionError, DiskFullError, FileError, NoDescriptorError
 from raftkafka.model.slices import sliced
 from raftkafka.ports.disk import Disk, File
 from raftkafka.record.header import CONTROL, HEADER_BYTES, TRANSACTIONAL, Buffer
@@ -277,19 +277,24 @@ class ProducerState:
     def newest_table(self, upto: int, *, may_pause: bool = False) -> ProducerTable:
         """The table of the newest checkpoint or whole snapshot at or below `upto`; empty, as of offset 0, without one."""
         for offset in reversed([offset for offset in self._offsets if offset <= upto]):
-            table = self.table.checkpoint(offset, upto) or decode(
-                self._disk.read_file(self._path(offset)), offset, may_pause=may_pause
-            )
+            table = self.table.checkpoint(offset, upto) or decode(self._read(offset), offset, may_pause=may_pause)
             if table is not None:
                 return table
         return self.table.checkpoint(0, upto) or ProducerTable(0)
+
+    def _read(self, offset: int) -> bytes:
+        """A snapshot that cannot be read is skipped like a torn one."""
+        try:
+            return self._disk.read_file(self._path(offset))
+        except FileError:
+            return b""
 
     def has_snapshot(self, offset: int, *, synced: bool = False) -> bool:
         return offset in self._offsets and not (synced and offset in self._unsynced)
 
     def snapshot_at(self, offset: int) -> bytes | None:
         """The content of the snapshot at this offset, if there is a whole one."""
-        content = self._disk.read_file(self._path(offset)) if self.has_snapshot(offset) else b""
+        content = self._read(offset) if self.has_snapshot(offset) else b""
         return None if rows(content) is None else content
 
     def save(self, table: ProducerTable) -> None:
@@ -322,6 +327,8 @@ async def load(
             break
         if at + 1 == len(segments) or segments[at + 1].base_offset > table.end:
             await _read_headers(disk, segment, table, upto, run)
+            if at + 1 < len(segments):
+                segment.unload()
     table.end = max(table.end, upto)
     return table
 

@@ -1,26 +1,26 @@
-"""Recovers a log from its directory after a clean or unclean shutdown.
+"""Recovers a log from its directory and its saved state, after a clean or unclean shutdown (ADR 56).
 
-Layer 2. Invariants: a synced record is never truncated (I1), and nothing is appended after damage (I15). Batches below
-the recovery point are trusted. All later batches are checked, and bad bytes among them are of two kinds.
+Layer 2. Invariants: a synced record is never truncated (I1), and nothing is appended after damage (I15).
 
-A torn tail was never synced and is truncated. Its file is too short or lacks pages, and no valid batch follows in that
-file. In addition, either later files hold nothing, or the file is too short, which a synced file cannot be (syncs cover
-older segments first).
+The files must hold every batch from the saved start to the durable end. A bad or missing batch in that range is damage.
+It is kept, the log is marked corrupt from there, and the caller, which knows the other replicas, decides what to do. Bad
+bytes after that range are a torn tail, and are truncated.
 
-Any other damage may have been synced, even in the very last batch. It is kept, the log is marked corrupt from there,
-and the caller, which knows the other replicas, decides what to do.
+A segment below the recovery point is not read if its files match their saved description. Whatever lacks a description,
+or differs from it, is derived from the batches again.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from contextlib import suppress
+import logging
+from collections.abc import Sequence
 from dataclasses import dataclass, field
 from functools import partial
-from itertools import pairwise
 from typing import Final
 
-from raftkafka.model.errors import CorruptionError, DiskFullError
+from crc32c import crc32c
+
+from raftkafka.model.errors import CorruptionError, FileError
 from raftkafka.model.ids import LeaderEpoch, Offset
 from raftkafka.model.slices import sliced
 from raftkafka.ports.disk import Disk
@@ -31,24 +31,19 @@ from raftkafka.replica.producers import ProducerTable
 from raftkafka.storage.batches import shape_at
 from raftkafka.storage.cleanup import swap
 from raftkafka.storage.config import LogConfig
+from raftkafka.storage.directory.state import LogState
 from raftkafka.storage.epoch_file import load_epochs
 from raftkafka.storage.producers import abort_index
-from raftkafka.storage.producers.state import SNAPSHOT_SUFFIX, load, snapshot_offsets
-from raftkafka.storage.read.lookup import load_indexes
-from raftkafka.storage.recovery.scan import Walk, valid_after, walk_segment
-from raftkafka.storage.segment.segment import (
-    ABORT_INDEX_SUFFIX,
-    ASIDE_SUFFIX,
-    DELETED_SUFFIX,
-    INDEX_SUFFIX,
-    TIME_INDEX_SUFFIX,
-    Segment,
-    base_offsets,
-    file_name,
-)
+from raftkafka.storage.producers.state import load, snapshot_offsets
+from raftkafka.storage.recovery import files
+from raftkafka.storage.recovery.scan import Walk, walk_segment
+from raftkafka.storage.recovery.unknown_end import looks_torn, valid_after
+from raftkafka.storage.saved_log import RECOVERY_LIMIT_FILE, START_SUFFIX, load_recovery_limit
+from raftkafka.storage.segment.segment import Segment, base_offsets
 from raftkafka.storage.steps import RunsSteps
 
-RECOVERY_LIMIT_FILE: Final = "recovery-point-limit"
+_log = logging.getLogger("raftkafka.log")
+
 SPARSE_FILE: Final = "sparse-offsets"
 """Exists if compaction, here or on a leader, has removed batches. Offset gaps are then valid under any policy."""
 
@@ -63,6 +58,8 @@ class Recovered:
     epochs: EpochHistory
     log_start_offset: Offset
     flushed_offset: Offset
+    names: Sequence[str] = ()
+    """The listing of the directory before the recovery."""
     producers: ProducerTable = field(default_factory=lambda: ProducerTable(0))
     aborted: AbortedTransactions = field(default_factory=AbortedTransactions)
     snapshots: list[int] = field(default_factory=list)
@@ -71,9 +68,7 @@ class Recovered:
     corrupt_from: int = _NOWHERE
     epochs_unsaved_from: int | None = None
     """The first offset at which the epoch file is outdated. The log's next sync updates the file."""
-    has_recovery_limit: bool = False
     sparse: bool = False
-    has_sparse_mark: bool = False
     cleaned_until: Offset = Offset(0)
 
 
@@ -82,141 +77,22 @@ async def recover(
     directory: str,
     *,
     config: LogConfig,
+    saved: LogState,
     clean: bool,
-    recovery_point: Offset,
-    log_start_offset: Offset,
+    acknowledges_unsynced: bool,
     now_ms: int,
     run: RunsSteps,
 ) -> Recovered:
     """See `Log.open`."""
     disk.make_dir(directory)
-    names = disk.list_dir(directory)
-    limit = load_recovery_limit(disk, directory) if RECOVERY_LIMIT_FILE in names else None
-    if limit is not None:
-        recovery_point = min(recovery_point, limit)
-    has_sparse_mark = SPARSE_FILE in names
-    sparse = config.compacts or has_sparse_mark
-    swapped = True
-    if any(name.endswith((swap.CLEANED_SUFFIX, swap.SWAP_SUFFIX)) for name in names):
-        swapped = await swap.finish_swaps(disk, directory, names)
-        names = disk.list_dir(directory)
-    segments: list[Segment] = []
-    await run(lambda: segments.extend(_find_segments(disk, directory, names, config, clean=clean)))
-    epochs = await run(partial(load_epochs, disk, directory, names))
-    if not segments:
-        segments.append(_create(disk, directory, log_start_offset, config))
-        _drop_snapshots(disk, directory, names, above=-1)
-        found = Recovered(
-            segments=segments,
-            epochs=EpochHistory(),
-            log_start_offset=log_start_offset,
-            flushed_offset=log_start_offset,
-            producers=ProducerTable(log_start_offset),
-            has_recovery_limit=limit is not None,
-            sparse=sparse,
-            has_sparse_mark=has_sparse_mark,
-        )
-        if recovery_point > log_start_offset:
-            _mark(found, segments[0].path, log_start_offset)
-        return found
-    if epochs is not None and await _begins_too_late(disk, epochs, segments[0], log_start_offset):
-        epochs = None
-    trusted_from = _NOWHERE if clean else recovery_point
-    # If a swap cannot be completed, segments below the recovery point may be missing.
-    first = _first_to_walk(segments, trusted_from, everything=epochs is None or not swapped)
-    for at, segment in enumerate(segments):
-        segment.next_offset = segments[at + 1].base_offset if at + 1 < len(segments) else segment.base_offset
-        segment.created_ms = now_ms
-    unindexed: list[Segment] = []
-    await run(lambda: unindexed.extend(_without_indexes(segments[:first])))
-    for segment in unindexed:
-        await load_indexes(disk, segment, rebuild=True, run=run)
-        _write_indexes(segment)
-        segment.unload()
-    history = epochs if epochs is not None else EpochHistory()
-    saved_epochs = history.copy()
-    began = Walk(next_offset=segments[first].base_offset)
-    if clean and epochs is not None:
-        await _resume_at_last_index_entry(disk, segments[-1], began)
-    history.truncate_from_end(Offset(began.next_offset))
-    snapshots = snapshot_offsets(names)
-    if not clean:
-        snapshots = _drop_snapshots(disk, directory, names, above=segments[first].base_offset)
-    producers = await load(disk, directory, snapshots, segments, upto=began.next_offset, run=run)
-    found = Recovered(
-        segments=segments,
-        epochs=history,
-        log_start_offset=log_start_offset,
-        flushed_offset=recovery_point,
-        producers=producers,
-        snapshots=snapshots,
-        has_recovery_limit=limit is not None,
-        sparse=sparse,
-        has_sparse_mark=has_sparse_mark,
-    )
-    # The other segments are rescanned, which rebuilds their aborted transactions.
-    await run(partial(_load_aborted, disk, directory, names, found, segments if clean else segments[:first]))
-    await _walk_from(disk, found, first, began, recovery_point=trusted_from, run=run)
-    if not clean and found.corruption is None:
-        await run(partial(_correct_aborted, disk, directory, found.aborted, segments[first:]))
-    active = segments[-1]
-    end = active.next_offset
-    if clean:
-        _check_ends(found, saved_epochs, recovery_point)
-    found.log_start_offset = Offset(max(log_start_offset, segments[0].base_offset))
-    if found.log_start_offset > end and found.corruption is None:
-        # The log start is durable and all records below it may be deleted, so start an empty log there.
-        for segment in segments:
-            segment.delete()
-        segments[:] = [_create(disk, directory, found.log_start_offset, config)]
-        found.snapshots = _drop_snapshots(disk, directory, names, above=-1)
-        found.producers = ProducerTable(found.log_start_offset)
-        found.epochs.clear()
-        found.flushed_offset = found.log_start_offset
-        return found
-    if found.producers.end > end:
-        # A clean shutdown left a snapshot above the current log end, or the segments of a damaged log overlap.
-        found.snapshots = _drop_snapshots(disk, directory, disk.list_dir(directory), above=end)
-        found.producers = await load(disk, directory, found.snapshots, segments, upto=end, run=run)
-    found.flushed_offset = Offset(end if clean else max(min(recovery_point, end), found.log_start_offset))
-    found.epochs.truncate_from_start(found.log_start_offset)
-    for segment in segments[first:]:
-        segment.flushed_size = segment.size if clean else 0
-    if not clean and found.flushed_offset == end and (limit is not None or recovery_point < end):
-        # No record asks for a sync, but a truncation or deleted records may have reached only the page cache.
-        active.cut_is_synced = False
-    saved_epochs.truncate_from_end(Offset(end))
-    saved_epochs.truncate_from_start(found.log_start_offset)
-    if found.corruption is None and saved_epochs != history:
-        found.epochs_unsaved_from = found.log_start_offset
-    return found
-
-
-def restore_cleaned_until(disk: Disk, directory: str, found: Recovered, checkpointed: Offset) -> None:
-    """Take the cleaner's checkpoint, as far as it still applies to the recovered log."""
-    offset = min(checkpointed, found.segments[-1].next_offset)
-    if found.has_recovery_limit:
-        # The log was truncated after the checkpoint was written, so batches after the limit are unverified.
-        offset = min(offset, load_recovery_limit(disk, directory) or 0)
-    found.cleaned_until = Offset(max(0, offset))
-
-
-def save_recovery_limit(disk: Disk, directory: str, offset: Offset) -> None:
-    """Cap the recovery point of this log at `offset`, before the log is truncated there."""
-    standing = load_recovery_limit(disk, directory)
-    if standing is None or offset < standing:
-        disk.write_atomic(f"{directory}/{RECOVERY_LIMIT_FILE}", f"0\n{offset}\n".encode("ascii"))
-
-
-def load_recovery_limit(disk: Disk, directory: str) -> Offset | None:
-    """The current limit, or 0 if its file is unreadable, because no offset is then known to be safe."""
-    path = f"{directory}/{RECOVERY_LIMIT_FILE}"
-    if not disk.exists(path):
-        return None
-    lines = disk.read_file(path).split(b"\n")
-    if len(lines) == 3 and lines[0] == b"0" and lines[1].isdigit():
-        return Offset(int(lines[1]))
-    return Offset(0)
+    recovery = _Recovery(disk, directory, config, saved, clean=clean, run=run)
+    try:
+        await recovery.recover(knows_end=saved.durable_end is not None and not acknowledges_unsynced, now_ms=now_ms)
+    except BaseException:
+        for segment in recovery.found.segments:
+            segment.close()
+        raise
+    return recovery.found
 
 
 def save_sparse_mark(disk: Disk, directory: str) -> None:
@@ -224,175 +100,312 @@ def save_sparse_mark(disk: Disk, directory: str) -> None:
     disk.write_atomic(f"{directory}/{SPARSE_FILE}", b"0\n")
 
 
-def drop_recovery_limit(disk: Disk, directory: str) -> None:
-    """Remove the limit once the checkpoint durably holds a recovery point from after the truncation."""
-    disk.remove(f"{directory}/{RECOVERY_LIMIT_FILE}")
+class _Recovery:
+    """One recovery, which fills `found`."""
 
-
-def _create(disk: Disk, directory: str, base_offset: int, config: LogConfig) -> Segment:
-    return Segment.create(disk, directory, base_offset, index_interval_bytes=config.index_interval_bytes)
-
-
-def _write_indexes(segment: Segment) -> None:
-    """Write the indexes if the disk has space. Otherwise they are rebuilt on demand."""
-    with suppress(DiskFullError):
-        segment.write_indexes()
-
-
-def _find_segments(disk: Disk, directory: str, names: list[str], config: LogConfig, *, clean: bool) -> list[Segment]:
-    """List the segments by base offset, and remove half-deleted files and orphaned indexes.
-
-    After a clean shutdown, also remove the files that the previous recovery set aside.
-    """
-    bases = base_offsets(names)
-    stems = {file_name(base, "") for base in sliced(bases)}
-    for name in sliced(names):
-        stem, dot, suffix = name.partition(".")
-        orphan = dot + suffix in (INDEX_SUFFIX, TIME_INDEX_SUFFIX, ABORT_INDEX_SUFFIX) and stem not in stems
-        if name.endswith((DELETED_SUFFIX, ".tmp")) or orphan or (clean and name.endswith(ASIDE_SUFFIX)):
-            disk.remove(f"{directory}/{name}")
-    segments = []
-    for base in sliced(bases):
-        path = f"{directory}/{file_name(base)}"
-        if not clean:
-            # If the node stopped because a sync failed, the page cache may hold records that are not on disk (I1).
-            disk.drop_cached(path)
-        size = disk.file_size(path)
-        segment = Segment(disk, directory, base, index_interval_bytes=config.index_interval_bytes, size=size)
-        segment.last_append_ms = disk.modified_ms(path)
-        segments.append(segment)
-    return segments
-
-
-def _without_indexes(closed: list[Segment]) -> Iterator[Segment]:
-    """Read the largest timestamp of each segment from its index. Yield the segments whose indexes are unusable."""
-    for segment in sliced(closed):
-        if segment.load_indexes():
-            segment.unload()
-        else:
-            yield segment
-
-
-def _load_aborted(disk: Disk, directory: str, names: list[str], found: Recovered, segments: list[Segment]) -> None:
-    present = frozenset(names)
-    for segment in sliced(segments):
-        try:
-            abort_index.load(disk, directory, present, segment.base_offset, found.aborted)
-        except CorruptionError as error:
-            found.corruption, found.corrupt_from = error, segment.base_offset
-
-
-def _correct_aborted(disk: Disk, directory: str, aborted: AbortedTransactions, rescanned: list[Segment]) -> None:
-    for segment, following in sliced(pairwise(rescanned)):
-        abort_index.correct(
-            disk, directory, aborted, base_offset=segment.base_offset, next_offset=following.base_offset
+    def __init__(
+        self, disk: Disk, directory: str, config: LogConfig, saved: LogState, *, clean: bool, run: RunsSteps
+    ) -> None:
+        self._disk = disk
+        self._directory = directory
+        self._config = config
+        self._clean = clean
+        self._run = run
+        names = disk.list_dir(directory)
+        self._has_state = saved.durable_end is not None
+        """Whether a state file describes the log. Otherwise its side files are trusted if they are well-formed."""
+        if not self._has_state and RECOVERY_LIMIT_FILE in names:
+            # The log was truncated after the checkpoints were written.
+            limit = load_recovery_limit(disk, directory) or Offset(0)
+            saved = saved._replace(
+                recovery_point=min(saved.recovery_point, limit), cleaned_until=min(saved.cleaned_until, limit)
+            )
+        self._saved = saved
+        self._durable_end = saved.recovery_point if saved.durable_end is None else saved.durable_end
+        self._described = {each.base_offset: each for each in saved.segments}
+        self._names = frozenset(names)
+        self.found = Recovered(
+            segments=[],
+            epochs=EpochHistory(),
+            log_start_offset=saved.start,
+            flushed_offset=saved.start,
+            names=names,
+            snapshots=snapshot_offsets(names),
+            sparse=config.compacts or saved.is_sparse or SPARSE_FILE in names,
         )
 
+    async def recover(self, *, knows_end: bool, now_ms: int) -> None:
+        found, segments = self.found, self.found.segments
+        swaps_are_sound = await self._finish_swaps()
+        await self._run(partial(self._find_segments, now_ms))
+        if not segments:
+            self._begin_empty()
+            self._check_end()
+            return
+        epochs = await self._saved_epochs()
+        self._check_start(epochs)
+        # If a swap cannot be completed, segments below the recovery point may be missing.
+        first = self._first_to_scan() if self._has_state or (epochs is not None and swaps_are_sound) else 0
+        await self._load_closed(first)
+        began = Walk(next_offset=segments[first].base_offset)
+        is_trusted = self._clean and first == len(segments) - 1 and epochs is not None and await self._resume(began)
+        if not is_trusted:
+            self._drop_snapshots(above=began.next_offset)
+        found.producers = await self._producers(found.snapshots, upto=began.next_offset)
+        if epochs is not None:
+            found.epochs = epochs.copy()
+            found.epochs.truncate_from_end(Offset(self._saved.recovery_point if self._has_state else began.next_offset))
+        await self._scan_from(first, began, knows_end=knows_end)
+        self._check_end()
+        if found.log_start_offset > segments[-1].next_offset and found.corruption is None:
+            self._begin_empty()  # the log start is durable, and all records are below it
+        else:
+            await self._finish(first, epochs or EpochHistory())
 
-def _drop_snapshots(disk: Disk, directory: str, names: list[str], *, above: int) -> list[int]:
-    """Durably remove the producer snapshots above an offset. Return the offsets of the remaining ones."""
-    offsets = snapshot_offsets(names)
-    outdated = [offset for offset in offsets if offset > above]
-    for offset in outdated:
-        disk.remove(f"{directory}/{file_name(offset, SNAPSHOT_SUFFIX)}")
-    if outdated:
-        disk.sync_dir(directory)
-    return [offset for offset in offsets if offset <= above]
+    # The files
 
+    async def _finish_swaps(self) -> bool:
+        names = list(self.found.names)
+        if not any(name.endswith((swap.CLEANED_SUFFIX, swap.SWAP_SUFFIX)) for name in names):
+            return True
+        for base in base_offsets(names, ".log" + swap.SWAP_SUFFIX):
+            self._described.pop(base, None)
+        are_sound = await swap.finish_swaps(self._disk, self._directory, names)
+        self.found.names = self._disk.list_dir(self._directory)
+        return are_sound
 
-async def _begins_too_late(disk: Disk, epochs: EpochHistory, first: Segment, log_start_offset: int) -> bool:
-    """Whether records lack their epochs. A crash can keep a trimmed epoch file and lose the log start that trimmed it."""
-    _, start = epochs.span_at(-1)
-    if start is None or start <= max(log_start_offset, first.base_offset):
-        return False
-    header = await disk.read_cold(first.opened(), 0, HEADER_BYTES)
-    first.unload()
-    batch = shape_at(header, 0) if len(header) == HEADER_BYTES else None
-    return batch is None or batch.base_offset < start  # a compacted log may begin with a gap
+    def _find_segments(self, now_ms: int) -> None:
+        found = self.found
+        for name in files.REPLACED_BY_STATE if self._has_state else ():
+            if name in self._names:
+                self._disk.remove(f"{self._directory}/{name}")
+        found.segments += files.find_segments(self._disk, self._directory, found.names, self._config, clean=self._clean)
+        for segment in found.segments:
+            segment.created_ms = now_ms
 
+    def _begin_empty(self) -> None:
+        found, start = self.found, self.found.log_start_offset
+        while found.segments:
+            found.segments.pop(0).delete()
+        interval = self._config.index_interval_bytes
+        found.segments.append(Segment.create(self._disk, self._directory, start, index_interval_bytes=interval))
+        self._drop_snapshots(above=-1)
+        found.producers, found.epochs, found.flushed_offset = ProducerTable(start), EpochHistory(), start
 
-def _first_to_walk(segments: list[Segment], trusted_from: int, *, everything: bool) -> int:
-    """The index of the first segment that extends past the recovery point, or else of the last segment."""
-    if everything:
-        return 0
-    for at in range(len(segments) - 1):
-        if segments[at + 1].base_offset > trusted_from:
-            return at
-    return len(segments) - 1
+    def _drop_snapshots(self, *, above: int) -> None:
+        self.found.snapshots = files.drop_snapshots(self._disk, self._directory, self.found.snapshots, above=above)
 
+    async def _producers(self, snapshots: list[int], *, upto: int) -> ProducerTable:
+        return await load(self._disk, self._directory, snapshots, self.found.segments, upto=upto, run=self._run)
 
-async def _resume_at_last_index_entry(disk: Disk, segment: Segment, walk: Walk) -> None:
-    """Start `walk` at the last indexed batch of a cleanly closed segment, if the index entry is valid."""
-    if not segment.load_indexes() or segment.index is None or segment.index.last is None:
-        return
-    segment.note_first(await disk.read_cold(segment.opened(), 0, HEADER_BYTES))
-    relative, position = segment.index.last
-    header = await disk.read_cold(segment.opened(), position, HEADER_BYTES)
-    batch = shape_at(header, 0) if len(header) == HEADER_BYTES else None
-    if batch is not None and batch.last_offset == segment.base_offset + relative:
-        walk.valid_end, walk.next_offset = position, batch.base_offset
+    async def _saved_epochs(self) -> EpochHistory | None:
+        """None if they must be derived from all batches."""
+        if self._has_state:
+            return await self._run(lambda: EpochHistory(sliced(self._saved.epochs)))
+        epochs = await self._run(partial(load_epochs, self._disk, self._directory, self.found.names))
+        first = self.found.segments[0]
+        start = None if epochs is None else epochs.span_at(-1)[1]
+        if start is None or start <= max(self._saved.start, first.base_offset):
+            return epochs
+        # A crash can keep a trimmed epoch file and lose the log start that trimmed it.
+        header = await self._disk.read_cold(first.opened(), 0, HEADER_BYTES)
+        first.unload()
+        batch = shape_at(header, 0) if len(header) == HEADER_BYTES else None
+        return None if batch is None or batch.base_offset < start else epochs  # a compacted log may begin with a gap
 
+    # The two ends
 
-async def _walk_from(
-    disk: Disk, found: Recovered, first: int, began: Walk, *, recovery_point: int, run: RunsSteps
-) -> None:
-    """Scan the segments from index `first` on, truncate a torn tail or mark damage, and collect epochs."""
-    segments = found.segments
-    at = first
-    while at < len(segments):
-        segment = segments[at]
-        walk = began if at == first else Walk(next_offset=segment.base_offset)
-        walk.producers, walk.aborted = found.producers, found.aborted
-        await walk_segment(disk, segment, walk, sparse=found.sparse, run=run)
-        for epoch, offset in walk.epochs:
-            found.epochs.assign(LeaderEpoch(epoch), Offset(offset))
-        later = segments[at + 1 :]
-        ends_early = bool(later) and walk.next_offset != later[0].base_offset
-        if found.corruption is None and (walk.damaged_at is not None or ends_early):
-            later_valid = [other for other in later if await valid_after(disk, other, -1, walk.next_offset - 1)]
-            is_short = walk.is_short or walk.damaged_at is None
-            is_torn = is_short or walk.lacks_pages
-            if walk.next_offset < recovery_point or walk.valid_follows or not is_torn or (later_valid and not is_short):
-                _mark(found, segment.path, walk.next_offset)
-            else:
-                for other in reversed(later):
-                    if other in later_valid:
-                        other.set_aside()
-                    else:
-                        other.delete()
-                del segments[at + 1 :]
-                disk.sync_dir(segment.path.rpartition("/")[0])
-                segment.truncate(walk.valid_end, walk.next_offset)
-                # Sync now. Another crash must not restore the tail once a new segment covers its offsets.
-                await disk.sync(segment.begin_sync())
-                segment.end_sync()
-        if found.corruption is None:
-            segment.size, segment.next_offset = walk.valid_end, walk.next_offset
-        elif at + 1 == len(segments):
-            segment.next_offset = max(walk.next_offset, found.corrupt_from)
-        if at + 1 < len(segments):
-            _write_indexes(segment)
+    def _check_start(self, epochs: EpochHistory | None) -> None:
+        """Find the log start, and notice if the first segments are missing."""
+        first, start = self.found.segments[0], self._saved.start
+        self.found.log_start_offset = Offset(max(start, first.base_offset))
+        if start >= first.base_offset:
+            return
+        if self._has_state:
+            deleted_below = max([start, *base_offsets(self.found.names, START_SUFFIX)])
+            if deleted_below < min(first.base_offset, self._durable_end):
+                self._mark(first, deleted_below)
+        elif self._clean and epochs is not None:
+            # A cleanly closed log begins with its first epoch.
+            _, began = epochs.span_at(-1)
+            if began is not None and began < first.base_offset:
+                self._mark(first, max(began, start))
+
+    def _check_end(self) -> None:
+        last = self.found.segments[-1]
+        if self._was_durable(last.next_offset):
+            self._mark(last, last.next_offset)
+
+    def _was_durable(self, offset: int) -> bool:
+        """Whether a log that ends at `offset` lacks synced records that were not deleted."""
+        return max(offset, self.found.log_start_offset) < self._durable_end
+
+    def _mark(self, segment: Segment, offset: int) -> None:
+        if self.found.corruption is None:
+            self.found.corrupt_from = offset
+            self.found.corruption = CorruptionError(
+                f"{segment.path} is damaged: the batch at offset {offset} is incomplete or missing"
+            )
+
+    # Segments below the recovery point
+
+    def _first_to_scan(self) -> int:
+        """The index of the first segment that extends past the recovery point, or else of the last segment."""
+        segments = self.found.segments
+        point = _NOWHERE if self._clean and not self._has_state else self._saved.recovery_point
+        return next((at for at, each in enumerate(segments) if each.next_offset > point), len(segments) - 1)
+
+    async def _load_closed(self, count: int) -> None:
+        """Take the indexes of the first `count` segments from their files, or else from their batches."""
+        found, at, producers = self.found, 0, None
+        while at < count and (at := await self._run(partial(self._load_trusted, at, count))) < count:
+            segment = found.segments[at]
+            if producers is None or producers.end != segment.base_offset:
+                # A snapshot may have an open transaction whose marker compaction has removed since.
+                usable = [] if found.sparse else [each for each in found.snapshots if each <= segment.base_offset]
+                producers = await self._producers(usable, upto=segment.base_offset)
+            await self._derive(segment, producers)
+            at += 1
+
+    def _load_trusted(self, start: int, end: int) -> int:
+        """Load segments from index `start` on. Return the index of the first that cannot be trusted. Has marks."""
+        for at in sliced(range(start, end)):
+            segment = self.found.segments[at]
+            if not self._load_indexes(segment):
+                return at
             segment.unload()
-        at += 1
-    end = segments[-1].next_offset
-    if end < recovery_point < _NOWHERE and found.corruption is None:
-        _mark(found, segments[-1].path, end)
+        return end
 
+    def _load_indexes(self, segment: Segment) -> bool:
+        """Load the indexes and the aborted transactions of a segment, if their files can be trusted. Has marks."""
+        described = self._described.get(segment.base_offset)
+        is_last = segment is self.found.segments[-1]
+        if self._has_state:
+            if described is None or described.size != segment.size:
+                return False
+            if described.next_offset != segment.next_offset and not is_last:
+                return False
+        try:
+            if not segment.load_indexes():
+                return False
+            rows = abort_index.read(self._disk, self._directory, self._names, segment.base_offset)
+        except (CorruptionError, FileError):
+            return False
+        if described and (described.max_timestamp, described.aborted_crc) != (segment.max_timestamp, crc32c(rows)):
+            return False
+        for row in sliced(abort_index.decode(segment.path, rows)) if rows else ():
+            self.found.aborted.add(row)
+        return True
 
-def _check_ends(found: Recovered, saved_epochs: EpochHistory, recovery_point: int) -> None:
-    """Detect missing segments: a cleanly closed log starts with its first epoch and ends at its recovery point.
+    async def _derive(self, segment: Segment, producers: ProducerTable) -> None:
+        size, end = segment.size, segment.next_offset
+        walk = Walk(next_offset=segment.base_offset, producers=producers, aborted=self.found.aborted)
+        await walk_segment(self._disk, segment, walk, sparse=self.found.sparse, run=self._run)
+        segment.size, segment.next_offset = size, end
+        described = self._described.get(segment.base_offset)
+        if end <= self.found.log_start_offset:
+            pass  # its records are deleted
+        elif walk.is_stopped or walk.next_offset != end:
+            self._mark(segment, walk.next_offset)
+        elif described is not None and described.next_offset == end and described.size != size:
+            self._mark(segment, segment.base_offset)  # an old copy, from before a compaction or a truncation
+        await self._run(partial(self._save_indexes, segment))
 
-    If all records were deleted, the epoch file may be older than the log start.
-    """
-    first, last = found.segments[0], found.segments[-1]
-    _, start = saved_epochs.span_at(-1)
-    if start is not None and (start := max(start, found.log_start_offset)) < first.base_offset:
-        _mark(found, first.path, start)
-    elif last.next_offset < recovery_point:
-        _mark(found, last.path, last.next_offset)
+    def _save_indexes(self, closed: Segment) -> None:
+        if self.found.corruption is None:
+            abort_index.correct(self._disk, self._directory, self.found.aborted, closed)
+            files.write_indexes(closed)
+        closed.unload()
 
+    # The tail
 
-def _mark(found: Recovered, path: str, offset: int) -> None:
-    if found.corruption is None:
-        found.corrupt_from = offset
-        found.corruption = CorruptionError(f"{path} is damaged: the batch at offset {offset} is incomplete or missing")
+    async def _resume(self, walk: Walk) -> bool:
+        """Let `walk` begin at the last indexed batch of a cleanly closed log. False if its files cannot be trusted."""
+        segment = self.found.segments[-1]
+        if not await self._run(partial(self._load_indexes, segment)):
+            return False
+        if segment.index is not None and segment.index.last is not None:
+            segment.note_first(await self._disk.read_cold(segment.opened(), 0, HEADER_BYTES))
+            relative, position = segment.index.last
+            header = await self._disk.read_cold(segment.opened(), position, HEADER_BYTES)
+            batch = shape_at(header, 0) if len(header) == HEADER_BYTES else None
+            if batch is not None and batch.last_offset == segment.base_offset + relative:
+                walk.valid_end, walk.next_offset = position, batch.base_offset
+        return True
+
+    async def _scan_from(self, first: int, began: Walk, *, knows_end: bool) -> None:
+        """Scan the segments from index `first` on, truncate a torn tail or mark damage, and collect epochs."""
+        found, segments, at = self.found, self.found.segments, first
+        # No checksum covers the epoch of a batch, so one that contradicts the state is damaged.
+        new_epochs_from = self._saved.recovery_point if self._has_state and len(found.epochs) else 0
+        while at < len(segments):
+            segment, later = segments[at], segments[at + 1 :]
+            walk = began if at == first else Walk(next_offset=segment.base_offset)
+            walk.producers, walk.aborted = found.producers, found.aborted
+            if self._has_state and self._was_durable(walk.next_offset):
+                walk.durable_end = self._durable_end
+            await walk_segment(self._disk, segment, walk, sparse=found.sparse, run=self._run)
+            for epoch, offset in walk.epochs:
+                if offset >= new_epochs_from:
+                    found.epochs.assign(LeaderEpoch(epoch), Offset(offset))
+                elif offset >= found.log_start_offset and found.epochs.span_at(offset)[0] != epoch:
+                    self._mark(segment, offset)
+            ends_early = bool(later) and walk.next_offset != later[0].base_offset
+            if found.corruption is None and (walk.is_stopped or ends_early):
+                if await self._is_torn(segment, walk, later, knows_end=knows_end):
+                    await self._cut(segment, walk)
+                else:
+                    self._mark(segment, walk.next_offset)
+            if found.corruption is None:
+                segment.size, segment.next_offset = walk.valid_end, walk.next_offset
+            elif not later:
+                segment.next_offset = max(walk.next_offset, found.corrupt_from)
+            if segment is not segments[-1]:
+                await self._run(partial(self._save_indexes, segment))
+            at += 1
+
+    async def _is_torn(self, segment: Segment, walk: Walk, later: list[Segment], *, knows_end: bool) -> bool:
+        if self._clean or self._was_durable(walk.next_offset):
+            return False
+        return knows_end or await looks_torn(self._disk, segment, walk, later, sparse=self.found.sparse)
+
+    async def _cut(self, segment: Segment, walk: Walk) -> None:
+        """Remove the torn tail. The durable end is synced a moment after its records, so whole batches are kept aside."""
+        disk, segments = self._disk, self.found.segments
+        _log.warning("%s: removing what a crash has left incomplete, from offset %d on", segment.path, walk.next_offset)
+        while segments[-1] is not segment:
+            if await valid_after(disk, segments[-1], -1, walk.next_offset - 1):
+                segments.pop().set_aside()
+            else:
+                segments.pop().delete()
+        if await valid_after(disk, segment, walk.valid_end, walk.next_offset):
+            await files.keep_tail(disk, segment, walk.valid_end)
+        disk.sync_dir(self._directory)
+        segment.truncate(walk.valid_end, walk.next_offset)
+        # Sync now. Another crash must not restore the tail once a new segment covers its offsets.
+        await disk.sync(segment.begin_sync())
+        segment.end_sync()
+
+    async def _finish(self, first: int, saved_epochs: EpochHistory) -> None:
+        """Note what the log must still sync, from the segment at index `first` on."""
+        found, point = self.found, self._saved.recovery_point
+        active, start = found.segments[-1], found.log_start_offset
+        end = active.next_offset
+        if found.producers.end > end:
+            # A clean shutdown left a snapshot above the current log end, or the segments of a damaged log overlap.
+            self._drop_snapshots(above=end)
+            found.producers = await self._producers(found.snapshots, upto=end)
+        found.flushed_offset = Offset(end if self._clean else max(min(point, end), start))
+        found.cleaned_until = Offset(max(0, min(self._saved.cleaned_until, end)))
+        found.epochs.truncate_from_start(start)
+        for segment in found.segments[first:]:
+            segment.flushed_size = segment.size if self._clean else 0
+        may_be_cut = active.size == 0 if self._has_state else RECOVERY_LIMIT_FILE in self._names
+        if not self._clean and found.flushed_offset == end and (may_be_cut or point < end):
+            # No record asks for a sync, but a truncation or deleted records may have reached only the page cache.
+            active.cut_is_synced = False
+        if not self._has_state and found.corruption is None:
+            saved_epochs.truncate_from_end(Offset(end))
+            saved_epochs.truncate_from_start(start)
+            if saved_epochs != found.epochs:
+                found.epochs_unsaved_from = start

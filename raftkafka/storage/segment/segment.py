@@ -10,7 +10,7 @@ from collections.abc import Iterable
 from typing import Final
 
 from raftkafka.model.disk_room import DiskRoom
-from raftkafka.model.errors import CorruptionError, StorageError
+from raftkafka.model.errors import CorruptionError, FileError, StorageError, UnreadableError
 from raftkafka.model.ids import NO_TIMESTAMP
 from raftkafka.model.settings.values import INT64_MAX
 from raftkafka.ports.disk import Bytes, Disk, File
@@ -133,10 +133,20 @@ class Segment(SegmentEnd):
 
     def opened(self) -> File:
         if self.file is None:
-            self.file = self._disk.open(self.path)
+            try:
+                self.file = self._disk.open(self.path)
+            except FileError as error:
+                if self._is_missing():
+                    raise UnreadableError(str(error)) from error
+                raise
             if self.file.size < self.size:
                 raise CorruptionError(f"{self.path} has {self.file.size} bytes where {self.size} are expected")
         return self.file
+
+    def _is_missing(self) -> bool:
+        """Raises FileError if the directory cannot be listed, because a lack of rights is no damage."""
+        directory, _, name = self.path.rpartition("/")
+        return not self._disk.exists(directory) or name not in self._disk.list_dir(directory)
 
     def reserve(self, count: int, ahead_max_bytes: int) -> int:
         """Prepare for `count` more bytes, and return the size up to which the file needs no further call.
@@ -281,12 +291,10 @@ class Segment(SegmentEnd):
     def load_indexes(self) -> bool:
         """Check the ends of the index files. Return False if one is missing or invalid and must be rebuilt."""
         names = (self._stem + INDEX_SUFFIX, self._stem + TIME_INDEX_SUFFIX)
-        if not all(map(self._disk.exists, names)):
-            return False
         try:
             index = OffsetIndex.decode(stored_in(self._disk, names[0]), log_bytes=self.size)
             time_index = TimeIndex.decode(stored_in(self._disk, names[1]))
-        except CorruptionError:
+        except (CorruptionError, FileError):
             return False
         if self.size and time_index.last is None:
             # The time index is torn or was written on a full disk. Using it would leave the segment without a

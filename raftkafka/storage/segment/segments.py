@@ -14,7 +14,7 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from typing import Final
 
-from raftkafka.model.errors import DiskFullError, InvariantViolationError
+from raftkafka.model.errors import DiskFullError, FileError, InvariantViolationError
 from raftkafka.model.settings.values import INT64_MAX
 from raftkafka.ports.disk import Bytes, Disk, File
 from raftkafka.record.header import HEADER_BYTES
@@ -22,8 +22,10 @@ from raftkafka.storage.append.appending import Appended
 from raftkafka.storage.cleanup import swap
 from raftkafka.storage.config import LogConfig
 from raftkafka.storage.journal.ring import Journal
+from raftkafka.storage.journal.voids import Void
 from raftkafka.storage.read import lookup
 from raftkafka.storage.recovery.recover import save_sparse_mark
+from raftkafka.storage.saved_log import SavedLog
 from raftkafka.storage.segment import rolling
 from raftkafka.storage.segment.open_segments import OpenSegments
 from raftkafka.storage.segment.segment import Segment
@@ -45,11 +47,13 @@ class Segments:
         config: LogConfig,
         segments: list[Segment],
         *,
+        saved: SavedLog,
         sparse: bool = False,
         has_sparse_mark: bool = False,
         open_segments: OpenSegments | None = None,
         journal: Journal | None = None,
     ) -> None:
+        self._saved = saved
         self._journal = journal
         self._disk = disk
         self._directory = directory
@@ -65,7 +69,7 @@ class Segments:
         self.has_full_abort_index: Callable[[Segment], bool] = lambda segment: False
         self.sparse = sparse
         """Compaction may have removed batches: offsets increase from batch to batch but need not be consecutive."""
-        self._has_sparse_mark = has_sparse_mark
+        self.has_sparse_mark = has_sparse_mark
 
     def reconfigure(self, config: LogConfig) -> None:
         """Use `config` for new segments."""
@@ -115,9 +119,9 @@ class Segments:
 
     def allow_gaps(self) -> None:
         """Durably mark the log as sparse before its first gap, so recovery accepts gaps under any cleanup policy."""
-        if not self._has_sparse_mark:
+        if not self.has_sparse_mark:
             save_sparse_mark(self._disk, self._directory)
-            self._has_sparse_mark = True
+            self.has_sparse_mark = True
         self.sparse = True
 
     def write(self, records: Bytes, batches: Appended, now_ms: int) -> None:
@@ -178,6 +182,10 @@ class Segments:
         return len(self._dirty) > UNSYNCED_MAX
 
     @property
+    def are_closed_ones_synced(self) -> bool:
+        return all(each is self.active for each in self._dirty)
+
+    @property
     def uncertain_from(self) -> int | None:
         """The base offset of the first segment with an unsynced truncation, or None.
 
@@ -216,9 +224,7 @@ class Segments:
     def resume_journal(self) -> None:
         """Let the journal take the next bytes, if the log is durable apart from the end of its active segment."""
         active = self.active
-        active.takes_journal = (
-            not active.is_new and active.cut_is_synced and all(each is active for each in self._dirty)
-        )
+        active.takes_journal = not active.is_new and active.cut_is_synced and self.are_closed_ones_synced
 
     def void_from(self, segment: Segment, position: int) -> bool:
         """Keep the journal out of everything from `position` of `segment` on. True if it had live entries there.
@@ -235,8 +241,7 @@ class Segments:
 
     def void_all(self) -> None:
         """Like `void_from`, but also for deleted segments, whose names may return."""
-        if self._journal is not None:
-            self._journal.void(self._directory, base_offset=0, position=0, end=INT64_MAX)
+        self._add_void(0, 0, INT64_MAX)
         for each in self._segments:
             each.journaled_size = 0
 
@@ -247,8 +252,13 @@ class Segments:
     def _void(self, segments: Sequence[Segment], *, base_offset: int, position: int, end: int) -> bool:
         if self._journal is None or not self._journal.is_live(max(each.journal_sequence for each in segments)):
             return False
-        self._journal.void(self._directory, base_offset=base_offset, position=position, end=end)
+        self._add_void(base_offset, position, end)
         return True
+
+    def _add_void(self, base_offset: int, position: int, end: int) -> None:
+        journal = self._journal
+        if journal is not None and journal.head is not None:
+            self._saved.add_void(journal.head, Void(journal.next_sequence, base_offset, position, end))
 
     # Truncation
 
@@ -271,6 +281,7 @@ class Segments:
         """Remove all segments and go on with an empty one at `base_offset`."""
         while self._segments:
             self._remove(self._segments.pop())
+        self._saved.before_start(base_offset)
         self._disk.sync_dir(self._directory)
         self.active = Segment.create(
             self._disk, self._directory, base_offset, index_interval_bytes=self._config.index_interval_bytes
@@ -280,7 +291,9 @@ class Segments:
     def remove_first(self) -> None:
         """Remove the oldest segment, which is not the active one."""
         assert self._segments[0] is not self.active
+        self._saved.before_start(self._segments[1].base_offset)
         self._remove(oldest := self._segments.pop(0))
+        self._saved.before_start(self.first.base_offset)  # the disk may have been too full even for a name
         if not oldest.cut_is_synced:
             # The recovery point no longer waits for it, so a crash must not bring it back with its truncated records.
             self._disk.sync_dir(self._directory)
@@ -304,8 +317,8 @@ class Segments:
     def close(self, *, write_indexes: bool) -> None:
         self.on_replaced = lambda: None  # its owner refers to this object
         if write_indexes:
-            # On a full disk the index files are incomplete. They are rebuilt on demand.
-            with suppress(DiskFullError):
+            # The index files may remain incomplete. They are rebuilt on demand.
+            with suppress(DiskFullError, FileError):
                 self.active.seal()
         for segment in self._segments:
             self._open_segments.forget(segment)

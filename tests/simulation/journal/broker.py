@@ -14,7 +14,7 @@ from raftkafka.broker.membership.metadata_store import MetadataStore
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.metadata.image import PartitionState
 from raftkafka.model.errors import ApiError, ErrorCode, StorageError
-from raftkafka.model.features import WRITE_JOURNAL
+from raftkafka.model.features import LOG_STATE
 from raftkafka.model.ids import BrokerEpoch, LeaderEpoch, NodeId, Offset, TopicId, TopicIdPartition
 from raftkafka.ports.probe import NullProbe
 from raftkafka.record.build import encode_records
@@ -48,7 +48,7 @@ class Broker:
             isr_may_change=lambda _: None,
             went_offline=lambda: None,
             on_all_failed=lambda _: None,
-            feature_level=lambda: WRITE_JOURNAL,
+            feature_level=lambda: LOG_STATE,
         )
         [self.directory] = self.logs._dirs
         disk.is_checkpointing = self.directory.upkeep._turn.locked
@@ -79,10 +79,9 @@ class Broker:
         self.lives.compare(promised, partition.log)
         self.open_logs[at] = partition
         if partition.log.corruption is not None:
-            self.lives.actions["log with holes"] += 1
+            self.lives.actions["damaged log"] += 1
             await self.create_again(at, self.remove(at), keeps_id=True)
         else:
-            promised.may_have_holes = False
             self.change_role(at)
 
     def remove(self, at: int) -> Partition:
@@ -94,7 +93,11 @@ class Broker:
         return partition
 
     async def create_again(self, at: int, partition: Partition, *, keeps_id: bool) -> None:
-        await (self.logs.set_aside if partition.log.corruption else self.logs.delete)(partition)
+        if partition.log.corruption:
+            state = PartitionState(index=0, replicas=(OTHER, OWN), isr=(OTHER,), leader=OTHER)
+            await self.logs.set_aside(partition.topic_partition, state)
+        else:
+            await self.logs.delete(partition)
         if self.directory.failed is not None:
             return
         key, topic = self.promised[at].key, self.promised[at].topic

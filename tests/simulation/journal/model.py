@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from raftkafka.metadata.image import Topic
 from raftkafka.model.ids import TopicIdPartition
-from raftkafka.record.header import HEADER_BYTES, crc_ok
+from raftkafka.record.header import HEADER_BYTES
 from raftkafka.storage.batches import walk
 from raftkafka.storage.log import Log
 from tests.simulation.disk import SimDisk
@@ -40,10 +40,6 @@ class Promised:
     is_changing: bool = False
     """A truncation is under way, so the offsets of the log promise nothing."""
     is_leaving: bool = False
-    may_have_holes: bool = False
-    """Unsynced pages may have been lost in any order. Recovery reports that as damage, beyond the acknowledged records."""
-    lacks_entries: bool = False
-    """The journal is damaged. A batch below the recovery point may be torn, which only a read notices (I15)."""
 
     def __str__(self) -> str:
         return f"{self.topic.name}-{self.key.partition}"
@@ -71,14 +67,16 @@ class Promised:
             batch = self.batches.pop(each)
             self.truncated[batch.content] = batch
 
-    def compare(self, log: Log, disk: SimDisk) -> list[str]:
-        """Return the violations, and go on from what the log holds."""
+    def compare(self, log: Log, disk: SimDisk, *, is_journal_damaged: bool) -> list[str]:
+        """Return the violations, and go on from what the log holds.
+
+        A log reports damage only if there is some. It has all acknowledged records, up to the place that it reports.
+        """
+        reported = log.corruption or log.saved.doubt
         end = min(log.log_end_offset, log.appender.corrupt_from) if log.corruption else log.log_end_offset
         found: dict[int, Batch] = {}
         problems = []
         for offset, content in _batches(log, disk, end):
-            if self.lacks_entries and not crc_ok(content, 0, len(content)):
-                continue
             batch = self.batches.get(offset)
             if batch is None or batch.content != content:
                 batch = self.truncated.get(content) if offset >= self.acknowledged else None
@@ -87,17 +85,18 @@ class Promised:
             else:
                 found[offset] = batch
         newest = {batch.key: offset for offset, batch in found.items()} if log.config.compacts else {}
+        owed = min(self.acknowledged, end) if reported else self.acknowledged
         lost = [
             offset
             for offset, batch in self.batches.items()
-            if self.start <= offset < self.acknowledged and offset not in found and newest.get(batch.key, -1) < offset
+            if self.start <= offset < owed and offset not in found and newest.get(batch.key, -1) < offset
         ]
-        if lost or end < self.acknowledged:
+        if lost or end < owed:
             problems.append(f"J1: {self} ends at {end} and lacks {lost[:5]}, of {self.acknowledged} acknowledged")
         if log.log_start_offset < self.saved_start:
             problems.append(f"J2: {self} starts at {log.log_start_offset}, and had saved {self.saved_start}")
-        if log.corruption is not None and not self.may_have_holes:
-            problems.append(f"J3: {log.corruption}")
+        if reported and not is_journal_damaged:
+            problems.append(f"J3: {reported}")
         self.start, self.committed = log.log_start_offset, min(self.committed, end)
         # A log start that is not saved may go back.
         self.batches = {offset: batch for offset, batch in self.batches.items() if offset < self.start} | found

@@ -52,14 +52,14 @@ def replay_into_a_new_topic() -> Bug:
     """An entry finds its log by name. In this scenario, the first half of a topic id stands for the name."""
 
     def by_name(original: Any) -> Any:
-        def reading(disk: Any, directory: str, paths: Any) -> Any:
+        def reading(disk: Any, directory: str, paths: Any, state: Any) -> Any:
             keys, entries_of = {key.topic_id[:8]: key for key in paths}, replay.entries_of
 
             def renamed(commit: memoryview) -> Any:
                 return [(keys.get(key[0][:8], key), *rest) for key, *rest in entries_of(commit)]
 
             with _replaced(replay, "entries_of", lambda _: renamed):
-                return original(disk, directory, paths)
+                return original(disk, directory, paths, state)
 
         return reading
 
@@ -68,9 +68,7 @@ def replay_into_a_new_topic() -> Bug:
 
 def replay_into_a_new_replica() -> Bug:
     """A partition that returns to the node gets its log while entries of the old log are live."""
-    return _replaced(
-        JournalUpkeep, "before_open", lambda original: lambda self, key, is_new: original(self, key, is_new=False)
-    )
+    return _skipped(JournalUpkeep, "may_name")
 
 
 def replay_released_commits() -> Bug:

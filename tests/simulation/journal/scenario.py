@@ -13,11 +13,12 @@ from raftkafka.metadata.image import Topic
 from raftkafka.model.errors import StartupError, StorageError
 from raftkafka.model.ids import PartitionIndex, TopicId, TopicIdPartition
 from raftkafka.model.settings.values import LogSettings
-from raftkafka.storage.directory.log_directory import STRAY_SUFFIX
+from raftkafka.storage.directory.folders import STRAY_SUFFIX
 from raftkafka.storage.journal.layout import COMMIT, decode_head, live_commits
+from raftkafka.storage.journal.replay import read_journal
 from raftkafka.storage.journal.ring import Journal
 from raftkafka.storage.log import Log
-from tests.simulation.disk import DeadProcessError, Directory, Inode
+from tests.simulation.disk import DeadProcessError, Directory, Inode, ProcessDisk
 from tests.simulation.journal.broker import Broker
 from tests.simulation.journal.disk import DIRECTORY, JOURNAL, WORKS, AimedDisk
 from tests.simulation.journal.model import Promised
@@ -111,7 +112,7 @@ class Lives(Feature):
         self._problems.append(problem)
 
     def compare(self, promised: Promised, log: Log) -> None:
-        for problem in promised.compare(log, self.node.disk):
+        for problem in promised.compare(log, self.node.disk, is_journal_damaged=self._is_damaged):
             self.violate(problem)
         self._read += len(promised.batches)
 
@@ -218,10 +219,6 @@ class Lives(Feature):
         self.tell(f"crash during: {work}")
         self.world.note_fault(kind if kind == "kill" else f"power ({mode})")
         self.actions[f"crash during {work}"] += 1
-        # A torn replay leaves holes too, but only where the next replay writes again.
-        if (kind == "power" and mode in ("reordered", "holes")) or self.node.disk.failed_syncs > self._failed_before:
-            for each in self.promised:
-                each.may_have_holes = True
         if kind == "kill":
             self.world.kill(1)
         else:
@@ -249,6 +246,8 @@ class Lives(Feature):
         host = self.node.disk
         if not isinstance(inode := host.find(JOURNAL), Inode) or inode.has_lost_pages:
             return
+        if read_journal(ProcessDisk(host, Incarnation("reader")), DIRECTORY, {}).head is None:
+            return  # it is applied, and about to be removed
         content = bytes(inode.content)
         head = decode_head(content, JOURNAL)
         assert head is not None
@@ -260,8 +259,6 @@ class Lives(Feature):
             self.tell(f"commit {sequence} is damaged")
             self.world.note_fault("bit_flip")
             self._is_damaged = True
-            for each in self.promised:
-                each.acknowledged, each.may_have_holes, each.lacks_entries = 0, True, True
 
 
 SCENARIO = Scenario(shape=shape, features=(Lives,), faults_s=0.4, invariants=())

@@ -28,7 +28,8 @@ from raftkafka.node.raft_files import raft_path
 from raftkafka.offline.restoring import follow, join
 from raftkafka.ports.consensus import RaftVoter
 from raftkafka.ports.probe import NullProbe
-from raftkafka.storage.directory.log_directory import identify
+from raftkafka.storage.directory.identity import DirectoryIdentity
+from raftkafka.storage.directory.opening import open_state
 
 OWN = NodeId(3)
 OLD, NEW = b"old" + bytes(13), b"new" + bytes(13)
@@ -54,7 +55,11 @@ def settings(*log_dirs: Path, metadata: Path | None = None, voters: tuple[int, .
 def take_part(disk: OsDisk, *directories: Path, cluster_id: str = "main") -> None:
     for directory in directories:
         disk.make_dir(str(directory))
-        identify(disk, str(directory), cluster_id, OWN, DirectoryId(b"d" * 16))
+        open_state(
+            disk,
+            str(directory),
+            DirectoryIdentity(cluster_id=cluster_id, broker_id=OWN, directory_id=DirectoryId(b"d" * 16)),
+        )
 
 
 def write_raft_files(

@@ -15,16 +15,19 @@ from raftkafka.model.api.broker_lifecycle import BrokerRegistration, BrokerRegis
 from raftkafka.model.errors import ConfigurationError, RaftKafkaError, StartupError, StorageError, UnfitSettingsError
 from raftkafka.model.ids import DirectoryId, NodeId
 from raftkafka.node.refusals import blames_settings
-from raftkafka.storage.directory.log_directory import identify
+from raftkafka.storage.directory.identity import DirectoryIdentity
+from raftkafka.storage.directory.opening import open_state
 
 NEW = DirectoryId(b"0123456789abcdef")
 
 
 @pytest.mark.parametrize(("cluster_id", "broker_id"), [("ours", 2), ("theirs", 1)])
 def test_a_directory_of_another_broker_or_cluster(tmp_path: Path, cluster_id: str, broker_id: int) -> None:
-    identify(OsDisk(), str(tmp_path), "ours", NodeId(1), NEW)
+    open_state(OsDisk(), str(tmp_path), DirectoryIdentity(cluster_id="ours", broker_id=NodeId(1), directory_id=NEW))
     with pytest.raises(StartupError) as caught:
-        identify(OsDisk(), str(tmp_path), cluster_id, NodeId(broker_id), NEW)
+        open_state(
+            OsDisk(), str(tmp_path), DirectoryIdentity(cluster_id=cluster_id, broker_id=broker_id, directory_id=NEW)
+        )
     assert blames_settings(caught.value)
 
 

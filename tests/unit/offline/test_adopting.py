@@ -22,6 +22,7 @@ from raftkafka.record.iterate import Record, decode_records
 from raftkafka.record.markers import Marker, encode_marker
 from raftkafka.storage.config import LogConfig
 from raftkafka.storage.directory import checkpoint
+from raftkafka.storage.directory.state import LogState
 from raftkafka.storage.log import Log
 
 GOLDEN = sorted((Path(__file__).parents[2] / "golden").glob("batch-*.bin"))
@@ -97,8 +98,7 @@ class Node:
             topic="t",
             config=LogConfig(),
             clean=True,
-            recovery_point=Offset(0),
-            log_start_offset=starts.get(("t", partition), Offset(0)),
+            saved=LogState(start=starts.get(("t", partition), Offset(0)), recovery_point=Offset(0)),
             now_ms=TimestampMs(TIME_MS),
         )
         assert log.offline is None

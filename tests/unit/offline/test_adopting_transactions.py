@@ -30,6 +30,7 @@ from raftkafka.record.iterate import Record, decode_records
 from raftkafka.record.markers import read_marker
 from raftkafka.storage.config import LogConfig
 from raftkafka.storage.directory import checkpoint
+from raftkafka.storage.directory.state import LogState
 from raftkafka.storage.log import Log
 from raftkafka.transaction.loading import LoadedTransactions
 from raftkafka.transaction.records import TransactionRecord, encode
@@ -70,8 +71,10 @@ class Node:
             topic=topic,
             config=LogConfig(),
             clean=clean,
-            recovery_point=Offset(0),
-            log_start_offset=checkpoint.read(disk, f"{self.directory}/{checkpoint.LOG_START_FILE}")[topic, 0],
+            saved=LogState(
+                start=checkpoint.read(disk, f"{self.directory}/{checkpoint.LOG_START_FILE}")[topic, 0],
+                recovery_point=Offset(0),
+            ),
             now_ms=NOW_MS,
         )
         assert log.offline is None

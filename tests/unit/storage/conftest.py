@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import pytest
 
-from raftkafka.model.ids import LeaderEpoch, Offset, PartitionIndex, TimestampMs, TopicId, TopicIdPartition
+from raftkafka.model.ids import LeaderEpoch, PartitionIndex, TimestampMs, TopicId, TopicIdPartition
 from raftkafka.record.build import encode_records
 from raftkafka.record.header import read_header, stamp
 from raftkafka.storage.config import LogConfig
+from raftkafka.storage.directory.state import LogState
 from raftkafka.storage.log import Log
 from tests.memory_disk import MemoryDisk
 
@@ -64,10 +65,8 @@ class Logs:
             topic="orders",
             config=LogConfig(**config),  # type: ignore[arg-type]
             clean=clean,
-            recovery_point=Offset(recovery_point),
-            log_start_offset=Offset(log_start_offset),
+            saved=LogState(start=log_start_offset, recovery_point=recovery_point, cleaned_until=cleaned_until),
             now_ms=TimestampMs(now_ms),
-            cleaned_until=Offset(cleaned_until),
         )
 
     def append(self, log: Log, *values: bytes, epoch: int = 0, now_ms: int = 1_000, timestamp: int = 1_000) -> bytes:

@@ -161,7 +161,7 @@ async def test_a_deleted_log_does_not_count_as_lost_after_a_crash(disk, last_ste
     disk.sync_dir("/data")
     disk.crash()
     directory = open_directory(disk)
-    assert directory.take_inventory(directory.discover(), []) == {}
+    assert directory.take_inventory(directory.discover()) == {}
 
 
 @pytest.mark.parametrize("content", [None, b"", b"version: 0\ntopic_id: xyz\n"])
@@ -180,22 +180,24 @@ async def test_a_topic_id_that_is_missing_comes_back_from_the_inventory(disk, co
 
 async def test_what_the_inventory_lists_and_is_not_there_is_lost(disk):
     first = open_directory(disk)
-    first.take_inventory([], [])
+    first.take_inventory([])
     for partition in range(3):
         await first.create("t", TopicIdPartition(NEW, partition), since=5)
     first.remove(await first.discard("/data/t-2", unique=UNIQUE))
     first.close()
     disk.remove_tree("/data/t-1")
+    disk.write_atomic("/data/replication-offset-checkpoint", b"0\n1\nold 0 0\n")
     second = open_directory(disk)
-    lost = second.take_inventory(second.discover(), [("t", 1), ("old", 0)])
+    lost = second.take_inventory(second.discover())
     assert {name: (log.topic_id, log.since) for name, log in lost.items()} == {("t", 1): (NEW, 5)}
 
 
 def test_the_checkpoints_say_what_a_directory_without_an_inventory_has_lost(disk):
+    disk.write_atomic("/data/replication-offset-checkpoint", b"0\n1\nt 1 0\n")
     directory = open_directory(disk)
-    assert list(directory.take_inventory([], [("t", 1)])) == [("t", 1)]
+    assert list(directory.take_inventory([])) == [("t", 1)]
     directory.close()
-    assert list(open_directory(disk).take_inventory([], [])) == [("t", 1)]
+    assert list(open_directory(disk).take_inventory([])) == [("t", 1)]
 
 
 def test_a_directory_without_a_topic_id_is_set_aside(disk):

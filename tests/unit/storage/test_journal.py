@@ -13,7 +13,7 @@ from raftkafka.storage.journal import entries
 from raftkafka.storage.journal.layout import COMMIT, ENTRY, PAGE_BYTES, Head, decode_head, encode_head
 from raftkafka.storage.journal.replay import Piece, read_journal, replay
 from raftkafka.storage.journal.ring import Journal
-from raftkafka.storage.journal.voids import VOIDS_FILE
+from raftkafka.storage.journal.voids import VOIDS_FILE, Void, add_void
 from raftkafka.storage.segment.segment import file_name
 from tests.unit.storage.conftest import Logs
 
@@ -82,7 +82,7 @@ async def test_a_missing_commit_is_damage_only_if_a_later_one_knew_it_durable(di
 
 async def test_a_void_cuts_only_earlier_commits(disk, journal):
     commit(journal, 0, b"kept, cut")
-    journal.void(Logs.PATH, base_offset=0, position=6, end=1)
+    add_void(disk, Logs.PATH, journal.head, Void(journal.next_sequence, 0, 6, 1))
     commit(journal, 6, b"new")
     assert read(disk) == ([Piece(0, 0, b"kept, new")], False)
 

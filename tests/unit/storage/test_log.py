@@ -21,6 +21,7 @@ from raftkafka.record.compression import target_of
 from raftkafka.record.header import CRC_START, HEADER, iter_headers, read_header, set_producer
 from raftkafka.record.iterate import decode_records
 from raftkafka.storage.config import LogConfig
+from raftkafka.storage.directory.state import LogState
 from raftkafka.storage.log import Log
 from raftkafka.storage.segment.open_segments import OpenSegments
 from raftkafka.storage.segment.segment import Segment
@@ -710,8 +711,7 @@ async def test_closed_segments_of_all_logs_share_a_budget_of_descriptors(logs, d
             topic="orders",
             config=LogConfig(**SMALL),
             clean=False,
-            recovery_point=0,
-            log_start_offset=0,
+            saved=LogState(start=0, recovery_point=0),
             now_ms=1_000,
             open_segments=budget,
         )

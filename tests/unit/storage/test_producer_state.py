@@ -12,6 +12,7 @@ from raftkafka.record.build import encode_values
 from raftkafka.record.header import iter_headers, stamp
 from raftkafka.replica.producer_entry import SEQUENCE_MAX
 from raftkafka.replica.producers import ProducerTable
+from raftkafka.storage.directory.state import LogState
 from raftkafka.storage.producers.state import decode, encode, snapshot_offsets
 from tests.example_counts import examples
 
@@ -294,14 +295,14 @@ async def _play(logs, steps, segment_bytes):
         elif what == "flush":
             await logs.flush(log, disk)
             recovery_point = log.recovery_point
-            log.truncation.recovery_point_saved()
+            log.saved.on_saved(LogState(), LogState())
         elif what == "cut":
             log.truncation.truncate_to(max(0, log.log_end_offset - much))
         elif what == "restart":
             await logs.flush(log, disk)
             log.close()
             recovery_point = log.recovery_point
-            log.truncation.recovery_point_saved()
+            log.saved.on_saved(LogState(), LogState())
             log = await logs.open(disk, clean=True, recovery_point=recovery_point, segment_bytes=segment_bytes)
         else:
             disk.crash(Random(who))

@@ -9,6 +9,7 @@ from hypothesis import strategies as st
 
 from raftkafka.model.errors import CorruptionError, StorageError
 from raftkafka.record.header import read_header
+from raftkafka.storage.directory.state import LogState
 from tests.example_counts import examples
 
 LOG = "/data/orders-0/00000000000000000000.log"
@@ -362,7 +363,7 @@ async def _crash_often(logs, random):
                 case "checkpoint":
                     checkpoint = log.recovery_point
                     start = log.log_start_offset
-                    log.truncation.recovery_point_saved()
+                    log.saved.on_saved(LogState(), LogState())
                 case "cut":
                     cut = random.randint((log.log_start_offset + log.log_end_offset) // 2, log.log_end_offset)
                     log.truncation.truncate_to(cut)

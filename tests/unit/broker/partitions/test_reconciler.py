@@ -43,8 +43,8 @@ class SlowLogs:
     async def delete(self, partition):
         await self._logs.delete(partition)
 
-    async def set_aside(self, partition):
-        await self._logs.set_aside(partition)
+    async def set_aside(self, key, state):
+        await self._logs.set_aside(key, state)
 
     async def delete_strays(self, image):
         await self._logs.delete_strays(image)

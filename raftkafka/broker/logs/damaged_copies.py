@@ -1,0 +1,97 @@
+"""Removes the damaged copy of a log if its replacement would otherwise fill the disk.
+
+Layer 3. Invariant: a copy goes only while its replica is rebuilt from the leader for which it was set aside, and only once
+that leader is known to work. The last eligible replica stays the leader even if it is damaged too, and an unclean
+election may choose one with fewer records.
+"""
+
+from __future__ import annotations
+
+import logging
+from asyncio.tasks import sleep
+from contextlib import suppress
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+from raftkafka.broker import background
+from raftkafka.broker.task_kinds import TaskKind
+from raftkafka.broker.turns import in_slices
+from raftkafka.metadata.image import PartitionState
+from raftkafka.model.errors import FileError, StorageError
+from raftkafka.model.ids import NodeId, TopicIdPartition
+from raftkafka.model.slices import sliced
+from raftkafka.ports.disk import Disk
+
+if TYPE_CHECKING:
+    from raftkafka.broker.logs.log_dir import OpenLogDir
+
+_log = logging.getLogger("raftkafka.log")
+
+LOOK_S: Final = 0.1
+
+
+class _Copy(NamedTuple):
+    path: str
+    size_bytes: int
+    in_sync: tuple[NodeId, ...]
+    """The replicas that had all committed records when the copy was set aside."""
+
+
+class DamagedCopies:
+    """The copies in one log directory whose replicas are not in sync again. Later, a copy is left to the operator."""
+
+    def __init__(self, disk: Disk, opened: OpenLogDir) -> None:
+        self._disk = disk
+        self._opened = opened
+        self._copies: dict[TopicIdPartition, _Copy] = {}
+        self._task = background.Single(TaskKind.REPLICA_LOG, self._watch, of=opened.directory.path)
+
+    async def add(self, key: TopicIdPartition, path: str, state: PartitionState) -> None:
+        """The log of a partition in this state has been moved to `path`."""
+        self._copies[key] = _Copy(path, await in_slices(self._size_of, path), state.isr)
+        await self._make_room()
+        self._task.start()
+
+    def forget(self, key: TopicIdPartition) -> None:
+        """The replica is not rebuilt in this directory."""
+        self._copies.pop(key, None)
+
+    def stop(self) -> None:
+        self._task.cancel()
+
+    def _size_of(self, path: str) -> int:
+        try:
+            return sum(self._disk.file_size(f"{path}/{name}") for name in sliced(self._disk.list_dir(path)))
+        except FileError:
+            return 0
+
+    async def _watch(self) -> None:
+        while self._copies and self._opened.failed is None:
+            await sleep(LOOK_S)
+            await self._make_room()
+
+    async def _make_room(self) -> None:
+        with suppress(StorageError), self._opened.using_device():
+            while (copy := await in_slices(self._take_next)) is not None:
+                _log.warning("removing the damaged log %s, because its replacement needs the space", copy.path)
+                await in_slices(self._opened.directory.remove, copy.path)
+
+    def _take_next(self) -> _Copy | None:
+        """A copy that must go and may go. Has marks."""
+        opened, needed_bytes, chosen = self._opened, 0, None
+        for key, copy in sliced(list(self._copies.items())):
+            partition = opened.partitions.get(key)
+            state = None if partition is None else partition.state
+            if state is not None and opened.directory.identity.broker_id in state.isr:
+                self.forget(key)
+                continue
+            fetched_bytes = 0 if partition is None else partition.log.size_bytes
+            needed_bytes += max(0, copy.size_bytes - fetched_bytes)
+            if state is None:
+                has_source = len(copy.in_sync) > 1
+            else:
+                has_source = state.leader in copy.in_sync and (len(state.isr) > 1 or fetched_bytes > 0)
+            if has_source:
+                chosen = key
+        if chosen is None or (opened.space.refusal is None and opened.space.room().room_bytes >= needed_bytes):
+            return None
+        return self._copies.pop(chosen, None)

@@ -1,0 +1,118 @@
+"""The directory of one partition: its name, its topic id, and how it is set aside or removed. Layer 2.
+
+Some directories cannot be renamed: a mount point, or one in a lower layer of a container's image. Their files are then
+moved or removed one by one.
+"""
+
+from __future__ import annotations
+
+import re
+from contextlib import suppress
+from itertools import count
+from sys import intern
+from typing import Final
+
+from raftkafka.model.errors import FileError
+from raftkafka.model.ids import TopicId
+from raftkafka.ports.disk import Disk
+from raftkafka.storage.directory.identity import properties
+from raftkafka.storage.directory.state import LogName
+from raftkafka.storage.directory.topic_ids import decode_topic_id, encode_topic_id
+
+PARTITION_METADATA_FILE: Final = "partition.metadata"
+DELETE_SUFFIX: Final = "-delete"
+STRAY_SUFFIX: Final = "-stray"
+NAME_MAX: Final = 255
+"""The longest name that file systems take."""
+
+_PARTITION: Final = re.compile(r"(?P<topic>[A-Za-z0-9._-]{1,249})-(?P<partition>0|[1-9][0-9]{0,9})")
+_DELETED: Final = re.compile(r"(?P<name>.+)\.[0-9a-f]{32}-delete")
+_FILE_SYSTEMS_OWN: Final = "lost+found"
+
+
+def log_name(path: str) -> LogName | None:
+    """The log whose directory has this name or path."""
+    match = _PARTITION.fullmatch(path.rpartition("/")[2])
+    return None if match is None else (intern(match["topic"]), int(match["partition"]))
+
+
+def deleted_log(name: str) -> LogName | None:
+    """The log whose directory was renamed to `name` for its deletion. Its topic may be shortened."""
+    match = _DELETED.fullmatch(name)
+    return None if match is None else log_name(match["name"])
+
+
+def with_suffix(path: str, suffix: str) -> str:
+    """The path of a partition's directory with a suffix. As in Kafka, the topic is shortened until the name fits."""
+    parent, _, name = path.rpartition("/")
+    topic, _, partition = name.rpartition("-")
+    end = f"-{partition}{suffix}"
+    return f"{parent}/{topic[: NAME_MAX - len(end)]}{end}"
+
+
+def encode_partition_metadata(topic_id: TopicId) -> bytes:
+    return f"version: 0\ntopic_id: {encode_topic_id(topic_id)}\n".encode("ascii")
+
+
+def read_topic_id(disk: Disk, path: str) -> TopicId | None:
+    """The topic id in the directory at `path`. None if its file is missing, malformed or unreadable."""
+    try:
+        fields = properties(disk.read_file(f"{path}/{PARTITION_METADATA_FILE}"), separator=":")
+    except FileError:
+        return None
+    return decode_topic_id(fields.get("topic_id", "")) if fields.get("version") == "0" else None
+
+
+def is_empty(disk: Disk, path: str) -> bool:
+    """Whether this is a directory without files, such as a mount point without its disk."""
+    try:
+        return not _names(disk, path)
+    except FileError:
+        return False
+
+
+def move_aside(disk: Disk, path: str) -> str:
+    """Durably give a partition's directory a name under which it is kept and ignored. Returns the new path."""
+    paths = (with_suffix(path, f".{number}{STRAY_SUFFIX}") for number in count())
+    target = next(each for each in paths if not disk.exists(each))
+    try:
+        disk.rename(path, target)
+    except FileError:
+        _move_files(disk, path, target)
+    disk.sync_dir(path.rpartition("/")[0])
+    return target
+
+
+def _move_files(disk: Disk, path: str, target: str) -> None:
+    names = _names(disk, path)
+    disk.make_dir(target)
+    try:
+        disk.sync_dir(path.rpartition("/")[0])
+        for name in names:
+            disk.rename(f"{path}/{name}", f"{target}/{name}")
+        disk.sync_dir(target)
+    finally:
+        for each in (path, target):
+            if is_empty(disk, each):
+                remove(disk, each)
+
+
+def remove(disk: Disk, path: str) -> None:
+    """Remove a partition's directory. For a symbolic link, remove both the link and its target. Has marks."""
+    target = disk.real_path(path)
+    if target == path or disk.exists(f"{target}/{PARTITION_METADATA_FILE}"):
+        try:
+            disk.remove_tree(target)
+        except FileError:
+            # A mount point stays, and so may one file of another owner. Free the space of the rest.
+            for name in _names(disk, target):
+                with suppress(FileError):
+                    disk.remove(f"{target}/{name}")
+            if not is_empty(disk, target):
+                raise
+    if target != path:
+        disk.remove(path)
+
+
+def _names(disk: Disk, path: str) -> list[str]:
+    return [name for name in disk.list_dir(path) if name != _FILE_SYSTEMS_OWN]
