@@ -43,6 +43,7 @@ class StatisticsReader:
         store: MetadataStore,
         replicas: ReplicaTable,
         log_dirs: LogDirs,
+        hangs: Callable[[], tuple[tuple[str, bool], ...]],
         membership: Registration,
         groups: GroupCoordinator,
         shares: Callable[[], ShareStatistics],
@@ -60,6 +61,7 @@ class StatisticsReader:
         self._store = store
         self._replicas = replicas
         self._log_dirs = log_dirs
+        self._hangs = hangs
         self._membership = membership
         self._groups = groups
         self._shares = shares
@@ -86,6 +88,7 @@ class StatisticsReader:
             time_ms=self._clock.now_ms(),
             cluster=self._of_cluster() if consensus.is_leader else None,
             log_directories=tuple([each for each, _ in self._log_dirs.contents()]),
+            hangs=self._hangs(),
             partitions=tuple([_partition(each) for each in sliced(self._replicas)]),
             groups=self._groups.statistics(self._lag),
             shares=self._shares(),

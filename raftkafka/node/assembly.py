@@ -19,6 +19,7 @@ from raftkafka.adapters.tracing import Tracing
 from raftkafka.broker.controller.controller import Controller
 from raftkafka.broker.groups.coordinator import GroupCoordinator
 from raftkafka.broker.links.copiers import Copiers
+from raftkafka.broker.logs.hangs import HangWatch
 from raftkafka.broker.logs.housekeeping import Housekeeping
 from raftkafka.broker.logs.log_dirs import LogDirs
 from raftkafka.broker.membership.controller_channel import ControllerChannel
@@ -42,7 +43,7 @@ from raftkafka.model.features import SUPPORTED, FeatureRange
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import BrokerEpoch
 from raftkafka.model.settings.validate import validate
-from raftkafka.model.settings.values import Settings, TracesExporter
+from raftkafka.model.settings.values import FlushPolicy, Settings, TracesExporter
 from raftkafka.node.loop_delay import LoopDelayMeter
 from raftkafka.node.parts.backup import BackupPart
 from raftkafka.node.parts.broker import Broker, build_broker
@@ -74,6 +75,7 @@ class Parts:
     probe: PrometheusProbe
     replicas: ReplicaTable
     log_dirs: LogDirs
+    hangs: HangWatch
     store: MetadataStore
     consensus: RaftConsensus
     peers: NodePeers
@@ -138,6 +140,7 @@ def assemble(
         # A cluster of one needs a secret as well, but no other node has to know it.
         cluster_secret=settings.cluster_secret or secrets.token_bytes(32),
         disk=disk,
+        hangs=_watch_disks(settings, disk, raft_directory),
         clock=clock,
         now=asyncio.get_running_loop().time,
         random=random,
@@ -163,6 +166,18 @@ def assemble(
     broker: Broker = build_broker(given, member, security)
     return _expose(
         given, member, broker, tracing=tracing, security=security, serving=serving, ready=ready, interceptor=interceptor
+    )
+
+
+def _watch_disks(settings: Settings, disk: Disk, raft_directory: str) -> HangWatch:
+    log_dirs = [disk.real_path(str(path.absolute())) for path in settings.log_dirs]
+    disk.isolate([*log_dirs, raft_directory])
+    return HangWatch(
+        disk.waits,
+        log_dirs=log_dirs,
+        raft_directory=raft_directory,
+        timeout_s=settings.log.disk_hang_timeout_ms / 1000,
+        syncs_in_bulk=settings.log.flush_policy is not FlushPolicy.GROUP,
     )
 
 
@@ -200,6 +215,7 @@ def _expose(
         probe=given.probe,
         replicas=services.replicas,
         log_dirs=member.log_dirs,
+        hangs=given.hangs,
         store=given.store,
         consensus=raft.consensus,
         peers=raft.peers,
@@ -260,6 +276,7 @@ def _statistics(
         store=given.store,
         replicas=services.replicas,
         log_dirs=member.log_dirs,
+        hangs=given.hangs.statistics,
         membership=member.registration,
         groups=services.groups,
         shares=lambda: share_statistics(services.shares, services.replicas),

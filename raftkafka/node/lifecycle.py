@@ -86,6 +86,11 @@ class Node:
     def image(self) -> Image:
         return self.parts.store.image
 
+    def disk_hang(self) -> str | None:
+        """The reason while a disk of this node hangs. Any thread may ask, at any time."""
+        parts = self._parts
+        return None if parts is None else parts.hangs.reason
+
     async def failure(self) -> None:
         """Wait for a fatal error and raise it."""
         assert self._failure is not None
@@ -124,6 +129,8 @@ class Node:
         An election does not count while this broker's lease lasts, because its partitions work meanwhile.
         """
         parts = self.parts
+        if parts.hangs.reason is not None:
+            return False, parts.hangs.reason
         serving = self.ready()
         outlasts = parts.readiness.has_started and parts.registration.has_lease() and parts.consensus.reaches_majority
         return parts.rejoining.state if serving[0] or outlasts else serving
@@ -151,6 +158,7 @@ class Node:
             object_store=self._object_store,
         )
         self._parts = parts
+        parts.hangs.start()
         try:
             establish_history(parts.log_dirs, self._disk, parts.consensus.directory)
             for server in parts.servers:
@@ -166,7 +174,7 @@ class Node:
         except RaftKafkaError:
             await self._stop_parts(parts)
             parts.log_dirs.abandon()
-            self._parts = None
+            self._forget(parts)
             raise
         parts.log_dirs.history.start()
         parts.reconciler.start()
@@ -201,7 +209,7 @@ class Node:
             await parts.registration.leave(timeout_s=CONTROLLED_SHUTDOWN_S)
         await self._stop_parts(parts)
         await parts.log_dirs.close(broker_epoch=parts.registration.broker_epoch)
-        self._parts = None
+        self._forget(parts)
 
     async def crash(self) -> None:
         """Stop like a killed process: without telling the controller, syncing the logs or marking them as cleanly
@@ -217,6 +225,10 @@ class Node:
         await parts.controller.stop()
         await self._stop_parts(parts)
         parts.log_dirs.drop()
+        self._forget(parts)
+
+    def _forget(self, parts: Parts) -> None:
+        parts.hangs.stop()  # last, because any step of a stop may wait for a disk
         self._parts = None
 
     @staticmethod

@@ -36,6 +36,7 @@ from raftkafka.model.settings.load import UnusableSettingsError
 from raftkafka.model.settings.values import Settings
 from raftkafka.node.collector import Collector
 from raftkafka.node.descriptors import files_within, raise_limit, within_limit
+from raftkafka.node.disk_watchdog import DiskWatchdog
 from raftkafka.node.lifecycle import Node
 from raftkafka.node.lone_broker import as_only_broker
 from raftkafka.node.loop_errors import LoopErrors
@@ -169,7 +170,13 @@ async def _run(settings: Settings, disk: OsDisk, supervision: Supervision, along
         loop.add_signal_handler(number, stop.set)
     node = Node(settings, disk=disk)
     loop.set_exception_handler(LoopErrors(node.task_failed))
-    with supervision:
+    watchdog = DiskWatchdog(
+        timeout_s=settings.log.disk_hang_timeout_ms / 1000,
+        hang=node.disk_hang,
+        is_stopping=stop.is_set,
+        on_blocked=supervision.blocked_by_disk,
+    )
+    with supervision, watchdog:
         supervision.starting()
         await _until_named_or_stopped(settings, stop)
         if stop.is_set():
@@ -208,6 +215,7 @@ async def _until_stopped(
         stopped.cancel()
         failed.cancel()
         beside.cancel()
+        stop.set()  # also after a failure, so that the watchdog limits this stop
         supervision.stopping()
         await node.stop()
 

@@ -2,13 +2,14 @@
 
 Layer 5. Ready means that the listeners are open and Raft is running, not that there is a quorum; otherwise systemd
 would kill the first of three nodes while it waits for the others. The status line and `/health/ready` show what the
-node is waiting for. Watchdog pings come from the loop that serves clients, so a stuck loop causes a restart. See
-docs/adr/0024.
+node is waiting for. Watchdog pings come from the loop that serves clients, so a stuck loop causes a restart, unless
+it waits for a disk. See docs/adr/0024.
 """
 
 from __future__ import annotations
 
 import asyncio
+import threading
 from collections.abc import Callable
 from typing import Final, Self
 
@@ -31,6 +32,7 @@ class Supervision:
         self._manager = manager
         self._timers: list[_Every] = []
         self._said = ""
+        self._telling = threading.Lock()
 
     def __enter__(self) -> Self:
         return self
@@ -58,6 +60,11 @@ class Supervision:
         self._tell(STOPPING="1", STATUS="stopping: moving leaderships away, then syncing and closing the logs")
         self._keep_alive()
         self._keep_extending()
+
+    def blocked_by_disk(self, reason: str) -> None:
+        """Called by another thread. A restart cannot mend a disk, and would lengthen a pause of all disks by a recovery."""
+        self._said = reason
+        self._tell(WATCHDOG="1", STATUS=reason)
 
     def failed(self, reason: str) -> None:
         """Report why the node could not start or continue."""
@@ -91,7 +98,8 @@ class Supervision:
 
     def _tell(self, **variables: str) -> None:
         if self._manager is not None:
-            self._manager.tell(**variables)
+            with self._telling:
+                self._manager.tell(**variables)
 
     def _every(self, interval_s: float, work: Callable[[], None]) -> None:
         self._timers.append(_Every(interval_s, work))

@@ -348,6 +348,8 @@ class BrokerStatistics:
     time_ms: int = 0
     cluster: ClusterStatistics | None = None
     log_directories: tuple[LogDirectoryStatistics, ...] = ()
+    hangs: tuple[tuple[str, bool], ...] = ()
+    """Each log directory and Raft's directory, and whether its disk hangs."""
     partitions: tuple[PartitionStatistics, ...] = ()
     waiting_requests: int = 0
     groups: GroupStatistics = GroupStatistics()

@@ -19,6 +19,11 @@ WITH_SMALL_DISK: Final = 3
 """The node whose second log directory is a file system of its own."""
 
 
+def build_faults(library: Path) -> None:
+    command = ["cc", "-shared", "-fPIC", "-O2", "-Wall", "-o", str(library), str(FAULTS), "-ldl"]
+    subprocess.run(command, check=True, timeout=60)
+
+
 class BreakableCluster(Cluster):
     """Every node has a second log directory. `close` undoes everything."""
 
@@ -31,8 +36,7 @@ class BreakableCluster(Cluster):
         self._library = directory / "faults.so"
         self.small_disk: LoopDisk | None = None
         if self.why_no_library is None:
-            command = ["cc", "-shared", "-fPIC", "-O2", "-Wall", "-o", str(self._library), str(FAULTS), "-ldl"]
-            subprocess.run(command, check=True, timeout=60)
+            build_faults(self._library)
         super().__init__(directory, 3, properties)
         for node_id in self.node_ids:
             self._faults(node_id).mkdir()

@@ -1,4 +1,7 @@
-/* Preloaded into a node: a slow disk while $FAULTS/slow exists, a wrong clock while $FAULTS/skew does. */
+/*
+ * Preloaded into a node. A fault lasts while its file exists in $FAULTS: `slow` delays syncs, `hang` holds them, `block`
+ * holds the writes to the write journal, and `skew` makes the clock wrong.
+ */
 #define _GNU_SOURCE
 #include <dlfcn.h>
 #include <stdio.h>
@@ -7,6 +10,7 @@
 #include <unistd.h>
 
 #define SLOW_NS 400000000L
+#define POLL_US 20000
 #define SKEW_S 3
 
 static int is_on(const char *fault)
@@ -19,11 +23,27 @@ static int is_on(const char *fault)
     return access(path, F_OK) == 0;
 }
 
+static void wait_while(const char *fault)
+{
+    while (is_on(fault))
+        usleep(POLL_US);
+}
+
 static void be_slow(void)
 {
     struct timespec pause = {0, SLOW_NS};
     if (is_on("slow"))
         nanosleep(&pause, NULL);
+    wait_while("hang");
+}
+
+ssize_t pwrite64(int fd, const void *bytes, size_t size, off64_t position)
+{
+    static ssize_t (*real)(int, const void *, size_t, off64_t);
+    if (real == NULL)
+        real = (ssize_t (*)(int, const void *, size_t, off64_t))dlsym(RTLD_NEXT, "pwrite64");
+    wait_while("block");
+    return real(fd, bytes, size, position);
 }
 
 int fdatasync(int fd)

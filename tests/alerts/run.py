@@ -148,6 +148,15 @@ class Trial:
             ],
             [
                 Cause(
+                    alerts=("RaftKafkaDiskHangs",),
+                    text="no sync of node 3 ends (preloaded library)",
+                    strike=lambda: self._fault(3, "hang", on=True),
+                    mend=lambda: self._fault(3, "hang", on=False),
+                    why_not=no_library,
+                ),
+            ],
+            [
+                Cause(
                     alerts=("RaftKafkaDeadLettersBlocked",),
                     text="a worker rejects a record, and the dead-letter topic is missing",
                     strike=self._fail_job,

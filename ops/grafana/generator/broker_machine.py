@@ -99,8 +99,9 @@ MACHINE: Final = Row(
             unit="bool",
             queries={
                 "{{directory}}": 'raftkafka_log_directory_online{cluster="$cluster", instance="$node"}',
+                "{{directory}} answers": '1 - raftkafka_disk_hung{cluster="$cluster", instance="$node"}',
             },
-            description="A failed directory stays offline until the node restarts. Repair the disk first.",
+            description="A failed directory stays offline until the node restarts. Repair the disk first. A disk that hangs is used again when it answers.",
             runbook="log-directory-offline",
             kind="bargauge",
             steps=bad_below(1),

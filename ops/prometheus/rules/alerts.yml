@@ -101,6 +101,16 @@ groups:
           description: "A write or a sync in {{ $labels.directory }} failed, or the directory is missing. Its replicas stay offline until the node restarts with a working disk."
           runbook_url: ops/runbooks/log-directory-offline.md
 
+      - alert: RaftKafkaDiskHangs
+        expr: raftkafka_disk_hung == 1
+        for: 30s
+        labels:
+          severity: critical
+        annotations:
+          summary: "the disk of {{ $labels.directory }} on {{ $labels.instance }} hangs"
+          description: "A read, a write or a sync in {{ $labels.directory }} neither ends nor fails. The node hands over what another replica can lead. Its other partitions wait for the disk."
+          runbook_url: ops/runbooks/disk-hangs.md
+
       - alert: RaftKafkaDiskFilling
         expr: |
           predict_linear(raftkafka_log_directory_free_bytes[1h], 4 * 3600) < 0

@@ -80,6 +80,7 @@ def states(statistics: BrokerStatistics) -> Iterator[str]:
     yield from _raft(statistics.raft)
     yield from _cluster(statistics)
     yield from _log_directories(statistics.log_directories)
+    yield family(table.DISK_HUNG, [((path,), hangs) for path, hangs in statistics.hangs])
     yield value(table.PARTITIONS, len(partitions))
     yield value(table.LEADER_PARTITIONS, sum(each.is_leader for each in partitions))
     yield value(table.UNDER_REPLICATED, sum(each.is_under_replicated for each in partitions))

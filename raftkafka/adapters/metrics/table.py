@@ -49,6 +49,7 @@ _UNITS: Final = (
     ("_connected", "0 or 1"),
     ("_fenced", "0 or 1"),
     ("_online", "0 or 1"),
+    ("_hung", "0 or 1"),
     ("_link_state", "0 or 1"),
     ("_partition_under_replicated", "0 or 1"),
     ("_partition_under_min_isr", "0 or 1"),
@@ -220,6 +221,12 @@ LOG_DIRECTORY_CAPACITY: Final = _row(
     "log_directory_capacity_bytes", "gauge", "size of this log directory's file system", "directory"
 )
 OFFLINE_LOG_DIRECTORIES: Final = _row("offline_log_directories", "gauge", "log directories that are not online")
+DISK_HUNG: Final = _row(
+    "disk_hung",
+    "gauge",
+    "1 while a read, write or sync in this log directory or Raft directory has outlasted disk.hang.timeout.ms",
+    "directory",
+)
 
 PARTITIONS: Final = _row("partitions", "gauge", "replicas on this node")
 LEADER_PARTITIONS: Final = _row("leader_partitions", "gauge", "partitions that this node leads")

@@ -45,6 +45,7 @@ class Driver:
         core: RaftCore,
         transport: RaftTransport,
         journal: Journal,
+        journal_hangs: Callable[[], bool],
         pre_vote: PreVote | None,
         quorum: Quorum,
         patience: Patience,
@@ -54,6 +55,7 @@ class Driver:
         self._core = core
         self._transport = transport
         self._journal = journal
+        self._journal_hangs = journal_hangs
         self._pre_vote = pre_vote
         self._quorum = quorum
         self._patience = patience
@@ -140,6 +142,14 @@ class Driver:
         else:
             core.use_slack(patience.slack_s(leader, now))
 
+    def _is_overtaken(self) -> bool:
+        """Whether a majority has stored more than this leader. Otherwise no other voter could be elected, and the
+        brokers would only lose their leases.
+        """
+        quorum, durable_index = self._quorum, self._journal.durable_index
+        ahead = {each for each in quorum.others if self._core.match_index(each) > durable_index}
+        return quorum.is_majority(set(filter(quorum.counts, ahead)))
+
     def _tick(self) -> None:
         core = self._core
         if self._pre_vote is not None:
@@ -148,6 +158,9 @@ class Driver:
             core.request_snapshot()
         if self._journal.refusal is not None and core.is_leader and core.has_other_voters():
             _log.warning("this node steps down as Raft leader because its disk is full: %s", self._journal.refusal)
+            core.step_down()
+        if core.is_leader and self._journal_hangs() and self._is_overtaken():
+            _log.warning("this node steps down as Raft leader because its disk hangs")
             core.step_down()
         self._transport.resume_snapshot()
         applied_index = core.applied_index

@@ -38,11 +38,14 @@ RESERVE_BYTES: Final = 1 << 20
 RETRY_S: Final = 0.5
 """The interval between attempts to write to a full disk."""
 
+LATE_S: Final = 1.0
+"""While any disk of the node hangs, a sync that takes this long is assumed to hang too."""
+
 WAITING_MAX_BYTES: Final = 64 << 20
 """The limit on records that wait for space on a full disk. Exceeding it is fatal."""
 
 WAITERS_MAX: Final = 10_000
-"""The limit on callbacks that wait on a full disk. They send Raft messages, so dropping the oldest is like packet loss."""
+"""The limit on callbacks that wait for the disk. They send Raft messages, so dropping the oldest is like packet loss."""
 
 
 class Journal:
@@ -80,6 +83,7 @@ class Journal:
         self._waiters: deque[tuple[int, Callable[[], None]]] = deque()
         self._obsolete: list[str] = []
         self._sync_task: asyncio.Task[None] | None = None
+        self._sync_began_at: float | None = None
         self._failed = False
         self._retry: asyncio.TimerHandle | None = None
         self.refusal: DiskFullError | None = None
@@ -173,13 +177,19 @@ class Journal:
         """Whether all changes are durable."""
         return self._durable >= self._written
 
+    @property
+    def is_late(self) -> bool:
+        """Whether a sync has been under way for LATE_S."""
+        began_at = self._sync_began_at
+        return began_at is not None and asyncio.get_running_loop().time() - began_at >= LATE_S
+
     def after_durable(self, callback: Callable[[], None]) -> None:
         """Call `callback` when all changes so far are durable; immediately if they already are."""
         if self.is_durable and not self._failed:
             callback()
         else:
             self._waiters.append((self._written, callback))
-            if self.refusal is not None and len(self._waiters) > WAITERS_MAX:
+            if len(self._waiters) > WAITERS_MAX:
                 self._waiters.popleft()
 
     def check(self) -> None:
@@ -210,7 +220,7 @@ class Journal:
                     return  # the disk is full; a successful retry starts the next sync
                 assert self._file is not None
                 file, written, position, obsolete = self._file, self._filed, self._filed_end, self._obsolete
-                started = loop.time()
+                started = self._sync_began_at = loop.time()
                 await self._disk.sync([file])
                 self.check()
                 self._probe.raft_sync(loop.time() - started)
@@ -218,7 +228,7 @@ class Journal:
         except StorageError as error:
             self._fail(error)
         finally:
-            self._sync_task = None
+            self._sync_task = self._sync_began_at = None
 
     def _note_durable(self, file: File, written: int, position: int, obsolete: list[str]) -> None:
         """Record the completion of a sync that started with these values."""

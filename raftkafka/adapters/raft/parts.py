@@ -49,6 +49,7 @@ class Surroundings:
     settings: ControllerSettings
     directory: str
     disk: Disk
+    any_disk_hangs: Callable[[], bool]
     machine: StateMachine
     probe: Probe
     random: Random
@@ -169,19 +170,24 @@ class Parts:
             self.core.set_election_deadline(loop.time() - 1)
 
     def _make_driver(self, given: Surroundings, on_failure: Callable[[BaseException], None]) -> None:
+        def journal_hangs() -> bool:
+            # The logs usually share the device, and show a hang first. The journal need not wait for a second timeout.
+            return given.any_disk_hangs() and self.journal.is_late
+
         pre_vote = PreVote(
             core=self.core,
             quorum=given.quorum,
             silence_s=given.settings.election_timeout_min_ms / 1000,
             random=given.random,
             send=given.network.send,
-            can_store=lambda: self.journal.refusal is None,
+            can_store=lambda: self.journal.refusal is None and not journal_hangs(),
         )
         self.transport.attach(self.core, pre_vote, self.serializer.is_ready_for)
         self.driver = Driver(
             core=self.core,
             transport=self.transport,
             journal=self.journal,
+            journal_hangs=journal_hangs,
             pre_vote=pre_vote if given.fixes.pre_vote else None,
             quorum=given.quorum,
             patience=given.patience,

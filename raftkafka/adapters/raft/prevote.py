@@ -54,8 +54,8 @@ class PreVote:
         if core.is_leader or core.election_deadline() >= now:
             return
         others = self._quorum.others
-        # With a full disk, this node would never send its vote requests, but its rising term would cancel the rounds of
-        # the voters that can win.
+        # With a full or hung disk, this node would never send its vote requests, but its rising term would cancel the
+        # rounds of the voters that can win.
         if not self._quorum.may_campaign(core.commit_index) or (others and not self._can_store()):
             # A node that may not campaign only notes that it has no leader.
             self._won = False

@@ -14,6 +14,7 @@ import logging
 from asyncio.tasks import sleep
 from collections import Counter
 from collections.abc import Awaitable, Callable
+from contextlib import suppress
 from functools import partial
 from random import Random
 from typing import Any, Final, Protocol
@@ -165,6 +166,8 @@ class Controller:
         self._tasks = Tasks()
         self._suspected: dict[NodeId, int] = {}
         self._fencing: set[NodeId] = set()
+        self._losing: set[NodeId] = set()
+        """The brokers whose report of offline replicas is being committed."""
         self._fence_attempts: Counter[NodeId] = Counter()
         self._timer: asyncio.TimerHandle | None = None
         self._term: Term | None = None
@@ -475,7 +478,7 @@ class Controller:
             return BrokerHeartbeatResponse(error_code=ErrorCode.STALE_BROKER_EPOCH)
         self._liveness.touch(request.broker_id, self._now())
         if await self._reports_losses(request):
-            await self._submit(lambda image: partitions.decide_lose_replicas(image, request))
+            await self._take_losses(request)
         if request.want_shut_down and not broker.in_controlled_shutdown:
             await self._submit(lambda image: brokers.decide_controlled_shutdown(image, request.broker_id))
         elif broker.fenced and request.applied_index >= broker.epoch and not request.want_shut_down:
@@ -486,6 +489,27 @@ class Controller:
         if not request.offline_replicas:
             return False
         return await in_slices(any, partitions.losses(self._store.image, request))
+
+    async def _take_losses(self, request: BrokerHeartbeat) -> None:
+        """Wait only briefly for the commit. If all disks pause, every broker reports losses and none can be committed,
+        but the leases must go on. A broker repeats its report until the image shows it.
+        """
+        node_id, ended = request.broker_id, asyncio.Event()
+
+        async def commit() -> None:
+            try:
+                await self._submit(lambda image: partitions.decide_lose_replicas(image, request))
+            except ApiError as error:
+                _log.warning("the offline replicas of broker %d could not be handed over: %s", node_id, error)
+            finally:
+                self._losing.discard(node_id)
+                ended.set()
+
+        if node_id not in self._losing:
+            self._losing.add(node_id)
+            self._tasks.start(TaskKind.FENCING, commit, of=node_id)
+            with suppress(TimeoutError):
+                await asyncio.wait_for(ended.wait(), self._settings.controller.request_timeout_ms / 2000)
 
     async def _unfence(self, broker: Broker) -> None:
         await self._submit(lambda image: brokers.decide_unfence(image, broker.node_id, broker.epoch))

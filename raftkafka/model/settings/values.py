@@ -103,6 +103,7 @@ class LogSettings:
     flush_policy: FlushPolicy = FlushPolicy.GROUP  # log.flush.policy (ours)
     flush_interval_ms: int = 1_000  # log.flush.interval.ms, under INTERVAL
     journal_bytes: int = 128 << 20  # log.journal.bytes (ours), under GROUP
+    disk_hang_timeout_ms: int = 20_000  # disk.hang.timeout.ms (ours)
     min_insync_replicas: int = 1  # min.insync.replicas
     unclean_leader_election_enable: bool = False  # unclean.leader.election.enable
     producer_id_expiration_ms: int = 86_400_000  # producer.id.expiration.ms

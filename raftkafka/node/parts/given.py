@@ -7,6 +7,7 @@ from random import Random
 from uuid import UUID
 
 from raftkafka.adapters.metrics.prometheus import PrometheusProbe
+from raftkafka.broker.logs.hangs import HangWatch
 from raftkafka.broker.membership.metadata_store import MetadataStore
 from raftkafka.listeners.budgets import ConnectionBudgets
 from raftkafka.model.features import FeatureRange
@@ -24,6 +25,7 @@ class Given:
     features: FeatureRange
     cluster_secret: bytes
     disk: Disk
+    hangs: HangWatch
     clock: Clock
     now: Callable[[], float]
     """The event loop's clock, in seconds."""

@@ -68,6 +68,7 @@ def build_raft(
         settings=settings.controller,
         directory=directory,
         disk=given.disk,
+        any_disk_hangs=lambda: given.hangs.reason is not None,
         machine=store,
         probe=given.probe,
         random=given.new_random(),

@@ -68,6 +68,12 @@ def build_replication(
         throttles.renew()
         fetchers.set_throttle(throttles.follower)
 
+    def on_health_change() -> None:
+        replicas.set_health(given.hangs.health)
+        fetchers.reconsider()
+        registration.report_soon()
+
+    given.hangs.on_change.append(on_health_change)
     live.on_change.append(on_settings_change)
     store.subscribe(lambda image, changes: on_settings_change() if changes.upkeep else None)
     reconciler = Reconciler(

@@ -148,6 +148,13 @@ KEYS: Final = (
         ours=True,
     ),
     row(
+        "disk.hang.timeout.ms",
+        "log.disk_hang_timeout_ms",
+        MS,
+        "a disk hangs if one read, write or sync takes this long; the node then hands over what another replica can lead",
+        ours=True,
+    ),
+    row(
         "min.insync.replicas",
         "log.min_insync_replicas",
         COUNT,
