@@ -171,8 +171,7 @@ class JournalUpkeep:
                 return 0
             except CorruptionError as error:
                 _log.error("%s", error)
-                is_damaged = self._keeps_file = True
-                opened.directory.admit_loss(str(error), [])  # the recovery of this log finds the gap
+                is_damaged = self._keeps_file = True  # the recovery of this log finds the gap
             note_replayed(self._journal.state, name, self._ends.get(key, Offset(0)), is_damaged=is_damaged)
         self._unreplayed.pop(key, None)
         return written

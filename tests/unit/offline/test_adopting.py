@@ -79,7 +79,7 @@ class Node:
         self.directory = directory
         self.settings = Settings(log_dirs=(directory,))
         directory.mkdir()
-        (directory / "meta.properties").write_text("version=1\n")
+        (directory / "meta.properties").write_text(f"version=1\nbroker.id=1\ndirectory.id={'A' * 22}\n")
         for partition in range(3):
             (directory / f"t-{partition}").mkdir()
             (directory / f"t-{partition}" / "partition.metadata").write_text("version: 0\ntopic_id: x\n")

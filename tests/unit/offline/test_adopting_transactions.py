@@ -50,7 +50,7 @@ class Node:
         self.kafka = kafka
         self.settings = Settings(log_dirs=(directory,))
         directory.mkdir()
-        (directory / "meta.properties").write_text("version=1\n")
+        (directory / "meta.properties").write_text(f"version=1\nbroker.id=1\ndirectory.id={'A' * 22}\n")
         for source in kafka.glob("*-0"):
             (directory / source.name).mkdir()
             (directory / source.name / "partition.metadata").write_text("version: 0\ntopic_id: x\n")

@@ -229,7 +229,8 @@ async def test_a_damaged_journal_stops_the_first_adoption(tmp_path, source):
     with pytest.raises(StartupError, match="Nothing was imported"):
         await adopt(Settings(log_dirs=(killed.path,)), [source])
     assert killed.admits_loss
-    assert [each.records for each in await adopt(Settings(log_dirs=(killed.path,)), [source])] == [1]
+    with pytest.raises(StartupError, match="has records"):  # those after the damage
+        await adopt(Settings(log_dirs=(killed.path,)), [source])
 
 
 async def test_a_source_that_lacks_bytes_of_its_journal_is_refused(tmp_path):

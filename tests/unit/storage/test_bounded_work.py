@@ -17,7 +17,7 @@ from raftkafka.storage.log import LogChangedError
 from raftkafka.storage.producers import abort_index
 from raftkafka.storage.producers import replay as producer_replay
 from raftkafka.storage.read import lookup
-from raftkafka.storage.recovery import scan
+from raftkafka.storage.recovery import scan, unknown_end
 from raftkafka.storage.segment import index_entries
 from tests.cleaning import Workers
 from tests.simulation.disk import SimFile
@@ -230,11 +230,11 @@ async def test_recovery_checks_a_bounded_number_of_batches_in_one_turn(logs, dis
 
 @pytest.mark.parametrize("gap", [1, 2, 138, 139, 140, 141, 199, 200, 201, 500])
 async def test_a_valid_batch_after_damage_is_found_wherever_the_windows_end(logs, disk, monkeypatch, gap):
-    monkeypatch.setattr(scan, "CHUNK_BYTES", 200)
+    monkeypatch.setattr(unknown_end, "CHUNK_BYTES", 200)
     segment = (await logs.open(disk))._segments.active
     segment.opened().append([b"\xff" * gap, logs.fetched(9, 0, bytes(300))])
-    assert await scan.valid_after(disk, segment, 0, 5)
-    assert not await scan.valid_after(disk, segment, 0, 9)
+    assert await unknown_end.valid_after(disk, segment, 0, 5)
+    assert not await unknown_end.valid_after(disk, segment, 0, 9)
 
 
 async def test_retention_removes_at_most_the_given_number_of_segments(logs, disk):

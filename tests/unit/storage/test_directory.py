@@ -241,3 +241,14 @@ async def test_what_a_dead_process_left_unsynced_is_synced_by_the_next(disk):
     second.close()
     disk.crash()
     assert [found.topic_partition for found in open_directory(disk).discover()] == [key]
+
+
+async def test_the_longest_name_can_be_set_aside_and_deleted(disk):
+    directory = open_directory(disk)
+    path = await directory.create("t" * 249, TopicIdPartition(OLD, 12_345))
+    await directory.create("t" * 249, TopicIdPartition(NEW, 12_345))
+    await directory.discard(path, unique=UNIQUE)
+    names = [name for name in disk.list_dir("/data") if name.startswith("t")]
+    assert [len(name) for name in names] == [255, 255]
+    assert directory.take_inventory(directory.discover()) == {}
+    assert [name[-14:] for name in disk.list_dir("/data") if name.startswith("t")] == ["-12345.0-stray"]

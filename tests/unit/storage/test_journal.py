@@ -94,21 +94,24 @@ async def test_nothing_is_replayed_into_a_log_with_damaged_voids(disk, journal):
 
 
 @pytest.mark.usefixtures("journal")
-async def test_a_replay_is_durable_and_leaves_no_hole(disk):
+async def test_a_replay_is_durable_and_keeps_the_bytes_after_a_gap(disk):
     disk.write_atomic(SEGMENT, b"one\0")
     disk.sync_all()
-    pieces = [Piece(0, 3, bytearray(b"two")), Piece(7, 0, bytearray(b"deleted"))]
+    pieces = [Piece(0, 3, bytearray(b"two"))]
     assert [await replay(disk, Logs.PATH, pieces) for _ in range(2)] == [3, 0]
     with pytest.raises(CorruptionError, match="continues it at 9"):
         await replay(disk, Logs.PATH, [Piece(0, 9, bytearray(b"late"))])
+    with pytest.raises(CorruptionError, match="is missing"):
+        await replay(disk, Logs.PATH, [Piece(7, 0, bytearray(b"lost"))])
     disk.crash()
     assert disk.list_dir(Logs.PATH) == [file_name(0)]
-    assert disk.read_file(SEGMENT) == b"onetwo"
+    assert disk.read_file(SEGMENT) == b"onetwo\0\0\0late"
 
 
 @pytest.mark.usefixtures("journal")
 async def test_a_segment_that_a_replay_skips_cannot_return_without_its_bytes(disk):
     disk.write_atomic(SEGMENT, b"")
+    disk.write_atomic(f"{Logs.PATH}/{file_name(7)}", b"")
     disk.sync_all()
     disk.remove(SEGMENT)  # by retention, just before a SIGKILL
     await replay(disk, Logs.PATH, [Piece(0, 0, bytearray(b"acknowledged"))])

@@ -8,7 +8,6 @@ from raftkafka.model.errors import ApiError, DiskFullError, ErrorCode, StorageEr
 from raftkafka.record.build import encode_records
 from raftkafka.record.header import CONTROL, CRC_START, HEADER_BYTES, TRANSACTIONAL, set_attributes, stamp
 from raftkafka.record.markers import Marker, encode_marker
-from raftkafka.storage.append import truncation
 
 NOW_MS = 1_000
 
@@ -71,7 +70,7 @@ async def test_a_follower_refuses_a_marker_with_an_unknown_codec(logs, disk):
 async def test_a_log_that_cannot_remove_a_malformed_marker_takes_no_more_appends(logs, disk, monkeypatch):
     log = await logs.open(disk)
     log.append_as_follower(transactional(0), now_ms=NOW_MS)
-    monkeypatch.setattr(truncation, "save_recovery_limit", full)
+    monkeypatch.setattr(log.saved, "before_cut", full)
     with pytest.raises(StorageError):
         log.append_as_follower(marker(1, is_malformed=True), now_ms=NOW_MS)
     assert log.offline is not None

@@ -17,7 +17,7 @@ async def test_the_old_offsets_are_gone_before_the_new_directory_exists(world, m
     seen, create = [], LogDirectory.create
 
     def creating(directory, *given, **named):
-        seen.append(directory.read_offsets(checkpoint.RECOVERY_POINT_FILE))
+        seen.append(checkpoint.read(world.disk, f"{directory.path}/{checkpoint.RECOVERY_POINT_FILE}"))
         return create(directory, *given, **named)
 
     monkeypatch.setattr(LogDirectory, "create", creating)

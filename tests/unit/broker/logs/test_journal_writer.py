@@ -15,11 +15,11 @@ from raftkafka.broker.logs.log_dirs import LogDirs
 from raftkafka.model.errors import ErrorCode
 from raftkafka.storage.journal.layout import JOURNAL_FILE
 from raftkafka.storage.journal.ring import SYNCS_AT_ONCE
-from tests.unit.broker.logs.test_log_dirs import crash, reopened, start, stop
+from tests.unit.broker.logs.test_log_dirs import crash, start, stop
 
 
 @pytest.fixture
-async def world(make_world, tmp_path, settings, monkeypatch):
+async def world(make_world, tmp_path, settings, monkeypatch, has_state_file):
     monkeypatch.setattr(LogDirs, "_wants_journal", lambda _: True)
     world = make_world()
     world.logs.release()
@@ -79,8 +79,9 @@ async def test_a_replay_restores_a_segment_or_reports_that_it_cannot(world, part
     crash(world)
     os.truncate(segment, 0 if is_short else synced_bytes)
     await start(world)
-    assert world.logs.found.were_synced is not is_short
-    assert (await reopened(world, partitions[0].topic_partition)).log.log_end_offset == (0 if is_short else 2)
+    await world.until(lambda: world.replicas.get(partitions[0].topic_partition))
+    again = world.replicas.get(partitions[0].topic_partition)
+    assert (again.is_damaged, again.log.log_end_offset) == (is_short, 0 if is_short else 2)
 
 
 @pytest.mark.parametrize("harm", [Path.unlink, lambda path: os.truncate(path, 8_192)], ids=["removed", "shortened"])

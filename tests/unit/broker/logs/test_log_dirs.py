@@ -28,6 +28,8 @@ from raftkafka.storage.directory.inventory import Inventory
 from raftkafka.storage.segment.segment import Segment
 from tests.unit.broker.logs.marks import pause_at_every_mark
 
+pytestmark = pytest.mark.usefixtures("has_state_file")
+
 
 @pytest.fixture
 async def orders(world):
@@ -602,7 +604,7 @@ async def test_a_checkpoint_that_says_nothing_new_is_not_written_again(world, mo
     assert written == []
     await world.send(partition)
     await world.logs.checkpoint_watermarks()
-    assert len(written) == 1
+    assert {Path(each).name for each in written} == {checkpoint.HIGH_WATERMARK_FILE, checkpoint.RECOVERY_POINT_FILE}
 
 
 async def test_a_directory_that_cannot_be_opened_is_offline_and_the_others_go_on(two, tmp_path, caplog):
