@@ -24,7 +24,7 @@ from raftkafka.model.errors import CorruptionError, DiskFullError, FileError, St
 from raftkafka.model.ids import Offset, TopicIdPartition
 from raftkafka.ports.disk import Disk
 from raftkafka.storage.journal.replay import Journaled, Piece, note_replayed, replay
-from raftkafka.storage.journal.ring import Journal
+from raftkafka.storage.journal.ring import Journal, Mark
 
 if TYPE_CHECKING:
     from raftkafka.broker.logs.log_dir import OpenLogDir
@@ -186,7 +186,7 @@ class JournalUpkeep:
         try:
             await self.checkpoint()
             async with self._turn:
-                if self._journal.file is None and not self._is_left and not self._is_closed:
+                if self._journal.head is None and not self._is_left and not self._is_closed:
                     with self._directory.taking_offline(StorageError, unless=DiskFullError):
                         await self._journal.create(self._new_id())
         except DiskFullError as error:
@@ -206,12 +206,25 @@ class JournalUpkeep:
                 await self._save()
                 with suppress(DiskFullError):  # the state takes over what the commits know of the logs' ends
                     await self._directory.sync_state()
-                with self._directory.taking_offline(StorageError, unless=DiskFullError):
-                    size_bytes = journal.file.size
-                    await self._writer.release(mark)
-                    with suppress(DiskFullError):
-                        await journal.expect(size_bytes)
+                await self._release(mark)
+            await self._end_if_removed()
             self._departed = {key: last for key, last in self._departed.items() if journal.is_live(last)}
+
+    async def _release(self, mark: Mark) -> None:
+        if self._journal.file is not None:
+            with self._directory.taking_offline(StorageError, unless=DiskFullError):
+                size_bytes = self._journal.file.size
+                await self._writer.release(mark)
+                with suppress(DiskFullError):
+                    await self._journal.expect(size_bytes)
+
+    async def _end_if_removed(self) -> None:
+        """Stop relying on a journal whose file another program has removed."""
+        journal = self._journal
+        if journal.file is None and journal.head is not None and not (self._is_left or self._is_closed):
+            await self._save()
+            with self._directory.taking_offline(StorageError, unless=DiskFullError):
+                await journal.remove()
 
     async def _save(self) -> None:
         unsaved = self._writer.unsaved

@@ -19,7 +19,7 @@ from raftkafka.broker import background
 from raftkafka.broker.logs.flusher import Flusher
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.task_kinds import TaskKind
-from raftkafka.model.errors import DiskFullError, StorageError
+from raftkafka.model.errors import DiskFullError, FileError, StorageError
 from raftkafka.ports.disk import Disk
 from raftkafka.ports.probe import Probe
 from raftkafka.storage.append.appender import Appender
@@ -211,6 +211,9 @@ class JournalWriter:
             return
         if isinstance(failure, asyncio.CancelledError):
             self._end(StorageError("the loop is closing"))
+        elif isinstance(failure, FileError):
+            if commit in self._running:
+                self._go_on_without_file(failure)
         elif failure is not None:
             self._stop(failure)
         else:
@@ -219,6 +222,19 @@ class JournalWriter:
             while self._running and self._running[0].is_durable and not self._has_failed:
                 self._complete(self._running.popleft())
             self._go_on()
+
+    def _go_on_without_file(self, error: FileError) -> None:
+        """Another program has removed the journal. The page cache still has all records, so their segments are synced."""
+        _log.warning("%s: syncing the logs that relied on it, and beginning a new journal", error)
+        self._journal.close()
+        self._mark, self.durable = None, (0, 0)
+        self._end_release(None)
+        while self._running:
+            for partition, state in self._running.pop().rows:
+                entries.abandon(state)
+                self._flusher.request(partition)
+        self.on_filling()
+        self._go_on()
 
     def _complete(self, commit: _Commit) -> None:
         if commit.mark is not None:

@@ -40,6 +40,7 @@ from raftkafka.storage.directory.inventory import ListedLog
 from raftkafka.storage.directory.opening import open_state, start_using
 from raftkafka.storage.directory.state import DirectoryState, ExpectedJournal, LogName, LogState
 from raftkafka.storage.directory.state_file import StateFile
+from raftkafka.storage.directory.state_format import STATE_FILES
 from raftkafka.storage.directory.text_state import TextState
 from raftkafka.storage.directory.topic_ids import decode_topic_id, encode_topic_id
 from raftkafka.storage.segment.segment import file_name
@@ -146,8 +147,11 @@ class LogDirectory:
 
     def check(self) -> None:
         """Check that the directory still exists. Open files do not reveal a removal, because they keep working."""
-        if not self._disk.exists(f"{self.path}/{META_FILE}"):
+        if self._disk.exists(f"{self.path}/{META_FILE}"):
+            return
+        if self.state_file is None or not all(self._disk.exists(f"{self.path}/{name}") for name in STATE_FILES):
             raise StorageError(f"{self.path} is gone: it was removed or unmounted, or its device has failed")
+        self.state_file.show_identity()  # only that file was removed
 
     def rename_identity(self, directory_id: DirectoryId) -> None:
         """Switch to a new directory id, so that the cluster stops relying on the logs known under the old one."""

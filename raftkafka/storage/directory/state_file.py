@@ -75,7 +75,7 @@ class StateFile:
         # A killed process may have left the last lines and the names only in the page cache.
         self._disk.sync_now(self._copies)
         self._disk.sync_dir(self._path)
-        self._show_identity()
+        self.show_identity()
 
     def _open_copy(self, path: str) -> File:
         with suppress(FileError):
@@ -104,9 +104,10 @@ class StateFile:
     def save_identity(self, identity: DirectoryIdentity) -> None:
         self.directory = self.directory._replace(identity=identity)
         self.sync_now()
-        self._show_identity()
+        self.show_identity()
 
-    def _show_identity(self) -> None:
+    def show_identity(self) -> None:
+        """Bring `meta.properties` in line with the state."""
         path, content = f"{self._path}/{META_FILE}", encode_identity(self.identity, has_state_file=True)
         with suppress(FileError):
             if self._disk.read_file(path) == content:

@@ -194,7 +194,7 @@ async def test_a_flip_outside_the_checksum_of_a_batch_is_damage(saved, disk, byt
 
 
 async def test_a_segment_from_before_its_compaction_is_damage(saved, disk):
-    saved.config = LogConfig(cleanup_policy=frozenset({"compact"}))
+    saved.config = LogConfig(cleanup_policy="compact")
     await saved.open()
     old = b"".join(saved.append(3))
     saved.roll()

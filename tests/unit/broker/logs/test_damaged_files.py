@@ -1,18 +1,20 @@
 """A start with a damaged journal, a wrong topic id or an absent log, and the room for a rebuild. On real files."""
 
 import shutil
+from functools import partial
 from pathlib import Path
 
 import pytest
 
+from raftkafka.adapters.disk.os_disk import OsDisk
+from raftkafka.broker.logs import log_dirs
 from raftkafka.broker.logs.disk_space import DiskSpace
-from raftkafka.broker.logs.log_dirs import LogDirs
 from raftkafka.metadata.image import PartitionState
 from raftkafka.model.disk_room import DiskRoom
 from raftkafka.model.errors import CorruptionError
 from raftkafka.storage.directory.folders import encode_partition_metadata
 from raftkafka.storage.journal.layout import JOURNAL_FILE
-from tests.unit.broker.logs.test_journal_writer import segment_of
+from tests.unit.broker.logs.test_journal_writer import codes, segment_of
 from tests.unit.broker.logs.test_log_dirs import crash, reopened, start, stop
 
 with_state_file = pytest.mark.parametrize("has_state_file", [True], indirect=True)
@@ -21,7 +23,7 @@ with_state_file = pytest.mark.parametrize("has_state_file", [True], indirect=Tru
 @pytest.fixture
 async def pair(world, monkeypatch, has_state_file):
     """Two partitions, each with a synced record. Later records go through the journal."""
-    monkeypatch.setattr(LogDirs, "_wants_journal", lambda _: True)
+    monkeypatch.setattr(log_dirs, "WRITE_JOURNAL", 1)
     world.start_brokers(1, 2, 3)
     world.run()
     found = [await world.leading(name, 1) for name in ("orders", "other")]
@@ -149,12 +151,19 @@ async def test_an_old_clean_marker_is_not_believed(world, pair):
 
 
 @with_state_file
-async def test_a_copy_of_the_state_that_is_removed_under_the_node_returns(world, pair):
-    (root(world) / "log-state").unlink()
+@pytest.mark.parametrize("name", ["log-state", "meta.properties", JOURNAL_FILE])
+async def test_a_file_of_the_directory_that_is_removed_under_the_node_returns(world, pair, monkeypatch, name):
+    for call in ("sync", "sync_then"):
+        monkeypatch.setattr(world.disk, call, partial(getattr(OsDisk, call), world.disk))
     await world.send(*pair)
+    (root(world) / name).unlink()
+    assert codes(await world.send(*pair, timeout_ms=60_000)) == [0, 0]
     await world.logs.checkpoint_watermarks()
-    assert (root(world) / "log-state").read_bytes() == (root(world) / "log-state.copy").read_bytes()
-    assert not world.all_failed
+    await world.until(lambda: (root(world) / name).exists() and world.logs._dirs[0].journal.file)
+    crash(world)
+    await start(world)
+    assert world.logs.found.were_synced
+    assert (await reopened(world, pair[0].topic_partition)).log.log_end_offset == 3
 
 
 @with_state_file

@@ -13,6 +13,7 @@ import pytest
 from raftkafka.broker.logs.journal_writer import journaled_logs_max
 from raftkafka.broker.logs.log_dirs import LogDirs
 from raftkafka.model.errors import ErrorCode
+from raftkafka.storage.directory.state_format import STATE_FILES
 from raftkafka.storage.journal.layout import JOURNAL_FILE
 from raftkafka.storage.journal.ring import SYNCS_AT_ONCE
 from tests.unit.broker.logs.test_log_dirs import crash, start, stop
@@ -56,7 +57,9 @@ async def test_one_sync_of_each_directory_answers_a_request_for_all_partitions(w
     assert not answer.done()
     world.disk.gate.set()
     assert codes(await answer) == [ErrorCode.NONE] * 4
-    assert sorted(world.disk.synced) == [(str(tmp_path / each / JOURNAL_FILE),) for each in "ab"]
+    assert sorted(each for each in world.disk.synced if not each[0].endswith(STATE_FILES)) == [
+        (str(tmp_path / each / JOURNAL_FILE),) for each in "ab"
+    ]
 
 
 async def test_no_row_is_acknowledged_after_the_lease_has_ended(world, partitions):

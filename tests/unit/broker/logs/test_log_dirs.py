@@ -24,11 +24,11 @@ from raftkafka.model.errors import (
 )
 from raftkafka.model.ids import BrokerEpoch, NodeId
 from raftkafka.storage.directory import checkpoint
-from raftkafka.storage.directory.inventory import Inventory
 from raftkafka.storage.segment.segment import Segment
 from tests.unit.broker.logs.marks import pause_at_every_mark
 
 pytestmark = pytest.mark.usefixtures("has_state_file")
+with_text_files = pytest.mark.parametrize("has_state_file", [False], indirect=True)
 
 
 @pytest.fixture
@@ -102,6 +102,7 @@ async def test_a_clean_directory_stays_clean_when_nothing_was_opened_or_register
     assert world.logs.found.previous_broker_epoch == 7
 
 
+@with_text_files
 async def test_the_checkpoints_of_a_deleted_topic_are_not_believed_of_a_new_one(world, orders):
     for _ in range(3):
         await world.send(orders)
@@ -437,6 +438,7 @@ async def test_when_the_last_directory_is_gone_the_broker_ends(two, tmp_path):
     assert not list(tmp_path.glob("*-elsewhere/.kafka_cleanshutdown"))
 
 
+@with_text_files
 async def test_a_checkpoint_that_fails_takes_its_directory_offline_and_spares_the_other(two, tmp_path, monkeypatch):
     world, broken, other = two
     replace_file = world.disk.replace
@@ -457,6 +459,7 @@ async def test_a_checkpoint_that_fails_takes_its_directory_offline_and_spares_th
     assert (tmp_path / "b/.kafka_cleanshutdown").exists()
 
 
+@with_text_files
 async def test_a_checkpoint_that_finds_the_disk_full_costs_nothing(two, monkeypatch):
     world, first, second = two
 
@@ -567,7 +570,9 @@ async def test_of_two_logs_the_one_that_was_created_after_the_loss_counts(two, t
     assert [path.parent.name for path in tmp_path.glob("?/first-0*-stray")] == ["a"]
 
 
-async def test_closing_many_logs_gives_others_their_turn_and_waits_for_no_device_on_the_loop(world, monkeypatch):
+async def test_closing_many_logs_gives_others_their_turn_and_waits_for_no_device_on_the_loop(
+    world, monkeypatch, has_state_file
+):
     """The same loop sends the keep-alives that a service manager waits for."""
     world.start_brokers(1)
     world.run()
@@ -588,10 +593,12 @@ async def test_closing_many_logs_gives_others_their_turn_and_waits_for_no_device
     counting = asyncio.create_task(count_turns())
     await world.logs.close(broker_epoch=BrokerEpoch(5))
     counting.cancel()
-    assert turns >= 4 * len(partitions)
+    passes_over_the_logs = 3 if has_state_file else 4
+    assert turns >= passes_over_the_logs * len(partitions)
     assert [path for path in waited if "/t" in path.removeprefix(str(world.path))] == []
 
 
+@with_text_files
 async def test_a_checkpoint_that_says_nothing_new_is_not_written_again(world, monkeypatch):
     world.start_brokers(1)
     world.run()
@@ -637,7 +644,7 @@ async def test_what_is_left_of_a_log_that_could_not_be_created_goes_with_its_top
     def full(*_, **__):
         raise DiskFullError("no space left on device")
 
-    owner, name = (Inventory, "add") if step == "inventory" else (Segment, "opened")
+    owner, name = (world.logs._dirs[0].directory.state, "add") if step == "inventory" else (Segment, "opened")
     with monkeypatch.context() as patch:
         patch.setattr(owner, name, full)
         key = world.create("new", 1)
@@ -651,6 +658,7 @@ async def test_what_is_left_of_a_log_that_could_not_be_created_goes_with_its_top
 
 @pytest.mark.long
 @pytest.mark.parametrize("restarts", [False, True])
+@with_text_files
 async def test_one_write_of_each_checkpoint_serves_all_topics_that_are_created_again(world, monkeypatch, restarts):
     world.start_brokers(1)
     world.run()
