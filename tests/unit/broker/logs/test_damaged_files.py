@@ -1,17 +1,15 @@
 """A start with a damaged journal, a wrong topic id or an absent log, and the room for a rebuild. On real files."""
 
 import shutil
-from functools import partial
 from pathlib import Path
 
 import pytest
 
-from raftkafka.adapters.disk.os_disk import OsDisk
 from raftkafka.broker.logs import log_dirs
 from raftkafka.broker.logs.disk_space import DiskSpace
 from raftkafka.metadata.image import PartitionState
 from raftkafka.model.disk_room import DiskRoom
-from raftkafka.model.errors import CorruptionError
+from raftkafka.model.errors import CorruptionError, UnreadableError
 from raftkafka.storage.directory.folders import encode_partition_metadata
 from raftkafka.storage.journal.layout import JOURNAL_FILE
 from tests.unit.broker.logs.test_journal_writer import codes, segment_of
@@ -153,11 +151,17 @@ async def test_an_old_clean_marker_is_not_believed(world, pair):
 @with_state_file
 @pytest.mark.parametrize("name", ["log-state", "meta.properties", JOURNAL_FILE])
 async def test_a_file_of_the_directory_that_is_removed_under_the_node_returns(world, pair, monkeypatch, name):
-    for call in ("sync", "sync_then"):
-        monkeypatch.setattr(world.disk, call, partial(getattr(OsDisk, call), world.disk))
+    sync = world.disk.sync
+
+    async def as_the_real_disk(files):
+        await sync(files)
+        if any(not each.is_closed and each.is_removed for each in files):
+            raise UnreadableError("it was removed")
+
+    monkeypatch.setattr(world.disk, "sync", as_the_real_disk)
     await world.send(*pair)
     (root(world) / name).unlink()
-    assert codes(await world.send(*pair, timeout_ms=60_000)) == [0, 0]
+    assert codes(await world.send(*pair)) == [0, 0]
     await world.logs.checkpoint_watermarks()
     await world.until(lambda: (root(world) / name).exists() and world.logs._dirs[0].journal.file)
     crash(world)
