@@ -30,6 +30,7 @@ from raftkafka.client import (
 from raftkafka.model.api.quotas import QuotaAlteration, QuotaEntityPart, QuotaOperation
 from tests.clusters import PATIENCE_S, Cluster, _free_port
 from tests.compatibility.contents import ZNODES, Digest, contents, znodes
+from tests.compatibility.raw_state import stored_logs
 
 LOAD: Final = "load"
 LOAD_PARTITIONS: Final = 3
@@ -230,8 +231,7 @@ async def cleaned(cluster: Cluster) -> None:
     async def settled() -> bool:
         for node_id in cluster.node_ids:
             newest = max(cluster.partition_dir(node_id, "compacted").glob("*.log")).stem
-            checkpoint = cluster.place(node_id).directory / "cleaner-offset-checkpoint"
-            if not checkpoint.exists() or f"compacted 0 {int(newest)}\n" not in checkpoint.read_text():
+            if stored_logs(cluster.place(node_id).directory)["compacted-0"].get("cleaned_until") != int(newest):
                 return False
         return True
 
@@ -242,8 +242,8 @@ async def trimmed(cluster: Cluster) -> None:
     """Wait until each replica has stored its log start. Followers do that only periodically, as in Kafka."""
 
     async def stored() -> bool:
-        files = cluster.directory.glob("node-*/log-start-offset-checkpoint")
-        return sum("trimmed 0 57\n" in each.read_text() for each in files) == len(cluster.node_ids)
+        starts = [stored_logs(each)["trimmed-0"].get("start") for each in cluster.directory.glob("node-*/")]
+        return starts.count(57) == len(cluster.node_ids)
 
     await cluster.eventually(stored, "the log start is stored", timeout_s=180)
 

@@ -12,6 +12,7 @@ from pathlib import Path
 from raftkafka.client import Admin, Producer
 from raftkafka.testing import Cluster
 from tests.clusters import eventually
+from tests.compatibility.raw_state import stored_logs
 
 TOPIC, COMPACTED = "orders", "latest"
 EMPTIED, TORN, ZEROED, WHOLE = PARTITIONS = range(4)
@@ -45,7 +46,8 @@ async def main(directory: Path) -> None:
 
         async def is_compacted() -> bool:
             log = node / f"{COMPACTED}-0"
-            return (log / "journal-voids").exists() and value(0, 0) not in (log / f"{0:020}.log").read_bytes()
+            has_voids = (log / "journal-voids").exists() or bool(stored_logs(node)[log.name].get("voids"))
+            return has_voids and value(0, 0) not in (log / f"{0:020}.log").read_bytes()
 
         await eventually(is_compacted, "compaction has voided entries of the journal")
         await cluster.kill(1)

@@ -13,7 +13,18 @@ from pathlib import Path
 from typing import Any, Final
 
 from tests.compatibility import samples
-from tests.compatibility.formats import backup, files, groups, metadata, native, raft, shares, tiers, write_journal
+from tests.compatibility.formats import (
+    backup,
+    files,
+    groups,
+    log_state,
+    metadata,
+    native,
+    raft,
+    shares,
+    tiers,
+    write_journal,
+)
 from tests.compatibility.formats.kinds import Format
 from tests.compatibility.lists import ACCEPT
 from tests.compatibility.values import evaluate, render
@@ -28,6 +39,7 @@ FORMATS: Final = (
     *write_journal.FORMATS,
     *tiers.FORMATS,
     *backup.FORMATS,
+    *log_state.FORMATS,
 )
 _FOLDER: Final = Path(__file__).parent / "golden"
 _ENTRY: Final = re.compile(r"^\[(written|read)\] (.+)\n((?s:.+?))\n((?:[0-9a-f]+\n)+)", re.MULTILINE)

@@ -19,7 +19,8 @@ CACHE: Final = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") 
 """Outside of the working tree, so that a fresh clone does not install the release again."""
 FIRST_RELEASE: Final = "9ab90b8e154069eab949b377b805d0eb5cb93d68"
 RELEASE_0_3_0: Final = "aa6e1b9203e7a8138e7c56471686008cc158bb68"
-PREVIOUS_RELEASE: Final = "74cd462cbe571431e6510ef4ed497d5f2d42f923"
+RELEASE_0_4_0: Final = "74cd462cbe571431e6510ef4ed497d5f2d42f923"
+PREVIOUS_RELEASE: Final = RELEASE_0_4_0
 
 
 class HistoryMissingError(Exception):

@@ -19,6 +19,7 @@ from tests.compatibility.contents import connected, contents, znodes
 from tests.compatibility.fill import LOAD, LOAD_GROUP, PROPERTIES, SESSION_ZNODE
 from tests.compatibility.raising import raise_level, restart
 from tests.compatibility.raw_batches import following, header
+from tests.compatibility.raw_state import STATE_FILE
 from tests.compatibility.release import FIRST_RELEASE, PREVIOUS_RELEASE
 
 
@@ -105,6 +106,7 @@ async def test_frozen_data_stays_whole_at_the_highest_level(opened: Opened, arch
     assert await contents(cluster.bootstrap, cluster.node_ids) == before
     for batch in sent:
         await retried_batch_is_not_stored_twice(cluster, "plain-0", batch)
+    assert all((each / STATE_FILE).exists() for each in cluster.directory.glob("node-*/"))
     assert not list(cluster.directory.glob("node-*/*-stray")), "a replica was set aside, and copied from another node"
 
 

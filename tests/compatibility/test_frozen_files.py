@@ -9,7 +9,6 @@ from __future__ import annotations
 import base64
 import contextlib
 import json
-import re
 import shutil
 from collections.abc import Iterator
 from pathlib import Path
@@ -24,12 +23,14 @@ from raftkafka.adapters.raft.library import COMMAND_VOTERS
 from raftkafka.adapters.raft.snapshot import SnapshotStore
 from raftkafka.group import records as group_records
 from raftkafka.metadata import snapshot as metadata_snapshot
-from raftkafka.model.ids import DirectoryId, NodeId, Offset, PartitionIndex, TimestampMs, TopicId, TopicIdPartition
+from raftkafka.model.features import LOG_STATE
+from raftkafka.model.ids import DirectoryId, NodeId, PartitionIndex, TimestampMs, TopicId, TopicIdPartition
 from raftkafka.record.header import read_header
 from raftkafka.record.iterate import decode_records
 from raftkafka.storage.config import LogConfig
-from raftkafka.storage.directory import checkpoint
 from raftkafka.storage.directory.log_directory import FoundLog, LogDirectory
+from raftkafka.storage.directory.state import LogState
+from raftkafka.storage.directory.state_format import read_state
 from raftkafka.storage.epoch_file import EPOCHS_FILE, load_epochs
 from raftkafka.storage.journal.layout import JOURNAL_FILE
 from raftkafka.storage.log import Log
@@ -38,6 +39,7 @@ from raftkafka.storage.segment.segment import Segment
 from tests.compatibility import fill
 from tests.compatibility.archives import ARCHIVES, Archive
 from tests.compatibility.raw_batches import Header, batches, header
+from tests.compatibility.raw_state import CHECKPOINTS, stored_logs
 
 NODES: Final = {"node-1": 1, "node-2": 2, "node-2-second": 2, "node-3": 3}
 """Log directories, with the id of their broker."""
@@ -75,9 +77,9 @@ def frozen(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFact
 
 @contextlib.contextmanager
 def opened(disk: OsDisk, path: Path) -> Iterator[LogDirectory]:
-    """The log directory, locked. Opening removes the clean shutdown mark; it is restored afterwards."""
-    mark = path / ".kafka_cleanshutdown"
-    content = mark.read_bytes() if mark.exists() else None
+    """The log directory, locked. Its own files, such as the clean shutdown mark, are restored afterwards."""
+    contents = {each: each.read_bytes() for each in path.iterdir() if each.is_file() and each.name != JOURNAL_FILE}
+    names = set(path.iterdir())
     found = LogDirectory.open(
         disk,
         str(path),
@@ -89,8 +91,10 @@ def opened(disk: OsDisk, path: Path) -> Iterator[LogDirectory]:
         yield found
     finally:
         found.close()
-        if content is not None:
-            mark.write_bytes(content)
+        for each in set(path.iterdir()) - names:
+            each.unlink()
+        for each, content in contents.items():
+            each.write_bytes(content)
 
 
 def headers(partition: Path) -> list[Header]:
@@ -106,6 +110,7 @@ def test_meta_properties(frozen: Frozen, disk: OsDisk) -> None:
         with opened(disk, frozen.directory / name) as found:
             identity = found.identity
             assert found.was_synced
+            assert (found.state_file is not None) == (frozen.manifest["feature_level"] >= LOG_STATE)
         assert identity.cluster_id == frozen.manifest["cluster_id"]
         assert f"directory.id={base64.urlsafe_b64encode(identity.directory_id).decode().rstrip('=')}\n" in content
         assert (frozen.directory / name / "meta.properties").read_text() == content
@@ -131,25 +136,19 @@ def test_partition_metadata(frozen: Frozen, disk: OsDisk) -> None:
         assert {topic: topics.get(topic, ids[topic]) for topic in ids} == ids
 
 
-@pytest.mark.parametrize(
-    "file",
-    [
-        checkpoint.RECOVERY_POINT_FILE,
-        checkpoint.HIGH_WATERMARK_FILE,
-        checkpoint.LOG_START_FILE,
-        checkpoint.CLEANER_FILE,
-    ],
-)
-def test_offset_checkpoints(frozen: Frozen, disk: OsDisk, file: str) -> None:
+@pytest.mark.parametrize("field", CHECKPOINTS)
+def test_stored_offsets(frozen: Frozen, disk: OsDisk, field: str) -> None:
     seen = 0
-    for path in frozen.directory.glob(f"*/{file}"):
-        lines = re.findall(r"^(\S+) (\d+) (\d+)$", path.read_text(), re.MULTILINE)
-        found = checkpoint.read(disk, str(path))
-        assert found == {(topic, int(partition)): int(offset) for topic, partition, offset in lines}
-        for (topic, partition), offset in found.items():
-            log = headers(path.parent / f"{topic}-{partition}")
-            assert 0 <= offset <= (log[-1].next_offset if log else 0)
-        seen += len(found)
+    for name in NODES:
+        path = frozen.directory / name
+        with opened(disk, path) as directory:
+            directory.take_inventory(directory.discover())
+            found = {f"{topic}-{number}": getattr(log, field) for (topic, number), log in directory.state.logs.items()}
+        right = {partition: fields[field] for partition, fields in stored_logs(path).items() if fields.get(field)}
+        assert {partition: offset for partition, offset in found.items() if offset} == right
+        for partition, offset in right.items():
+            assert offset <= headers(path / partition)[-1].next_offset
+        seen += len(right)
     assert seen > 0
 
 
@@ -192,6 +191,14 @@ def test_indexes(frozen: Frozen, disk: OsDisk) -> None:
     assert entries > 20
 
 
+def stored_epochs(disk: OsDisk, partition: Path) -> dict[int, int]:
+    if (state := read_state(disk, str(partition.parent))) is not None:
+        topic, _, number = partition.name.rpartition("-")
+        return dict(state.logs[topic, int(number)].epochs)
+    found = load_epochs(disk, str(partition), [path.name for path in partition.iterdir()])
+    return {} if found is None else dict(found.entries())  # the second format has no file for a log without records
+
+
 def test_leader_epochs(frozen: Frozen, disk: OsDisk) -> None:
     several = 0
     for partition in frozen.partitions():
@@ -202,16 +209,11 @@ def test_leader_epochs(frozen: Frozen, disk: OsDisk) -> None:
             epochs.setdefault(each.partition_leader_epoch, each.base_offset)
         several += len(epochs) > 1
         if (partition.parent / JOURNAL_FILE).exists():
-            # The file is written when the segments are synced. Recovery takes the later epochs from the batches.
-            topic, _, number = partition.name.rpartition("-")
-            points = checkpoint.read(disk, str(partition.parent / checkpoint.RECOVERY_POINT_FILE))
-            epochs = {epoch: start for epoch, start in epochs.items() if start < points.get((topic, int(number)), 0)}
-        found = load_epochs(disk, str(partition), [path.name for path in partition.iterdir()])
-        if found is None:
-            assert not epochs  # the second format has no such file for a log without records
-            continue
+            # The epochs are stored when the segments are synced. Recovery takes the later epochs from the batches.
+            synced = stored_logs(partition.parent)[partition.name].get("recovery_point", 0)
+            epochs = {epoch: start for epoch, start in epochs.items() if start < synced}
         # A leader that has written nothing has an epoch as well.
-        assert dict(found.entries()).items() >= epochs.items(), partition
+        assert stored_epochs(disk, partition).items() >= epochs.items(), partition
     assert several > 5
 
 
@@ -268,8 +270,9 @@ async def test_logs_of_an_orderly_stop_need_no_repair(frozen: Frozen, disk: OsDi
         return
     for name in NODES:
         with opened(disk, frozen.directory / name) as directory:
-            starts = directory.read_offsets(checkpoint.LOG_START_FILE)
-            for found in directory.discover():
+            logs = directory.discover()
+            assert not directory.take_inventory(logs)
+            for found in logs:
                 before = _files(found)
                 log = await Log.open(
                     disk,
@@ -278,8 +281,7 @@ async def test_logs_of_an_orderly_stop_need_no_repair(frozen: Frozen, disk: OsDi
                     topic=found.topic,
                     config=LogConfig(),
                     clean=True,
-                    recovery_point=Offset(0),
-                    log_start_offset=starts.get((found.topic, found.topic_partition.partition), Offset(0)),
+                    saved=directory.state.logs[found.name],
                     now_ms=TimestampMs(2 * fill.TIMESTAMP_MS),
                 )
                 assert log.corruption is None
@@ -299,8 +301,7 @@ async def test_mark_of_compacted_logs(frozen: Frozen, disk: OsDisk, tmp_path: Pa
             topic="compacted",
             config=LogConfig(),
             clean=False,
-            recovery_point=Offset(0),
-            log_start_offset=Offset(0),
+            saved=LogState(is_sparse=stored_logs(frozen.directory / node)["compacted-0"].get("is_sparse", False)),
             now_ms=TimestampMs(2 * fill.TIMESTAMP_MS),
         )
         log.close(to_be_deleted=True)

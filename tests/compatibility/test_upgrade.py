@@ -18,11 +18,12 @@ from raftkafka.client.connection.connection import Connection
 from raftkafka.model.api.links import LinkSettings
 from raftkafka.model.api.share_groups import ShareGroupHeartbeat
 from raftkafka.model.errors import ErrorCode
-from raftkafka.model.features import CONSUMER_GROUPS, LINKS, SHARE_GROUPS, SUPPORTED, WRITE_JOURNAL
+from raftkafka.model.features import CONSUMER_GROUPS, LINKS, LOG_STATE, SHARE_GROUPS, SUPPORTED, WRITE_JOURNAL
 from raftkafka.storage.journal.layout import JOURNAL_FILE
 from raftkafka.testing import Cluster as LocalCluster
 from tests.cluster_fixtures import assert_no_traceback
 from tests.clusters import PATIENCE_S, ROOT, Cluster, eventually
+from tests.compatibility.raw_state import STATE_FILE
 from tests.compatibility.release import (
     FIRST_RELEASE,
     PREVIOUS_RELEASE,
@@ -106,8 +107,8 @@ class MixedCluster(Cluster):
                 kept = path.exists() and os.path.samestat(path.stat(), os.fstat(segment.fileno()))
                 assert kept, f"node {node_id} did not use {path}: it has copied the records from another node"
 
-    def with_journal(self) -> list[int]:
-        return [each for each in self.node_ids if (self.place(each).directory / JOURNAL_FILE).exists()]
+    def with_file(self, name: str) -> list[int]:
+        return [each for each in self.node_ids if (self.place(each).directory / name).exists()]
 
     async def refuses_old_release(self, node_id: int) -> None:
         """Start the node with the release after the feature level was raised, then with the present code again."""
@@ -116,7 +117,13 @@ class MixedCluster(Cluster):
             self.old.add(node_id)
             self.start(node_id)
             assert await self.exit_code(node_id) != 0
-            assert "feature level" in self.last_words(node_id)
+            # A directory with a state file is refused before the node learns the level.
+            reason = (
+                "meta.properties is damaged or of another version"
+                if node_id in self.with_file(STATE_FILE)
+                else "feature level"
+            )
+            assert reason in self.last_words(node_id)
             self.old.discard(node_id)
             self.start(node_id)
             await self.in_sync()
@@ -241,15 +248,15 @@ async def check_links_wait_for_their_level(cluster: Cluster) -> None:
         assert [each.topic for each in promoted.partitions] == ["moved"]
 
 
-async def check_the_journal_waits_for_its_level(cluster: MixedCluster) -> None:
-    """Raises the level to that of the journal, under load. No node restarts."""
+async def check_the_file_waits_for_its_level(cluster: MixedCluster, name: str, level: int) -> None:
+    """Raises the level to that of a log directory's file, under load. No node restarts."""
 
     async def all_have_one() -> bool:
-        return cluster.with_journal() == cluster.node_ids
+        return cluster.with_file(name) == cluster.node_ids
 
-    assert not cluster.with_journal()
-    await run(f"rk cluster upgrade {WRITE_JOURNAL} S", cluster)
-    await eventually(all_have_one, "every node has a write journal")
+    assert not cluster.with_file(name)
+    await run(f"rk cluster upgrade {level} S", cluster)
+    await eventually(all_have_one, f"every node has {name}")
 
 
 def test_a_missing_commit_is_an_error_that_names_the_remedy() -> None:
@@ -285,7 +292,7 @@ async def test_nodes_are_upgraded_and_downgraded_one_by_one_under_load(
         for step, (node_id, back) in enumerate(steps):
             await asyncio.gather(first.more(), second.more())
             if LEVELS[commit] < WRITE_JOURNAL:
-                assert not mixed.with_journal(), "the release would not replay the journal of a killed node"
+                assert not mixed.with_file(JOURNAL_FILE), "the release would not replay the journal of a killed node"
             await mixed.restart(node_id, old=back)
             await mixed.administer(step)
         async with Admin(mixed.bootstrap) as admin:
@@ -299,7 +306,9 @@ async def test_nodes_are_upgraded_and_downgraded_one_by_one_under_load(
             topics += ["dlq.queue", "moved"]
             await asyncio.gather(first.more(), second.more())
         if LEVELS[commit] < WRITE_JOURNAL:
-            await check_the_journal_waits_for_its_level(mixed)
+            await check_the_file_waits_for_its_level(mixed, JOURNAL_FILE, WRITE_JOURNAL)
+        if LEVELS[commit] < LOG_STATE:
+            await check_the_file_waits_for_its_level(mixed, STATE_FILE, LOG_STATE)
         if LEVELS[commit] < SUPPORTED.highest:
             await run(f"rk cluster upgrade {SUPPORTED.highest} S", mixed)
             await asyncio.gather(first.more(), second.more())
@@ -310,6 +319,6 @@ async def test_nodes_are_upgraded_and_downgraded_one_by_one_under_load(
     async with Admin(mixed.bootstrap) as admin:
         assert await admin.list_topics() == sorted(topics)
     await mixed.stop()
-    assert not mixed.with_journal()
+    assert not mixed.with_file(JOURNAL_FILE)
     for topic in (old, new):
         mixed.assert_replicas_equal(topic, PARTITIONS)

@@ -157,6 +157,7 @@ async def test_a_node_of_another_cluster(new_cluster: ClusterFactory) -> None:
     for each in both:
         await each.ready()
         await each.stop()
-    shutil.copy(theirs.place(1).directory / "meta.properties", ours.place(1).directory / "meta.properties")
+    for name in ("meta.properties", "log-state", "log-state.copy"):
+        shutil.copy(theirs.place(1).directory / name, ours.place(1).directory / name)
     line = await refusal(ours, 1, {}, code=78)
     assert "cluster" in line
