@@ -73,3 +73,17 @@ async def test_a_directory_that_cannot_be_made_is_named(tmp_path):
     assert (await why_unfit({"object.store.url": f"file://{tmp_path}/file/a"})).startswith(
         f"file://{tmp_path}/file/a: "
     )
+
+
+@pytest.mark.parametrize("name", ["../beside", "{parent}/beside", "a/../../beside", "a\0b"])
+async def test_no_name_leads_out_of_the_directory(store, tmp_path, name):
+    name, beside = name.format(parent=tmp_path), tmp_path / "beside"
+    beside.write_bytes(b"kept")
+    await store.put("a/object", b"")
+    with pytest.raises(StoreError, match="cannot be in"):
+        await store.get(name)
+    with pytest.raises(StoreError, match="cannot be in"):
+        await store.put(name, b"replaced")
+    await store.delete([name, "a/object"])
+    assert beside.read_bytes() == b"kept"
+    assert await store.get_versioned("a/object") is None

@@ -25,6 +25,7 @@ CANCEL_S: Final = 1.0
 PAGE_NAMES: Final = 1_000
 LOCK: Final = ".lock"
 ATTEMPTS: Final = 5
+NAME_SHOWN_CHARS: Final = 200
 
 _T = TypeVar("_T")
 
@@ -37,8 +38,14 @@ class DirectoryStore:
     def describe(self, name: str) -> str:
         return f"file://{self._root / name}"
 
+    def _path(self, name: str) -> Path:
+        """Names also come from the metadata and from other objects, so they may be wrong."""
+        if not _is_inside(name):
+            raise BadObjectError(f"the object {name[:NAME_SHOWN_CHARS]!r} cannot be in {self.describe('')}")
+        return self._root / name
+
     async def _run(self, name: str, work: Callable[[Path], _T]) -> _T:
-        job = asyncio.get_running_loop().run_in_executor(self._threads, work, self._root / name)
+        job = asyncio.get_running_loop().run_in_executor(self._threads, work, self._path(name))
         try:
             await asyncio.wait([job], timeout=TIMEOUT_S)
             if not job.done():
@@ -85,6 +92,8 @@ class DirectoryStore:
                 yield page
 
     async def delete(self, names: Sequence[str]) -> None:
+        names = list(filter(_is_inside, names))  # the others are missing
+
         def delete(root: Path) -> None:
             for name in names:
                 (root / name).unlink(missing_ok=True)
@@ -100,6 +109,11 @@ class DirectoryStore:
 
     def close(self) -> None:
         self._threads.shutdown(wait=False, cancel_futures=True)
+
+
+def _is_inside(name: str) -> bool:
+    """Whether the name is a path that stays within the store's directory."""
+    return "\0" not in name and not name.startswith("/") and ".." not in name.split("/")
 
 
 def _entries(path: Path) -> tuple[list[str], list[str]]:
