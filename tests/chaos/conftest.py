@@ -1,0 +1,7 @@
+"""Tests that break the disks, files and networks of real nodes."""
+
+from __future__ import annotations
+
+from tests.cluster_fixtures import new_cluster, pytest_runtest_makereport
+
+__all__ = ["new_cluster", "pytest_runtest_makereport"]
