@@ -135,6 +135,14 @@ class Cluster(World):
 
         await self.client.retry(attempt)
 
+    async def start_as_controller(self) -> None:
+        """Start all nodes, and restart the controller until the victim is elected."""
+        await self.start()
+        while (controller := (await self.client.at_any_node(DescribeQuorum())).leader_id) != VICTIM:
+            await self.shut_down(controller)
+            await asyncio.sleep(1.5)
+            await self.start()
+
     async def lead(self, node_id: int) -> None:
         """Make the node the leader of all partitions."""
         order = (node_id, *[each for each in self.nodes if each != node_id])

@@ -29,22 +29,30 @@ def remember(cluster: Cluster, path: str) -> None:
 
 
 def endings(cluster: Cluster) -> Iterator[Case]:
-    """With `last`, the other nodes stop before the victim is killed, so that it is the last leader."""
-    for name in ("stopped", "killed", "power-cut", *(() if cluster.is_single else ("last",))):
+    """In the endings with `-last`, the other nodes stop first, so the victim is the last leader."""
+    names = ["stopped", "killed", "power-cut"]
+    if not cluster.is_single:
+        commits_alone = cluster.victim.settings.log.min_insync_replicas == 1
+        # If such a leader is killed and damaged, nothing shows what it has committed.
+        names = ["stopped-last", "blackout"] if commits_alone else [*names, "killed-last"]
+    for name in names:
         yield Case(name=name, family=ENDING, story=partial(_end, ending=name))
 
 
 async def _end(run: Run, ending: str) -> None:
     cluster = run.cluster
     cluster.watch.on_step = lambda step, path: remember(cluster, path)
-    if ending == "stopped":
-        await cluster.shut_down()
-    elif ending == "power-cut":
-        lose_unsynced(cluster)
-    else:
-        for other in (3, 2) if ending == "last" else ():
+    for other in (3, 2):
+        if ending.endswith("-last"):
             await cluster.shut_down(other)
+        elif ending == "blackout":
+            cluster.cut_power(other, "none")
+    if ending.startswith("stopped"):
+        await cluster.shut_down()
+    elif ending.startswith("killed"):
         cluster.kill(VICTIM)
+    else:
+        lose_unsynced(cluster)
     await asyncio.sleep(1.5)  # the cases share the failover
     run.offer("file", partial(_cases, run, ending))
     await asyncio.sleep(0.001)  # a fork leaves this story here

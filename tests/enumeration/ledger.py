@@ -56,9 +56,9 @@ class Topic:
         """The offset after the last acknowledged record."""
         return max([each.offset + 1 for each in self.sent if each.offset is not None], default=0)
 
-    def required(self, served: Sequence[Sent] = ()) -> list[Sent]:
-        """The records that must be readable. Compaction may drop one for a later one that is required or served."""
-        live = [each for each in self.sent if each.presence is Presence.REQUIRED or each in served]
+    def required(self) -> list[Sent]:
+        """The records that must be readable. Compaction may drop one for a later one with its key."""
+        live = [each for each in self.sent if each.presence is Presence.REQUIRED]
         if self.is_compacted:
             live = list({each.key: each for each in live}.values())
         return [each for each in live if each.offset is not None and each.offset >= self.start_max]
@@ -70,7 +70,7 @@ class Topic:
         if start > self.start_max:
             raise ViolationError("the log start has advanced", f"{self.name} starts at {start}, not {self.start_max}")
         served = [self._identify(each) for each in records]
-        missing = [each.offset for each in self.required(served) if each not in served and each.offset < end]
+        missing = [each.offset for each in self.required() if each not in served and each.offset < end]
         if missing:
             raise ViolationError("acknowledged records are lost", f"{self.name} lacks the offsets {missing}")
 

@@ -26,13 +26,14 @@ async def create(cluster: Cluster) -> None:
     """The first start, a topic and its first record, with a snapshot of the metadata."""
     cluster.configure("controller", snapshot_min_entries=5)
     if not cluster.is_single:
-        await cluster.start()
+        await cluster.start_as_controller()
     cluster.begin()
     await _prepare(cluster, records=1)
 
 
 async def append(cluster: Cluster) -> None:
     """Idempotent and transactional writes. The last transaction stays open."""
+    await cluster.start_as_controller()
     client, topic, producer = await _prepare(cluster, records=1)
     writer = await client.producer(is_transactional=True)
     cluster.begin()
@@ -148,6 +149,7 @@ async def tier(cluster: Cluster) -> None:
 
 async def delete(cluster: Cluster) -> None:
     """A topic is deleted while the journal has its records, and another one takes its name."""
+    await cluster.start_as_controller()
     client, topic, _ = await _prepare(cluster, records=2)
     cluster.begin()
     await client.delete(topic)
@@ -161,6 +163,12 @@ async def stop(cluster: Cluster) -> None:
     await cluster.restart()
     await cluster.until_healthy()
     await client.append(topic, producer)
+
+
+async def min_isr_1(cluster: Cluster) -> None:
+    """Files to damage in a cluster with the default `min.insync.replicas`, where one replica can commit alone."""
+    cluster.configure("log", min_insync_replicas=1)
+    await _prepare_history(cluster)
 
 
 async def upgrade(cluster: Cluster) -> None:
@@ -219,7 +227,7 @@ async def _until_offset(client: Client, topic: Topic, which: int, least: int) ->
 _ON_BOTH: Final = (create, append, roll, compact, retention, tier, delete, stop, upgrade)
 SCRIPTS: Final[dict[str, tuple[Script, int]]] = {
     f"{script.__name__}-{nodes}": (script, nodes)
-    for nodes, scripts in ((1, (*_ON_BOTH, roll_without_journal, checkpoint)), (3, (*_ON_BOTH, truncate, rejoin)))
+    for nodes, scripts in ((1, (*_ON_BOTH, roll_without_journal, checkpoint)), (3, (*_ON_BOTH, truncate, rejoin, min_isr_1)))
     for script in scripts
 }
 """Each script with its number of nodes."""

@@ -9,6 +9,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import logging
+import traceback
 import zlib
 from collections.abc import Callable, Coroutine, Iterable
 from dataclasses import dataclass, field
@@ -248,6 +249,7 @@ class World:
             with contextlib.suppress(RaftKafkaError):
                 await running.stop()
         except Exception as error:  # noqa: BLE001 - a real process ends with a traceback
+            self.tell(traceback.format_exc())
             self.history.unexpected.append(f"{node.host} crashed at {self.loop.now:.3f}: {error!r}")
         self._end(node, power=False)
 
