@@ -70,9 +70,9 @@ class Client:
     # Requests
 
     async def ask(self, request: Request, node_id: int | None = None) -> Any:
-        """One attempt. Without `node_id`, each failure leads to the next running node."""
+        """One attempt. Without `node_id`, each failure leads to another node, but not to node 1, which may lag."""
         if node_id is None:
-            running = [each.node_id for each in self.world.nodes.values() if each.is_up] or list(self.world.nodes)
+            running = [each.node_id for each in self.world.nodes.values() if each.is_up and each.node_id > 1] or [1]
             node_id = running[-1 - self._failures % len(running)]
         connection = self._connections.pop(node_id, None)
         if connection is None or connection.closed:
@@ -147,7 +147,7 @@ class Client:
         request = DeleteTopics(topics=(TopicToDelete(topic_id=topic.topic_id),), timeout_ms=TIMEOUT_MS)
 
         async def attempt() -> None:
-            accepted((await self.ask(request)).topics[0])
+            accepted((await self.ask(request)).topics[0], ErrorCode.UNKNOWN_TOPIC_ID)
 
         topic.presence = Presence.POSSIBLE
         await self.retry(attempt)

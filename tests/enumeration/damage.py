@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Iterator
 from functools import partial
-from typing import Final
+from typing import Any, Final
 
 from tests.enumeration import power, verdicts
 from tests.enumeration.branching import Case, Run
@@ -34,7 +34,7 @@ def endings(cluster: Cluster) -> Iterator[Case]:
     if not cluster.is_single:
         commits_alone = cluster.victim.settings.log.min_insync_replicas == 1
         # If such a leader is killed and damaged, nothing shows what it has committed.
-        names = ["stopped-last", "blackout"] if commits_alone else [*names, "killed-last"]
+        names = ["stopped-last", "blackout"] if commits_alone else ["stopped", "power-cut", "killed-last"]
     for name in names:
         yield Case(name=name, family=ENDING, story=partial(_end, ending=name))
 
@@ -63,9 +63,10 @@ async def _end(run: Run, ending: str) -> None:
 def _cases(run: Run, ending: str) -> Iterator[Case]:
     cluster = run.cluster
     held = power.contents(cluster.victim.disk)
+    copies = _copies(cluster)
     newest = {kind_of(path): path for path in held}
 
-    def case(how: str, path: str, damaged: power.Contents, story: object = _survive) -> Case:
+    def case(how: str, path: str, damaged: power.Contents, story: Any = None) -> Case:
         likeness = (ending, kind_of(path), kind_of(how))
         if cluster.is_single:
             likeness = (ending, kind_of(path), how, path == newest[kind_of(path)], run.script == "stop-1")
@@ -73,7 +74,7 @@ def _cases(run: Run, ending: str) -> Iterator[Case]:
             name=f"{how}:{path}",
             family=DAMAGE,
             strike=partial(crash, held=damaged),
-            story=story,
+            story=story or partial(_survive, copies=copies),
             ends_process=True,
             likeness=likeness,
         )
@@ -85,7 +86,7 @@ def _cases(run: Run, ending: str) -> Iterator[Case]:
             folder = {name: each for name, each in held.items() if name not in rest}
             yield case("late", path, rest, partial(_mount_late, path=path, folder=folder))
         elif content := file[0]:
-            yield case("unreadable", path, held, partial(_meet_bad_sector, path=path))
+            yield case("unreadable", path, held, partial(_meet_bad_sector, path=path, copies=copies))
             versions = [each for each in cluster.versions.get(path, ()) if each != content]
             for damaged, how in {damaged: how for how, damaged in variants(content, versions)}.items():
                 yield case(how, path, held | {path: (damaged, file[1])})
@@ -119,13 +120,14 @@ async def _start(cluster: Cluster) -> None:
         await cluster.start()
 
 
-async def _survive(run: Run) -> None:
+async def _survive(run: Run, copies: dict[int, int]) -> None:
+    """`copies` were counted before the damage."""
     cluster = run.cluster
     if not cluster.is_single:
         await _start(cluster)
         await verdicts.is_whole(cluster, seeks=True)
         return
-    stored = _stored_records(cluster)
+    untouched = [offset for offset, count in _copies(cluster).items() if count >= copies[offset] > 0]
     await cluster.start()
     if refusals := await verdicts.is_right_or_refuses(cluster, seeks=True):
         if not cluster.complaints:
@@ -133,21 +135,22 @@ async def _survive(run: Run) -> None:
         # A restart must not make the node forget the damage.
         await cluster.restart()
         await verdicts.is_right_or_refuses(cluster)
-        if gone := stored - _stored_records(cluster):
-            raise ViolationError("the only copy of records is destroyed", f"offsets {sorted(gone)}")
+        left = _copies(cluster)
+        if gone := [offset for offset in untouched if left.get(offset) == 0]:
+            raise ViolationError("the only copy of records is destroyed", f"offsets {gone}")
 
 
-def _stored_records(cluster: Cluster) -> set[int]:
-    """The offsets of the required records whose values are in any file or object."""
+def _copies(cluster: Cluster) -> dict[int, int]:
+    """For the offset of each required record, the number of files and objects that contain its value."""
     places = [*[inode.content for _, inode in cluster.victim.disk.files()], *cluster.store.objects.values()]
     topics = [each for each in cluster.client.ledger.topics.values() if each.presence is Presence.REQUIRED]
-    return {sent.offset for topic in topics for sent in topic.required() if any(sent.value in each for each in places)}
+    return {sent.offset: sum(sent.value in each for each in places) for topic in topics for sent in topic.required()}
 
 
-async def _meet_bad_sector(run: Run, path: str) -> None:
+async def _meet_bad_sector(run: Run, path: str, copies: dict[int, int]) -> None:
     inode = run.cluster.victim.disk.inode(path)
     run.cluster.watch.unreadable[inode] = len(inode.content.rstrip(b"\0")) // 2
-    await _survive(run)
+    await _survive(run, copies)
 
 
 async def _mount_late(run: Run, path: str, folder: power.Contents) -> None:

@@ -172,7 +172,8 @@ async def min_isr_1(cluster: Cluster) -> None:
 
 
 async def upgrade(cluster: Cluster) -> None:
-    """The feature level rises from the previous one."""
+    """The feature level rises from the previous one, and the next checkpoint converts the files."""
+    cluster.configure("replica", high_watermark_checkpoint_interval_ms=2 * UPKEEP_MS)
     for node in cluster.nodes.values():
         node.features = replace(SUPPORTED, highest=SUPPORTED.highest - 1)
     client, topic, producer = await _prepare_history(cluster)
@@ -181,10 +182,12 @@ async def upgrade(cluster: Cluster) -> None:
         node.features = SUPPORTED
         await cluster.start()
         await cluster.until_healthy()
-    await client.append(topic, producer, size=0)
+    for _ in range(3):
+        await client.append(topic, producer, size=0)
     cluster.begin()
     update = FeatureUpdate(feature=METADATA_VERSION, max_version_level=SUPPORTED.highest)
     await client.at_any_node(UpdateFeatures(updates=(update,)))
+    await asyncio.sleep(3 * UPKEEP_MS / 1000)
     await client.append(topic, producer)
 
 
@@ -227,7 +230,10 @@ async def _until_offset(client: Client, topic: Topic, which: int, least: int) ->
 _ON_BOTH: Final = (create, append, roll, compact, retention, tier, delete, stop, upgrade)
 SCRIPTS: Final[dict[str, tuple[Script, int]]] = {
     f"{script.__name__}-{nodes}": (script, nodes)
-    for nodes, scripts in ((1, (*_ON_BOTH, roll_without_journal, checkpoint)), (3, (*_ON_BOTH, truncate, rejoin, min_isr_1)))
+    for nodes, scripts in (
+        (1, (*_ON_BOTH, roll_without_journal, checkpoint)),
+        (3, (*_ON_BOTH, truncate, rejoin, min_isr_1)),
+    )
     for script in scripts
 }
 """Each script with its number of nodes."""

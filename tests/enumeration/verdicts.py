@@ -129,6 +129,9 @@ def _decode(batches: bytes, offset: int) -> tuple[list[Record], int]:
 async def _topics(client: Client) -> list[Topic]:
     """The topics that exist. A node's metadata may lag, so only a lasting difference is a violation."""
     wrong: list[str] = []
+    for each in client.ledger.topics.values():
+        if each.presence is Presence.POSSIBLE and each.topic_id and len(client.world.nodes) > 1:
+            await client.delete(each)  # the next controller could commit the unanswered deletion at any time
 
     async def attempt() -> list[Topic]:
         wrong.clear()
@@ -139,7 +142,8 @@ async def _topics(client: Client) -> list[Topic]:
                 wrong.append("a deleted topic is back" if exists else "a topic is lost")
                 raise NotYetError(name)
             if exists:
-                topic.topic_id = described[name].topic_id
+                if topic.topic_id is None:
+                    topic.topic_id, topic.presence = described[name].topic_id, Presence.REQUIRED
                 found.append(topic)
         return found
 
