@@ -23,7 +23,7 @@ from raftkafka.broker.logs import journal_writer
 _log = logging.getLogger("raftkafka.disk")
 
 LOOK_S: Final = 1.0
-BLOCKED_LOOKS: Final = 3
+BLOCKED_LOOKS: Final = 2
 """The loop counts as blocked after so many looks in one call. The log thus has the reason before the node is fenced."""
 STOP_GRACE_S: Final = 10.0
 """A stopping node whose disk hangs gets this long to hand over its partitions."""

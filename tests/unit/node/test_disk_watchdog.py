@@ -49,7 +49,7 @@ async def test_a_blocked_call_is_reported_once_with_its_path(disk, tmp_path, mon
         disk.sync_now([file])
         disk.rename(file.path, f"{tmp_path}/other")
     file.close()
-    assert len(watched.said) == 3
+    assert len(watched.said) == 4
     assert caplog.text.count(f"of {file.path} blocks the event loop") == 1
     with caplog.at_level("INFO"):
         await asyncio.sleep(0)

@@ -125,3 +125,9 @@ async def test_nobody_to_tell():
         node.ready(lambda: 1 / 0)  # type: ignore[arg-type,return-value]
         node.failed("why")
         node.stopping()
+
+
+def test_a_node_that_a_disk_blocks_says_so_and_is_not_restarted() -> None:
+    heard = Heard(watchdog_s=30)
+    Supervision(heard).blocked_by_disk("the disk hangs")
+    assert (heard.count("WATCHDOG"), heard.count("STATUS")) == (1, 1)
