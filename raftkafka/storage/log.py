@@ -98,7 +98,8 @@ class Log:
             config,
             cleaned_until=recovered.cleaned_until,
             aborted=self.aborted,
-            before_swap=partial(_before_swap, segments, producers, self.saved),
+            before_swap=partial(_before_swap, segments, producers),
+            saved=self.saved,
         )
         state = self.appender = appender_class()(
             str(self), recovered, config, segments=segments, epoch_file=epoch_file, producer_state=producers
@@ -367,9 +368,8 @@ class Log:
             self._segments.close(write_indexes=writes)
 
 
-def _before_swap(segments: Segments, producers: ProducerState, saved: SavedLog, group: Sequence[Segment]) -> None:
+def _before_swap(segments: Segments, producers: ProducerState, group: Sequence[Segment]) -> None:
     """Called before compaction replaces `group` with one segment."""
-    saved.before_swap(group[0].base_offset, group[-1].next_offset)
     producers.save_aborted(*group)
     segments.allow_gaps()
     segments.void_closed(group)

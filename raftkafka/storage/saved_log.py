@@ -66,12 +66,13 @@ class SavedLog:
         )
         self.file.set_now(self._name, shorter)
 
-    def before_swap(self, start: int, end: int) -> None:
+    async def before_swap(self, start: int, end: int) -> None:
         """Compaction is about to replace the segments between these offsets."""
         if self.file is not None:
             log = self.file.logs[self._name]
             others = tuple([each for each in log.segments if not start <= each.base_offset < end])
-            self.file.set_now(self._name, log._replace(segments=others, is_sparse=True))
+            self.file.set(self._name, log._replace(segments=others, is_sparse=True))
+            await self.file.sync()
 
     def before_start(self, offset: int) -> None:
         """The segments below `offset` are about to be removed."""

@@ -44,6 +44,7 @@ from raftkafka.storage.cleanup.cleaning_reader import (
     are_large,
 )
 from raftkafka.storage.config import LogConfig
+from raftkafka.storage.saved_log import SavedLog
 from raftkafka.storage.segment.segment import Segment
 from raftkafka.storage.segment.segments import Segments
 
@@ -78,9 +79,10 @@ class Compactor:
         cleaned_until: Offset,
         aborted: AbortedTransactions,
         before_swap: Callable[[Sequence[Segment]], None],
+        saved: SavedLog,
     ) -> None:
         self.cleaned_until = cleaned_until
-        """Every record below this offset has been through a cleaning (`cleaner-offset-checkpoint`)."""
+        """Every record below this offset has been through a cleaning."""
         self._disk = disk
         self._directory = directory
         self._segments = segments
@@ -88,6 +90,7 @@ class Compactor:
         self._config = config
         self._aborted = aborted
         self._before_swap = before_swap
+        self._saved = saved
         self._run: _Run | None = None
 
     def reconfigure(self, config: LogConfig) -> None:
@@ -276,6 +279,8 @@ class _Run:
             copy.discard()
             self._copy = None
             return group[0].size
+        await log._saved.before_swap(group[0].base_offset, group[-1].next_offset)
+        self._reader.check()
         await self._sync(copy)
         if self._useless_markers:
             await self._reader.run(self._discard_aborted)

@@ -241,8 +241,14 @@ class LogDirectory:
     def _identify(self, path: str, name: LogName) -> TopicId | None:
         """The topic id of the log at `path`, or None if there is no log."""
         disk = self._disk
-        stored = folders.read_topic_id(disk, path)
         listed = self.state.logs[name].topic_id if name in self.state.logs else None
+        if listed is None and not self.was_clean:
+            # Its creation may have ended with a failed sync, or before its names were durable. It is about to be listed.
+            disk.drop_cached(f"{path}/{PARTITION_METADATA_FILE}")
+            with suppress(FileError):
+                disk.sync_dir(disk.real_path(path))
+                disk.sync_dir(self.path)
+        stored = folders.read_topic_id(disk, path)
         if stored is not None and not self._is_misspelled(stored, listed):
             return stored
         if not disk.exists(disk.real_path(path)) or folders.is_empty(disk, path):
@@ -250,7 +256,8 @@ class LogDirectory:
         try:
             if listed is None:
                 # If a crash interrupted its creation, the log has no record that was acknowledged as durable.
-                folders.move_aside(disk, path)
+                kept = folders.move_aside(disk, path)
+                _log.warning("%s is not a known log and has no topic id: it is kept as %s", path, kept)
             else:
                 metadata = f"{disk.real_path(path)}/{PARTITION_METADATA_FILE}"
                 disk.write_atomic(metadata, folders.encode_partition_metadata(listed))
@@ -347,6 +354,9 @@ class LogDirectory:
             await self._disk.sync([file])
         await self._disk.sync_names(path)
         await self._disk.sync_names(self.path)
+        if self.state_file is not None:
+            with suppress(DiskFullError):  # a start also finds a log that is not listed
+                await self.state_file.sync()
 
     # Removing logs
 

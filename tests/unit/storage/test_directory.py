@@ -252,3 +252,13 @@ async def test_the_longest_name_can_be_set_aside_and_deleted(disk):
     assert [len(name) for name in names] == [255, 255]
     assert directory.take_inventory(directory.discover()) == {}
     assert [name[-14:] for name in disk.list_dir("/data") if name.startswith("t")] == ["-12345.0-stray"]
+
+
+async def test_a_topic_id_that_a_failed_sync_has_left_only_in_the_cache_is_not_believed(disk):
+    first = open_directory(disk)
+    disk.sync_error = StorageError("input/output error")
+    with pytest.raises(StorageError):
+        await first.create("orders", TopicIdPartition(NEW, 0))
+    first.close()
+    disk.sync_error = None
+    assert open_directory(disk).discover() == []
