@@ -1,6 +1,6 @@
 /*
- * Preloaded into a node. A fault lasts while its file exists in $FAULTS: `slow` delays syncs, `hang` holds them, `block`
- * holds the writes to the write journal, and `skew` makes the clock wrong.
+ * Preloaded into a node. A fault lasts while its file exists in $FAULTS: `slow` delays syncs, `hang` holds them,
+ * `block` holds the writes to the write journal, and `skew` makes the clock wrong.
  */
 #define _GNU_SOURCE
 #include <dlfcn.h>
