@@ -70,6 +70,7 @@ class TaskKind(StrEnum):
     DISK_REPORT = "disk report", Unit.TASK
     MOVE_GUARD = "guard of moves", Unit.TASK, _RESTARTS
     LEADER_BALANCE = "leader balance", Unit.TASK, _RESTARTS
+    SUCCESSORS = "successors", Unit.TASK, _RESTARTS
     RETURNING_VOTERS = "returning voters", Unit.TASK, _RESTARTS
 
     # Replicas

@@ -113,7 +113,7 @@ async def _ask(admin: Admin) -> _Status:
         assessment=survey.assessment(),
         compiled_code={each: code.get(each) for each in sorted(nodes)},
         partitions=len(partitions),
-        leaderless=sum(each.leader_id < 0 for each in partitions),
+        leaderless=sum(not survey.is_led(topic, each) for topic in survey.topics for each in topic.partitions),
         under_replicated=sum(len(each.isr_nodes) < len(each.replica_nodes) for each in partitions),
     )
 

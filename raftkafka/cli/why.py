@@ -2,11 +2,19 @@
 
 from __future__ import annotations
 
+from typing import TYPE_CHECKING
+
 import click
 
 from raftkafka.cli.admin import client_of, with_admin
 from raftkafka.cli.options import cluster_options, topic_partition
 from raftkafka.cli.output import as_json, line, printable, say, sentence
+
+if TYPE_CHECKING:
+    from raftkafka.client.admin.admin import Admin
+    from raftkafka.client.admin.replica_advice import Advice
+    from raftkafka.client.types import TopicPartition
+    from raftkafka.model.api.history import DescribePartitionHistoryResponse
 
 
 @click.group(no_args_is_help=True)
@@ -22,14 +30,13 @@ def partition(name: str, bootstrap_server: str, timeout_ms: int, json: bool) -> 
 
     TOPIC-PARTITION is a name such as orders-0. Shows up to eight recent leader and ISR changes with their causes. If an
     open transaction blocks consumers, also shows when it times out and how to abort it. For a tiered
-    partition, also shows what fails in the object store.
+    partition, also shows what fails in the object store. For an offline replica, shows the damage and what helps.
     """
     topic, number = topic_partition(name, "TOPIC-PARTITION")
     import asyncio
     import sys
     from dataclasses import asdict
 
-    from raftkafka.client.admin.admin import Admin
     from raftkafka.client.admin.extents import ask_tiers
     from raftkafka.client.admin.open_transactions import OpenTransaction, holder_document, holding_back, why_held
     from raftkafka.client.admin.partition_history import document, sentences
@@ -52,16 +59,21 @@ def partition(name: str, bootstrap_server: str, timeout_ms: int, json: bool) -> 
 
     async def tell(admin: Admin) -> None:
         told = await admin.describe_partition_history(place)
+        offline = await _offline_replicas(admin, place, told, timeout_ms)
         if not json:
-            for each in sentences(name, told):
+            for each in sentences(name, told, offline):
                 line(each)
             sys.stdout.flush()
-        found = None if told.leader == NO_NODE else await holder(admin)
+        found = None if told.leader in (NO_NODE, *(each.node for each in offline)) else await holder(admin)
         tiers = await ask_tiers(admin, [topic], timeout_ms / 10_000)
         failing = [row for row in tiers.problems if row.topic is None or (row.topic, row.partition) == place]
         if json:
             held = None if found is None else holder_document(found)
-            more = {"transaction": held, "store_problems": list(map(asdict, failing))}
+            more = {
+                "transaction": held,
+                "store_problems": list(map(asdict, failing)),
+                "offline": [each._asdict() for each in offline],
+            }
             as_json({"topic": topic, "partition": number, **document(told), **more})
             return
         for each in () if found is None else why_held(found):
@@ -70,6 +82,33 @@ def partition(name: str, bootstrap_server: str, timeout_ms: int, json: bool) -> 
             line(f"The {row.work} has been failing on node {row.node_id} for {row.age_ms // 1000} s: {row.text}")
 
     with_admin(bootstrap_server, timeout_ms, tell)
+
+
+async def _offline_replicas(
+    admin: Admin, place: TopicPartition, told: DescribePartitionHistoryResponse, timeout_ms: int
+) -> list[Advice]:
+    import asyncio
+    from contextlib import suppress
+
+    from raftkafka.client.admin.replica_advice import Situation
+    from raftkafka.model.api.replicas import ReplicasOf
+    from raftkafka.model.errors import ApiError
+    from raftkafka.model.ids import PartitionIndex
+    from raftkafka.model.topics import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
+
+    wanted = ReplicasOf(topic_id=told.topic_id, partition=PartitionIndex(place.partition))
+    try:
+        replicas = await admin.describe_replicas([wanted], wait_ms=min(3_000, timeout_ms // 10))
+    except ApiError as error:
+        say(f"offline replicas are not shown: {sentence(error)}")
+        return []
+    if not any(each.fault for each in replicas):
+        return []
+    level, has_backup = (await admin.describe_cluster()).feature_level, False
+    with suppress(ApiError, TimeoutError):  # only the controller knows the backup
+        backup = await asyncio.wait_for(admin.describe_backup(), timeout_ms / 4_000)
+        has_backup = backup.complete_age_ms >= 0 and place.topic not in (OFFSETS_TOPIC, TRANSACTIONS_TOPIC)
+    return [*Situation(place=place, told=told, replicas=replicas, feature_level=level, has_backup=has_backup).advice()]
 
 
 @why.command()
@@ -92,7 +131,6 @@ def group(name: str, bootstrap_server: str, timeout_ms: int, json: bool) -> None
     from raftkafka.client.admin.group_lag import groups_of
     from raftkafka.client.types import TopicPartition
     from raftkafka.group.partition_of import partition_of
-    from raftkafka.model.api.history import DescribePartitionHistoryResponse
     from raftkafka.model.errors import ApiError, ErrorCode
     from raftkafka.model.topics import OFFSETS_TOPIC
 

@@ -170,8 +170,8 @@ def _unfence(draft: Draft, _: RaftIndex, command: commands.UnfenceBroker) -> Err
         # A broker that is shutting down cannot return in the same incarnation.
         return ErrorCode.INVALID_REQUEST
     draft.set_broker(replace(broker, fenced=False, unfenced=draft.stamp))
-    for topic_id, topic in sliced(draft.topics.items()):
-        rules = Rules.of(topic.configs, draft.defaults)
+    for topic_id in sliced(draft.topics):
+        rules = draft.rules(topic_id)
         for partition in sliced(draft.partitions(topic_id)):
             if partition.leader == NO_NODE and command.node_id in partition.replicas:
                 put(draft, topic_id, partition, election.elected(partition, rules, draft.active))
@@ -358,8 +358,8 @@ def _broker(draft: Draft, node_id: NodeId, epoch: BrokerEpoch) -> tuple[Broker |
 def _withdraw(draft: Draft, node_id: NodeId, log_of: Callable[[TopicIdPartition], Log] | None = None) -> None:
     """Remove an inactive broker from every ISR and leadership: a scan, O(partitions)."""
     leavings: dict[Rules, election.Leaving] = {}
-    for topic_id, topic in sliced(draft.topics.items()):
-        rules = Rules.of(topic.configs, draft.defaults)
+    for topic_id in sliced(draft.topics):
+        rules = draft.rules(topic_id)
         leaving = leavings.get(rules) or leavings.setdefault(rules, election.Leaving(node_id, rules, draft.active))
         for partition in sliced(draft.partitions(topic_id)):
             if log_of is None:
@@ -367,7 +367,8 @@ def _withdraw(draft: Draft, node_id: NodeId, log_of: Callable[[TopicIdPartition]
                     put(draft, topic_id, partition, leaving.without(partition))
             elif node_id in partition.replicas:
                 log = log_of(TopicIdPartition(topic_id, partition.index))
-                put(draft, topic_id, partition, election.without(partition, node_id, log, rules, draft.active))
+                after = election.without(partition, node_id, log, rules, draft.active, restarts=True)
+                put(draft, topic_id, partition, after)
 
 
 def _change_kafka_nodes(draft: Draft, index: RaftIndex, command: commands.ChangeKafkaNodes) -> ErrorCode:
@@ -428,6 +429,7 @@ _APPLIERS: Final[Mapping[type[commands.Command], Callable[[Draft, RaftIndex, Any
     commands.ReassignPartition: assignments.reassign,
     commands.AddPartitions: assignments.add_partitions,
     commands.ElectUncleanLeader: assignments.elect_unclean,
+    commands.ElectSuccessor: assignments.elect_successor,
     commands.SetLink: mirroring.set_link,
     commands.RemoveLink: mirroring.remove_link,
     commands.CreateMirroredTopic: _create_mirrored_topic,

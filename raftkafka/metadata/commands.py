@@ -291,6 +291,20 @@ class ElectUncleanLeader:
     partition_epoch: PartitionEpoch
 
 
+@command_type(63, since_level=14)
+class ElectSuccessor:
+    """The replica on `node_id` takes over from the last eligible one, whose log is damaged or missing. `is_unclean`: it may
+    lack records, and an operator has accepted that. Refused unless both epochs are current.
+    """
+
+    topic_id: TopicId
+    partition: PartitionIndex
+    partition_epoch: PartitionEpoch
+    node_id: NodeId
+    broker_epoch: BrokerEpoch
+    is_unclean: bool
+
+
 @command_type(50, since_level=8)
 class SetLink:
     """Stores a link. Refused unless its epoch follows the current one, or is 0 for a new link."""
@@ -485,6 +499,7 @@ Command = (
     | ReassignPartition
     | AddPartitions
     | ElectUncleanLeader
+    | ElectSuccessor
     | SetLink
     | RemoveLink
     | CreateMirroredTopic

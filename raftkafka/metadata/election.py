@@ -6,6 +6,9 @@ watermark does not advance while there is an ELR, see `replica.leader`). Invaria
 all committed records, so a clean election loses nothing (I1). A replica outside both is elected only if
 `unclean.leader.election.enable` allows it. Every change of the leader bumps leader epoch and partition epoch, every
 other change the partition epoch only.
+
+With `min.insync.replicas=1`, a crash of all nodes would leave only the last one to restart eligible, although nothing was
+committed meanwhile. From feature level 14 on, such an ELR is therefore *held* until a working leader confirms its ISR.
 """
 
 from __future__ import annotations
@@ -17,7 +20,7 @@ from enum import Enum
 from typing import Final
 
 from raftkafka.metadata.image import Defaults, PartitionState
-from raftkafka.model.features import BACKUP
+from raftkafka.model.features import BACKUP, LOG_STATE
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import NO_NODE, LeaderEpoch, NodeId, PartitionEpoch
 
@@ -32,15 +35,17 @@ class Rules:
     min_insync_replicas: int = 1
     unclean: bool = False
     by_hand: bool = False
+    holds_elr: bool = False
 
     @staticmethod
-    def of(configs: Mapping[str, str], defaults: Defaults) -> Rules:
-        """The topic's configs override the cluster defaults. An invalid value counts as unset."""
+    def of(configs: Mapping[str, str], defaults: Defaults, *, level: int = 0) -> Rules:
+        """The topic's configs override the cluster defaults. An invalid value counts as unset. Elections need the feature `level`."""
         least, unclean = configs.get(MIN_INSYNC_CONFIG, ""), configs.get(UNCLEAN_CONFIG)
         valid = least.isascii() and least.isdigit() and len(least) <= _DIGITS_MAX
         return Rules(
             min_insync_replicas=int(least) if valid else defaults.min_insync_replicas,
             unclean=defaults.unclean_leader_election if unclean is None else unclean == "true",
+            holds_elr=level >= LOG_STATE,
         )
 
     def least(self, replicas: tuple[NodeId, ...]) -> int:
@@ -85,17 +90,25 @@ def reviewed(partition: PartitionState, rules: Rules, active: AbstractSet[NodeId
 
 
 def without(
-    partition: PartitionState, node_id: NodeId, log: Log, rules: Rules, active: AbstractSet[NodeId]
+    partition: PartitionState,
+    node_id: NodeId,
+    log: Log,
+    rules: Rules,
+    active: AbstractSet[NodeId],
+    *,
+    restarts: bool = False,
 ) -> PartitionState:
     """The partition after the inactive `node_id` has left its ISR and its leadership.
 
     An intact log stays eligible if the ISR is now too small to commit. A doubtful log does so only if it is the last,
-    because then no replica is known to hold more committed records.
+    because then no replica is known to hold more committed records. If the node `restarts` before it was fenced, the
+    rest of the ISR may have crashed with it, so the ELR is held.
     """
     if not _concerns(partition, node_id, log):
         return partition
     isr = tuple([each for each in partition.isr if each != node_id])
-    elr = _eligible(partition, rules, isr)
+    is_held = rules.holds_elr and rules.min_insync_replicas == 1 and (restarts or bool(partition.elr))
+    elr = _former_members(partition, isr) if is_held else _eligible(partition, rules, isr)
     if log is not Log.INTACT and (log is Log.GONE or isr or elr != (node_id,)):
         elr = tuple([each for each in elr if each != node_id])
     leader = NO_NODE if partition.leader == node_id else partition.leader
@@ -202,10 +215,20 @@ def recovered(partition: PartitionState, node_id: NodeId, rules: Rules, active: 
     return elected(after, rules, active)
 
 
+def succeeded(partition: PartitionState, node_id: NodeId) -> PartitionState:
+    """The partition after `node_id` has taken over from the last eligible replica, whose log is damaged or missing."""
+    after = _made(partition, isr=(node_id,), elr=(), leader=node_id)
+    return replace(after, emptied=(*after.emptied, *partition.isr))
+
+
 def _eligible(partition: PartitionState, rules: Rules, isr: tuple[NodeId, ...]) -> tuple[NodeId, ...]:
     """The ELR for a new ISR that is too small to commit: the other members of the previous ISR and ELR."""
     if len(isr) >= rules.least(partition.replicas):
         return ()
+    return _former_members(partition, isr)
+
+
+def _former_members(partition: PartitionState, isr: tuple[NodeId, ...]) -> tuple[NodeId, ...]:
     return tuple(
         [each for each in partition.replicas if (each in partition.isr or each in partition.elr) and each not in isr]
     )
@@ -229,9 +252,9 @@ def _settled(
         return _made(partition, isr=isr, elr=elr, leader=leader)
     leader = next((each for each in choices if each in elr), NO_NODE)
     if leader != NO_NODE:
-        few = rules.least(partition.replicas) > 1
+        keeps_rest = rules.holds_elr or rules.least(partition.replicas) > 1
         rest = [each for each in partition.replicas if (each in isr or each in elr) and each != leader]
-        return _made(partition, isr=(leader,), elr=tuple(rest) if few else (), leader=leader)
+        return _made(partition, isr=(leader,), elr=tuple(rest) if keeps_rest else (), leader=leader)
     if not rules.unclean or not choices:
         return _made(partition, isr=isr, elr=elr, leader=NO_NODE)
     # The new leader's log becomes authoritative, and formerly eligible replicas must truncate to match it. While a

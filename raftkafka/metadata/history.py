@@ -40,6 +40,11 @@ _CAUSES: Final[Mapping[type[commands.Command], Callable[[Any, PartitionState | N
         else (PartitionCause.PREFERRED_ELECTION, each.leader)
     ),
     commands.ElectUncleanLeader: lambda _, __: (PartitionCause.UNCLEAN_ELECTION, NO_NODE),
+    commands.ElectSuccessor: lambda each, before: (
+        (PartitionCause.UNCLEAN_ELECTION, NO_NODE)
+        if each.is_unclean or before is None
+        else (PartitionCause.REPLICA_DAMAGED, before.last_known_leader)
+    ),
     commands.LoseReplica: lambda each, _: (
         PartitionCause.REPLICA_DAMAGED if each.damaged else PartitionCause.REPLICA_OFFLINE,
         each.node_id,

@@ -19,7 +19,7 @@ def check_writer(state: AppendState, epoch: LeaderEpoch, needs_isr: bool, is_cli
     if is_client and state.read_only is not None:
         raise ApiError(state.read_only.code, state.read_only.message)
     check_leader(state, epoch)
-    if needs_isr and not state.can_commit:
+    if needs_isr and not state.can_commit and not state.leader.must_confirm_isr:
         raise ApiError(
             ErrorCode.NOT_ENOUGH_REPLICAS,
             f"{state} has {len(state.leader.isr)} in-sync replicas of the {state.leader.least_isr} that it needs",

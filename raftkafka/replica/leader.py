@@ -56,6 +56,7 @@ class LeaderState:
     """
 
     __slots__ = (
+        "_elr_kept_in",
         "_followers",
         "_in_sync",
         "_lag_time_max_s",
@@ -98,6 +99,7 @@ class LeaderState:
         self.proposed_isr: tuple[NodeId, ...] | None = None
         self.epoch_start_offset = epoch_start_offset
         self._state = state
+        self._elr_kept_in: PartitionEpoch | None = None
         self._min_insync_replicas = min_insync_replicas
         self._lag_time_max_s = lag_time_max_s
         # ISR members get one lag interval to find the new leader. The progress of other replicas is unknown.
@@ -121,6 +123,11 @@ class LeaderState:
     @property
     def can_commit(self) -> bool:
         return self._state.can_commit
+
+    @property
+    def must_confirm_isr(self) -> bool:
+        """Whether only the ELR prevents commits. The controller holds it until this leader proposes an ISR, even the same."""
+        return bool(self.elr) and len(self.isr) >= self.least_isr and self._elr_kept_in != self.partition_epoch
 
     def is_settled(self) -> bool:
         """Whether all records are committed, and every replica that could be elected has exactly these records."""
@@ -209,7 +216,7 @@ class LeaderState:
         if self.proposed_isr is not None:
             return None
         target = [each for each in self.replicas if self._belongs(each, now, is_eligible)]
-        if len(target) == len(self.isr) and set(target) == set(self.isr):
+        if len(target) == len(self.isr) and set(target) == set(self.isr) and not self.must_confirm_isr:
             return None
         return tuple([IsrMember(node_id=each, broker_epoch=self._broker_epoch(each)) for each in target])
 
@@ -252,6 +259,10 @@ class LeaderState:
         self.proposed_isr = None
         self._choose_in_sync()
         return self._advance()
+
+    def on_elr_kept(self) -> None:
+        """The controller has accepted the same ISR and changed nothing: its `min.insync.replicas` is higher."""
+        self._elr_kept_in, self.proposed_isr = self.partition_epoch, None
 
     def set_min_insync_replicas(self, count: int) -> bool:
         """The topic's config has changed. True when the watermark moved."""

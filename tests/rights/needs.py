@@ -5,6 +5,7 @@ from __future__ import annotations
 CLUSTER_ONLY = {
     "DescribeQuorum": "DESCRIBE",
     "DescribeCompiledCode": "DESCRIBE",
+    "DescribeReplicas": "DESCRIBE",
     "DescribeAcls": "DESCRIBE",
     "UpdateFeatures": "ALTER",
     "AddRaftVoter": "ALTER",

@@ -22,6 +22,7 @@ from raftkafka.model.api.quotas import (
     QuotaEntityPart,
     QuotaOperation,
 )
+from raftkafka.model.api.replicas import DescribeReplicas
 from raftkafka.model.api.sasl import SaslAuthenticate, SaslHandshake
 from raftkafka.model.api.scram import AlterUserScramCredentials, DescribeUserScramCredentials
 from raftkafka.model.errors import ErrorCode
@@ -81,6 +82,7 @@ ROWS = [
     *ask(ApiVersions, lambda s: ApiVersions(), **EVERY_CLIENT),
     *ask(DescribeCluster, lambda s: DescribeCluster(), **EVERY_CLIENT),
     *ask(DescribeQuorum, lambda s: DescribeQuorum(), **EVERY_CLIENT),
+    *ask(DescribeReplicas, lambda s: DescribeReplicas(wait_ms=1_000), **EVERY_CLIENT),
     *ask(DescribeCompiledCode, lambda s: DescribeCompiledCode(), **EVERY_CLIENT),
     *ask(UpdateFeatures, _same_level, **EVERY_CLIENT),
     *in_protocols(SaslHandshake, _handshakes),

@@ -182,7 +182,7 @@ ROWS = [
     *ask(BrokerHeartbeat, _all_offline, "all replicas offline", as_node=2, items=nothing, done=_in_sync, **_REPLICAS),
     *ask(ElectLeaders, _prefer_second, done=_second_leads, only="kafka", **_MOVED),
     ordered("leader balance", "balance", before=_prefer_second, check=_second_leads, **_MOVED),
-    job("a follower returns", _follower_returns, "rejoining", **_REPLICAS),
+    job("a follower returns", _follower_returns, "rejoining", "successors", **_REPLICAS),
     job("a leader is killed", lambda s: _leader_ends(s, kill=True), "fencing", "role of a replica", **_GONE),
     job("a leader shuts down", lambda s: _leader_ends(s, kill=False), **_GONE),
     *ask(

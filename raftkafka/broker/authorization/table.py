@@ -82,6 +82,7 @@ from raftkafka.model.api.quorum import AddRaftVoter, RemoveRaftVoter
 from raftkafka.model.api.quotas import AlterClientQuotas, DescribeClientQuotas
 from raftkafka.model.api.reassignments import AlterPartitionReassignments, ListPartitionReassignments
 from raftkafka.model.api.registry import AskRegistry, SyncSchemas
+from raftkafka.model.api.replicas import DescribeReplicas
 from raftkafka.model.api.sasl import SaslAuthenticate, SaslHandshake
 from raftkafka.model.api.scram import AlterUserScramCredentials, DescribeUserScramCredentials
 from raftkafka.model.api.share_calls import CallShareMembers
@@ -218,6 +219,7 @@ RULES: Final[Mapping[type[Request], Rule]] = {
     DescribeCluster: unrestricted,
     DescribeQuorum: on_cluster(_O.DESCRIBE),
     DescribeCompiledCode: on_cluster(_O.DESCRIBE),
+    DescribeReplicas: on_cluster(_O.DESCRIBE),
     DescribeTiers: topics.check_tiers,
     DescribeLogDirs: _check_log_dirs,
     ListPartitionReassignments: at_controller,

@@ -27,6 +27,7 @@ from raftkafka.broker.controller.liveness import BrokerLiveness
 from raftkafka.broker.controller.queue import ControllerQueue, Decide
 from raftkafka.broker.controller.returning_voters import ReturningVoters
 from raftkafka.broker.controller.schemas_guard import names_schemas, without_harm
+from raftkafka.broker.controller.successors import Successors
 from raftkafka.broker.controller.upkeep import Mover
 from raftkafka.broker.controller.upkeep_requests import UpkeepRequests
 from raftkafka.broker.links.service import Links
@@ -66,7 +67,7 @@ from raftkafka.model.api.broker_lifecycle import (
     BrokerRegistration,
 )
 from raftkafka.model.api.configs import IncrementalAlterConfigs
-from raftkafka.model.api.elections import ElectLeaders
+from raftkafka.model.api.elections import ElectionType, ElectLeaders
 from raftkafka.model.api.features import UpdateFeatures
 from raftkafka.model.api.links import LinkRequest
 from raftkafka.model.api.partitions import CreatePartitions
@@ -178,6 +179,7 @@ class Controller:
         self._returning = ReturningVoters(
             settings=settings.controller, consensus=consensus, store=store, submit=queue.submit
         )
+        self._successors = Successors(store=store, peers=peers, submit=queue.submit)
         self._zookeeper = ZooKeeperUpkeep(
             store=store,
             submit=queue.submit,
@@ -233,6 +235,8 @@ class Controller:
                 await self._brokers_registered(max(factors, default=1), timeout_ms=request.timeout_ms)
             case CreatePartitions():
                 await self._brokers_registered(1, timeout_ms=request.timeout_ms)
+            case ElectLeaders(election_type=ElectionType.UNCLEAN):
+                await self._successors.look()
         if isinstance(request, CreateTopics | CreatePartitions) and len(self._store.image.brokers) > 1:
             await self.disks.glance()
 
@@ -312,7 +316,7 @@ class Controller:
             case ChangeZnodes():
                 return znodes.decide_change_znodes(image, request, self._rules())
             case ElectLeaders():
-                return elections.decide_elect_leaders(image, request)
+                return elections.decide_elect_leaders(image, request, self._successors.found)
             case UnregisterBroker():
                 return upkeep.decide_unregister(image, request.broker_id, voters=self._upkeep.mover.voters())
             case AlterTiers():
@@ -369,6 +373,7 @@ class Controller:
         self._moving.start(TaskKind.UPKEEP, self._upkeep.mover.run)
         self._moving.start(TaskKind.MOVE_GUARD, self._upkeep.mover.guard.run)
         self._returning.begin()
+        self._successors.begin()
         if self.links is not None:
             self.links.begin()
         if self.backups is not None:
@@ -399,6 +404,7 @@ class Controller:
         self._moving.cancel()
         self.disks.end()
         self._returning.end()
+        self._successors.end()
         if self.links is not None:
             self.links.end()
         if self.backups is not None:
@@ -477,6 +483,7 @@ class Controller:
         if broker.epoch != request.broker_epoch:
             return BrokerHeartbeatResponse(error_code=ErrorCode.STALE_BROKER_EPOCH)
         self._liveness.touch(request.broker_id, self._now())
+        self._successors.heard(request)
         if await self._reports_losses(request):
             await self._take_losses(request)
         if request.want_shut_down and not broker.in_controlled_shutdown:

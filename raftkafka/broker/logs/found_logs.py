@@ -94,6 +94,11 @@ class FoundLogs:
                     _move_state(name, listed, opened, target)
                 opened.strike(name)
 
+    def path_of(self, key: TopicIdPartition, topic: str) -> str:
+        """The partition's folder in its log directory, even if it is a link. Empty if the log is not here."""
+        opened = self._dir_of.get(key)
+        return "" if opened is None else opened.directory.partition_path(topic, key.partition)
+
     def final_state(self, key: TopicIdPartition, topic: str) -> LogState | None:
         """The state of a log that was damaged or missing at the start, if it says exactly where the log ended."""
         for opened in self._dirs:

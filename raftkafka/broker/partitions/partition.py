@@ -21,6 +21,7 @@ from raftkafka.metadata.image import PartitionState
 from raftkafka.metadata.links import Mirror
 from raftkafka.metadata.reassignment import replication_factor
 from raftkafka.model.errors import ApiError, CorruptionError, DiskFullError, ErrorCode, StorageError
+from raftkafka.model.escaping import shell_command
 from raftkafka.model.ids import (
     NO_EPOCH,
     NO_NODE,
@@ -247,6 +248,8 @@ class Partition:
             self._flusher.request(self)
         # An ISR of one commits its records without waiting for a fetch.
         self._local_progress()
+        if state.elr:
+            self._isr_may_change(self)
         _log.debug("%s: leading in epoch %d from offset %d", self, self.leader_epoch, self.appender.log_end_offset)
 
     def _set_head(self, head: Head) -> None:
@@ -320,7 +323,9 @@ class Partition:
             return
         if self.offline is None:
             self.appender.offline = error
-            _log.log(level, "%s goes offline: %s", self, error)
+            is_corrupt = isinstance(error, CorruptionError)
+            hint = f" ({shell_command('rk why partition', self)} says what helps)" if is_corrupt else ""
+            _log.log(level, "%s goes offline: %s%s", self, error, hint)
             if self.on_offline is not None:
                 self.on_offline(self)
             self.close(ErrorCode.KAFKA_STORAGE_ERROR)

@@ -96,7 +96,8 @@ class IsrProposer:
             if leader is None or members is None:
                 continue
             leader.on_isr_proposed(members)
-            self._probe.isr_change(shrink=len(members) < len(leader.isr))
+            if {member.node_id for member in members} != set(leader.isr):
+                self._probe.isr_change(shrink=len(members) < len(leader.isr))
             _log.debug("%s: proposing ISR %s", partition, [int(member.node_id) for member in members])
             item = AlterPartitionItem(
                 topic_id=partition.topic_partition.topic_id,
@@ -135,13 +136,19 @@ class IsrProposer:
         """True when any of them was refused."""
         refused = False
         for (partition, item), result in sliced(zip(proposals, answer.partitions, strict=True)):
-            done = (ErrorCode.NONE, ErrorCode.NEW_LEADER_ELECTED)
-            if result.error_code in done or not _still_open(partition, item):
+            leader = partition.leader
+            if leader is None or not _still_open(partition, item):
+                continue
+            if result.error_code in (ErrorCode.NONE, ErrorCode.NEW_LEADER_ELECTED):
+                if result.partition_epoch == item.partition_epoch:
+                    leader.on_elr_kept()
                 continue
             _log.debug("%s: the controller refused the ISR with %s", partition, result.error_code.name)
             # If the partition has changed meanwhile, the new image arrives through Raft and ends the proposal.
             partition.isr_refused(result.partition_epoch)
             refused = True
+            if leader.must_confirm_isr:
+                self.consider(partition)  # no fetch may come to repeat it
         return refused
 
 

@@ -26,8 +26,9 @@ from raftkafka.model.api.backup_steps import BackupStep
 from raftkafka.model.api.registry import AskRegistry, AskRegistryResponse
 from raftkafka.model.api.tiers import DescribeTiersResponse
 from raftkafka.model.context import RequestContext
+from raftkafka.model.errors import CorruptionError, StorageError
 from raftkafka.model.frozen import frozen
-from raftkafka.model.ids import BrokerEpoch
+from raftkafka.model.ids import BrokerEpoch, TopicIdPartition
 from raftkafka.model.settings.values import Settings
 from raftkafka.ports.clock import Clock
 from raftkafka.ports.consensus import Consensus
@@ -80,6 +81,8 @@ class Services:
     """By the names of the listeners that encrypt."""
     ask_registry: Callable[[RequestContext, AskRegistry], Awaitable[AskRegistryResponse]] | None = None
     """None on a node that neither runs a schema registry nor knows another one."""
+    unopened: Mapping[TopicIdPartition, CorruptionError | StorageError] = field(default_factory=dict)
+    """The replicas whose logs cannot be opened, and why."""
     tiers: TierReport | None = None
     back_up: Callable[[BackupStep], Awaitable[Response]] | None = None
 

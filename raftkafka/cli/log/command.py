@@ -1,6 +1,6 @@
-"""`rk log`: dump and verify segment files, replay a write journal, and import Kafka's segments. Layer 5.
+"""`rk log`: dump, verify and repair segment files, replay a write journal, and import Kafka's segments. Layer 5.
 
-Only `adopt` and `replay` write, and no node needs to run. The active segment of a running node may end in the middle of
+Only `adopt`, `repair` and `replay` write, and no node needs to run. The active segment of a running node may end in the middle of
 a batch.
 """
 
@@ -17,7 +17,7 @@ from raftkafka.model.escaping import shell_command
 
 @click.group(no_args_is_help=True)
 def log() -> None:
-    """Inspect partition log files, complete them after a crash, or import them from Kafka."""
+    """Inspect or repair partition log files, complete them after a crash, or import them from Kafka."""
 
 
 @log.command()
@@ -122,6 +122,49 @@ def replay(directory: str) -> int:
         f"{directory}: restored {replayed.restored_bytes} bytes in {replayed.logs} logs, and removed the write journal"
     )
     return int(bool(replayed.losses))
+
+
+@log.command()
+@click.argument("directory")
+@click.option("--execute", is_flag=True, help="Repair the logs, and accept the loss. Without it, only show the loss.")
+@click.option(
+    "--metadata-dir", metavar="DIRECTORY", help="Where the node's Raft files are, if not in this log directory."
+)
+def repair(directory: str, execute: bool, metadata_dir: str | None) -> int:
+    """Give up the damaged records of a log that no other replica can replace.
+
+    DIRECTORY is a partition's folder, or an entry of log.dirs. Stop the node, and run this as its user. A write journal
+    is replayed first. Whole batches keep their offsets, and changed segments are kept as *.before-repair. The exit code
+    is 1 if a log still needs a repair or a copy from another replica.
+    """
+    import asyncio
+
+    return asyncio.run(_repair(directory, metadata_dir, execute=execute))
+
+
+async def _repair(directory: str, metadata_dir: str | None, *, execute: bool) -> int:
+    from raftkafka.cli.output import line
+    from raftkafka.offline import repairing
+
+    possible = refused = 0
+    async with aclosing(repairing.repair(directory, metadata_dir=metadata_dir, execute=execute)) as results:
+        async for each in results:
+            if each.refusal:
+                refused += 1
+                line(f"{each.log}: not sound, but left alone: {each.refusal}")
+                continue
+            possible += 1
+            for finding in (*each.findings, "repaired") if execute else each.findings:
+                line(f"{each.log}: {finding}")
+    if possible:
+        line(
+            "Start the node."
+            if execute
+            else "No log was changed. To accept this, run the command again with --execute."
+        )
+    elif not refused:
+        line(f"{directory}: there is nothing to repair")
+    return int(bool(refused or (possible and not execute)))
 
 
 @log.command()

@@ -57,6 +57,7 @@ if TYPE_CHECKING:
     from raftkafka.model.api.partitions import CreatePartitionsResponse, NewPartitions
     from raftkafka.model.api.quotas import DescribedQuota, QuotaAlteration, QuotaFilter
     from raftkafka.model.api.reassignments import OngoingReassignment
+    from raftkafka.model.api.replicas import ReplicasOf, ReplicaState
     from raftkafka.model.api.tiers import DescribeTiersResponse
     from raftkafka.model.api.topics import (
         CreatedTopic,
@@ -403,6 +404,23 @@ class Admin(
             if error.code is not ErrorCode.UNSUPPORTED_VERSION:
                 raise
             return DescribeTiersResponse()
+
+    async def describe_replicas(
+        self, partitions: Iterable[ReplicasOf] = (), *, wait_ms: int = 3_000
+    ) -> tuple[ReplicaState, ...]:
+        """Return the replicas of these partitions, or else the offline ones. Needs DESCRIBE on the cluster. Raises ApiError.
+
+        Nodes that do not respond within `wait_ms` are omitted. A release before 0.5.0 has nothing to report.
+        """
+        from raftkafka.model.api.replicas import DescribeReplicas, DescribeReplicasResponse
+
+        request = DescribeReplicas(partitions=tuple(partitions), wait_ms=max(1, wait_ms))
+        try:
+            return (await self._read(request, DescribeReplicasResponse)).replicas
+        except ApiError as error:
+            if error.code is not ErrorCode.UNSUPPORTED_VERSION:
+                raise
+            return ()
 
     async def survey(self) -> Survey:
         """Return the brokers, voters, disks, topics and moves at once. Needs DESCRIBE on the cluster. Raises ApiError."""

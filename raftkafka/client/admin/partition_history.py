@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from datetime import UTC, datetime
 from typing import Any, Final
 
+from raftkafka.client.admin.replica_advice import Advice
 from raftkafka.model.api.history import DescribePartitionHistoryResponse, PartitionCause, PartitionEvent
 from raftkafka.model.ids import NO_NODE
 
@@ -27,18 +28,26 @@ _WORDS: Final = {
 _UNKNOWN: Final = "an event occurred that this version does not know"
 
 
-def sentences(name: str, told: DescribePartitionHistoryResponse) -> Iterator[str]:
+def sentences(name: str, told: DescribePartitionHistoryResponse, offline: Sequence[Advice] = ()) -> Iterator[str]:
     """Describe the current state, then the events that led to it, oldest first."""
-    events = told.events
+    events, failed = told.events, {each.node for each in offline}
     if told.leader == NO_NODE:
         yield f"{name} has no leader: {_why_nobody_leads(told)}."
+    elif told.leader in failed:
+        yield f"{name} can be neither read nor written: the replica of its leader, broker {told.leader}, is offline."
     else:
         since = next((each for each in events if each.leader_epoch == told.leader_epoch), None)
         began = "" if since is None else f" since {at(since.time_ms)}, because {cause_words(since)}"
         yield f"{name} is led by broker {told.leader} in leader epoch {told.leader_epoch}{began}."
-    yield f"Replicas: {_nodes(told.replicas)}. In sync: {_nodes(told.isr)}."
+    yield f"Replicas: {_nodes(told.replicas)}. In sync: {_nodes(each for each in told.isr if each not in failed)}."
+    for advice in offline:
+        state = "damaged" if advice.fault == "damaged" else "offline"
+        yield f"The replica on broker {advice.node} is {state}: {advice.cause}"
+        yield f"  {advice.remedy}"
+        if advice.command is not None:
+            yield f"  {advice.command}"
     for each in told.replicas:
-        if each not in told.isr:
+        if each not in told.isr and each not in failed:
             yield f"Broker {each} is not in sync: {_why_not_in_sync(told, each)}."
     if told.adding or told.removing:
         yield f"A reassignment is under way: adding {_nodes(told.adding)}, removing {_nodes(told.removing)}."

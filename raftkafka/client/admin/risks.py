@@ -10,17 +10,23 @@ from typing import Final, Protocol, TypeVar
 from raftkafka.client.types import TopicPartition
 from raftkafka.metadata.risks import ClusterFacts, PartitionFacts, TopicFacts, assess
 from raftkafka.model.api.backup import DescribeBackupResponse
-from raftkafka.model.api.cluster import DescribeClusterResponse, DescribeQuorumResponse, TopicMetadata
+from raftkafka.model.api.cluster import (
+    DescribeClusterResponse,
+    DescribeQuorumResponse,
+    PartitionMetadata,
+    TopicMetadata,
+)
 from raftkafka.model.api.configs import DescribeConfigs, DescribeConfigsResource, DescribeConfigsResponse, ResourceType
 from raftkafka.model.api.log_dirs import DescribedLogDir
 from raftkafka.model.api.reassignments import OngoingReassignment
+from raftkafka.model.api.replicas import ReplicaState
 from raftkafka.model.api.tiers import DescribeTiersResponse
 from raftkafka.model.api.upkeep import DescribeUpkeepResponse
 from raftkafka.model.disk_room import DiskRoom
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.features import UPKEEP
 from raftkafka.model.frozen import frozen
-from raftkafka.model.ids import NO_NODE, NodeId
+from raftkafka.model.ids import NO_NODE, NodeId, PartitionIndex, TopicId
 from raftkafka.model.risks import Assessment
 
 MIN_INSYNC: Final = "min.insync.replicas"
@@ -42,6 +48,12 @@ class Survey:
     has_all_topics: bool
     tiers: DescribeTiersResponse | None = None
     backup: DescribeBackupResponse | None = None
+    offline: frozenset[tuple[TopicId, PartitionIndex, NodeId]] = frozenset()
+
+    def is_led(self, topic: TopicMetadata, partition: PartitionMetadata) -> bool:
+        """The last eligible replica stays the leader in the metadata even while it is offline."""
+        leader = partition.leader_id
+        return leader != NO_NODE and (topic.topic_id, partition.partition, leader) not in self.offline
 
     @property
     def leaving(self) -> set[NodeId]:
@@ -63,7 +75,8 @@ class Survey:
     def _facts(self, topic: TopicMetadata) -> TopicFacts:
         partitions = []
         for each in topic.partitions:
-            facts = PartitionFacts(each.replica_nodes, () if each.leader_id == NO_NODE else each.isr_nodes)
+            working = [node for node in each.isr_nodes if (topic.topic_id, each.partition, node) not in self.offline]
+            facts = PartitionFacts(each.replica_nodes, tuple(working) if self.is_led(topic, each) else ())
             move = self.moves.get(TopicPartition(topic.name, each.partition)) if self.moves else None
             if move is not None and move.replicas == each.replica_nodes:
                 facts = facts._replace(adding=move.adding_replicas, removing=move.removing_replicas)
@@ -95,6 +108,7 @@ class _Describes(Protocol):
     async def list_partition_reassignments(self) -> Mapping[TopicPartition, OngoingReassignment]: ...
     async def describe_log_dirs(self, brokers: list[NodeId], /) -> Mapping[NodeId, Sequence[DescribedLogDir]]: ...
     async def describe_tiers(self, topics: Sequence[str], /) -> DescribeTiersResponse: ...
+    async def describe_replicas(self) -> Sequence[ReplicaState]: ...
     async def describe_backup(self) -> DescribeBackupResponse: ...
     async def list_topics(self, *, include_internal: bool) -> Sequence[str]: ...
     async def known_topics(self, names: Sequence[str], /) -> Sequence[TopicMetadata]: ...
@@ -105,11 +119,12 @@ async def survey(
 ) -> Survey:
     cluster, quorum = await admin.describe_cluster(), await admin.describe_quorum()
     has_controller = quorum.leader_id != NO_NODE
-    upkeep, moves, tiers, backup, answers = await asyncio.gather(
+    upkeep, moves, tiers, backup, offline, answers = await asyncio.gather(
         _if_told(admin.describe_upkeep() if has_controller and cluster.feature_level >= UPKEEP else None),
         _if_told(admin.list_partition_reassignments() if has_controller else None),
         _if_told(admin.describe_tiers(())),
         _if_told(admin.describe_backup() if has_controller else None),
+        _if_told(admin.describe_replicas()),
         asyncio.gather(
             *(_if_told(admin.describe_log_dirs([each.node_id])) for each in cluster.brokers if not each.fenced)
         ),
@@ -141,6 +156,7 @@ async def survey(
         has_all_topics=(listed | stored) - deleted <= listed & least.keys(),
         tiers=tiers,
         backup=backup,
+        offline=frozenset([(each.topic_id, each.partition, each.node_id) for each in offline or ()]),
     )
 
 

@@ -11,7 +11,7 @@ from dataclasses import replace
 from raftkafka.metadata import election, reassignment
 from raftkafka.metadata.applying.draft import Draft
 from raftkafka.metadata.applying.tiers import is_tiered
-from raftkafka.metadata.commands import AddPartitions, AdoptHead, ElectUncleanLeader, ReassignPartition
+from raftkafka.metadata.commands import AddPartitions, AdoptHead, ElectSuccessor, ElectUncleanLeader, ReassignPartition
 from raftkafka.metadata.election import Rules
 from raftkafka.metadata.history import event_of, is_worth_remembering, remembered
 from raftkafka.metadata.image import Event, PartitionState
@@ -129,6 +129,23 @@ def elect_unclean(draft: Draft, _: RaftIndex, command: ElectUncleanLeader) -> Er
     if after is partition:
         return ErrorCode.ELIGIBLE_LEADERS_NOT_AVAILABLE
     put(draft, command.topic_id, partition, after)
+    return ErrorCode.NONE
+
+
+def elect_successor(draft: Draft, _: RaftIndex, command: ElectSuccessor) -> ErrorCode:
+    partition, node_id = draft.partition(command.topic_id, command.partition), command.node_id
+    if partition is None:
+        return ErrorCode.UNKNOWN_TOPIC_ID
+    if command.partition_epoch != partition.partition_epoch:
+        return ErrorCode.INVALID_UPDATE_VERSION
+    if partition.elr or len(partition.isr) > 1 or node_id in partition.isr:
+        return ErrorCode.ELECTION_NOT_NEEDED
+    if node_id not in partition.replicas or node_id not in draft.active:
+        return ErrorCode.INELIGIBLE_REPLICA
+    # A node that has restarted since it was asked may have another log.
+    if draft.brokers[node_id].epoch != command.broker_epoch:
+        return ErrorCode.STALE_BROKER_EPOCH
+    put(draft, command.topic_id, partition, election.succeeded(partition, node_id))
     return ErrorCode.NONE
 
 

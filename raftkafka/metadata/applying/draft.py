@@ -92,7 +92,7 @@ class Draft:
 
     def rules(self, topic_id: TopicId) -> Rules:
         """The election rules of an existing topic."""
-        return Rules.of(self.topics[topic_id].configs, self.defaults)
+        return Rules.of(self.topics[topic_id].configs, self.defaults, level=self.feature_level)
 
     def set_broker(self, broker: Broker) -> None:
         self._own_brokers()[broker.node_id] = broker

@@ -7,9 +7,10 @@ Layer 1, pure. Sources: KIP-183, KIP-460; the balance is that of Kafka's ZooKeep
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
+from types import MappingProxyType
 
-from raftkafka.metadata.commands import ChangePartition, ElectUncleanLeader
+from raftkafka.metadata.commands import ChangePartition, ElectSuccessor, ElectUncleanLeader
 from raftkafka.metadata.decide import Decision
 from raftkafka.metadata.decide.topics import PARTITIONS_PER_REQUEST_MAX
 from raftkafka.metadata.image import Image, PartitionState
@@ -18,9 +19,14 @@ from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import NO_NODE, NodeId, PartitionIndex, TopicIdPartition
 from raftkafka.model.slices import sliced
 
+_Election = ChangePartition | ElectUncleanLeader | ElectSuccessor
+_Successors = Mapping[TopicIdPartition, ElectSuccessor]
 
-def decide_elect_leaders(image: Image, request: api.ElectLeaders) -> Decision:
-    """Elect the leaders that an operator asks for.
+
+def decide_elect_leaders(
+    image: Image, request: api.ElectLeaders, successors: _Successors = MappingProxyType({})
+) -> Decision:
+    """Elect the leaders that an operator asks for. `successors` replace damaged or missing logs in an unclean election.
 
     INVALID_REQUEST for an unknown type, POLICY_VIOLATION for more than PARTITIONS_PER_REQUEST_MAX named partitions. Per
     partition: UNKNOWN_TOPIC_OR_PARTITION, ELECTION_NOT_NEEDED (the preferred replica already leads, or for an unclean
@@ -38,13 +44,13 @@ def decide_elect_leaders(image: Image, request: api.ElectLeaders) -> Decision:
             respond=lambda _: api.ElectLeadersResponse(error_code=ErrorCode.POLICY_VIOLATION, error_message=limit)
         )
     kind = api.ElectionType(request.election_type)
-    commands: list[ChangePartition | ElectUncleanLeader] = []
-    decided: dict[str, list[tuple[api.ElectedPartition, ChangePartition | ElectUncleanLeader | None]]] = {}
+    commands: list[_Election] = []
+    decided: dict[str, list[tuple[api.ElectedPartition, _Election | None]]] = {}
     for name, index in sliced(_asked(image, request, kind)):
         command = None
         answer = api.ElectedPartition(partition=index)
         try:
-            command = _command(image, name, index, kind)
+            command = _command(image, name, index, kind, successors)
         except ApiError as refusal:
             answer = api.ElectedPartition(partition=index, error_code=refusal.code, error_message=refusal.message)
         else:
@@ -105,8 +111,8 @@ def _asked(image: Image, request: api.ElectLeaders, kind: api.ElectionType) -> I
 
 
 def _command(
-    image: Image, name: str, index: PartitionIndex, kind: api.ElectionType
-) -> ChangePartition | ElectUncleanLeader:
+    image: Image, name: str, index: PartitionIndex, kind: api.ElectionType, successors: _Successors
+) -> _Election:
     topic = image.topic_by_name(name)
     if topic is None:
         raise ApiError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, f"No such topic as {name}")
@@ -123,6 +129,8 @@ def _command(
                 f"Broker {partition.preferred_leader} is not in the ISR, or not active.",
             )
         return _to_preferred(key, partition)
+    if key in successors and successors[key].partition_epoch == partition.partition_epoch:
+        return successors[key]
     if partition.leader != NO_NODE:
         raise ApiError(ErrorCode.ELECTION_NOT_NEEDED, f"Broker {partition.leader} leads.")
     if not any(image.is_active(replica) for replica in partition.replicas):
@@ -144,9 +152,7 @@ def _to_preferred(key: TopicIdPartition, partition: PartitionState) -> ChangePar
     )
 
 
-def _answer(
-    image: Image, answer: api.ElectedPartition, command: ChangePartition | ElectUncleanLeader | None
-) -> api.ElectedPartition:
+def _answer(image: Image, answer: api.ElectedPartition, command: _Election | None) -> api.ElectedPartition:
     """Return the response, or an error if a conflicting change was committed first."""
     if command is None:
         return answer
@@ -158,7 +164,8 @@ def _answer(
             error_message="The topic was deleted.",
         )
     wanted = command.leader if isinstance(command, ChangePartition) else None
-    if partition.leader == NO_NODE or wanted not in (None, partition.leader):
+    named = command.node_id if isinstance(command, ElectSuccessor) else wanted
+    if partition.leader == NO_NODE or named not in (None, partition.leader):
         code = ErrorCode.ELIGIBLE_LEADERS_NOT_AVAILABLE if wanted is None else ErrorCode.PREFERRED_LEADER_NOT_AVAILABLE
         return api.ElectedPartition(
             partition=answer.partition, error_code=code, error_message="The partition has changed in the meantime."

@@ -83,7 +83,7 @@ def losses(image: Image, request: api.BrokerHeartbeat) -> Iterator[api.OfflineRe
         partition = None if topic is None else topic.partition(lost.partition)
         if topic is None or partition is None:
             continue
-        rules = Rules.of(topic.configs, image.defaults)
+        rules = Rules.of(topic.configs, image.defaults, level=image.feature_level)
         leave = partial(replica_lost, level=image.feature_level) if lost.damaged else out_of_reach
         if leave(partition, request.broker_id, rules, active) is not partition:
             yield lost

@@ -115,6 +115,7 @@ def build_broker(given: Given, member: Member, security: Security) -> Broker:
         broker_epoch=lambda: registration.broker_epoch,
         has_lease=registration.has_lease,
         is_current=lambda: replication.reconciler.is_current,
+        unopened=replication.reconciler.failed,
         has_started=lambda: readiness.has_started,
         probe=given.probe,
         clock=given.clock,

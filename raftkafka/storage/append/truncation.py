@@ -61,8 +61,8 @@ class LogTruncation:
         return base if max(offset, self._state.log_start_offset) < base < self._state.log_end_offset else offset
 
     def _lowest_cut(self) -> int:
-        """Below it, the log starts again. A tiered log keeps the producers of the records before its start."""
-        return self._state.log_start_offset + (not self._state.config.is_tiered)
+        """Below it, the log starts again. A cut at the log start keeps the producers of the records before it."""
+        return self._state.log_start_offset or int(not self._state.config.is_tiered)
 
     def is_ready_to_truncate(self, offset: Offset) -> bool:
         """Whether `truncate_to` can restore the producer state without reading the log. See `prepare_truncation`."""

@@ -708,3 +708,16 @@ async def test_a_replica_that_moves_in_waits_for_those_that_catch_up(world, lead
     else:
         leader.rows[orders.topic_partition.topic_id] = lambda _: {"error_code": ErrorCode.KAFKA_STORAGE_ERROR}
     await world.until(lambda: moved.log.log_end_offset == 1)
+
+
+async def test_a_truncation_to_the_log_start_keeps_the_producers_of_deleted_records(world, leader, orders):
+    batch = encode_values([b"x"], timestamp_ms=1)
+    set_producer(batch, 0, producer_id=7, producer_epoch=0, base_sequence=0)
+    stamp(batch, 0, 0, 0)
+    leader.records[orders.topic_partition.topic_id] = [bytes(batch)]
+    leader.append(orders, epoch=0)
+    await world.until(lambda: orders.log.log_end_offset == 2)
+    orders.log.cleanup.advance_log_start(1)
+    leader.rows[orders.topic_partition.topic_id] = lambda _: {"diverging_epoch": EpochEndOffset(epoch=0, end_offset=1)}
+    await world.until(lambda: orders.log.log_end_offset == 1)
+    assert list(orders.log.producers.entries) == [7]

@@ -221,3 +221,17 @@ async def test_a_follower_joins_only_once_it_has_dropped_deleted_records(world, 
         proposer.consider(shared)
         await asyncio.sleep(0.01)
         assert shared.leader.isr == isr
+
+
+async def test_an_elr_that_the_controller_keeps_is_asked_about_once_and_blocks_no_follower(
+    world, shared, proposer, channel
+):
+    leader, channel.commits = shared.leader, False
+    leader.elr = (NodeId(3),)
+    proposer.consider(shared)
+    await world.until(lambda: not leader.must_confirm_isr)
+    channel.commits = True
+    caught_up(world, shared, 3)
+    proposer.consider(shared)
+    await world.until(lambda: 3 in leader.isr)
+    assert [len(each.partitions[0].new_isr) for each in channel.asked] == [2, 3]

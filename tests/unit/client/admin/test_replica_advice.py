@@ -1,0 +1,68 @@
+"""What `rk why partition` advises for an offline replica, and when another replica provably has all its records."""
+
+from __future__ import annotations
+
+import pytest
+
+from raftkafka.client.admin.partition_history import sentences
+from raftkafka.client.admin.replica_advice import Situation
+from raftkafka.client.types import TopicPartition
+from raftkafka.model.api.history import DescribePartitionHistoryResponse
+from raftkafka.model.api.replicas import ReplicaFault, ReplicaState
+
+
+def replica(node_id, **fields):
+    usual = {"start_offset": 2, "end_offset": 9, "last_epoch": 3, "path": "/my logs/t-0", "cause": "bad bytes"}
+    return ReplicaState(node_id=node_id, topic_id=bytes(16), partition=0, **usual | fields)
+
+
+def report(fault=ReplicaFault.DAMAGED, *, others=(), level=14, has_backup=False, **state):
+    rows = [replica(1, fault=fault), *others]
+    usual = {"leader": 1, "isr": (1,), "replicas": tuple(each.node_id for each in rows)}
+    told = DescribePartitionHistoryResponse(**usual | state)
+    found = Situation(
+        place=TopicPartition("t", 0), told=told, replicas=rows, feature_level=level, has_backup=has_backup
+    )
+    return "\n".join(sentences("t-0", told, [*found.advice()]))
+
+
+@pytest.mark.parametrize(
+    ("given", "words"),
+    [
+        ({}, "In sync: none.\nThe replica on broker 1 is damaged: bad bytes"),
+        ({}, "rk log repair '/my logs/t-0'"),
+        ({"has_backup": True}, "rk backup restore --topic t --as t-restored"),
+        ({"fault": ReplicaFault.FILE}, "Correct the owner"),
+        ({"fault": ReplicaFault.DISK}, "Repair or mount the disk"),
+        ({"fault": ReplicaFault.MISSING, "leader": -1, "isr": ()}, "All records of the partition are lost"),
+        ({"others": [replica(2)], "leader": 2, "isr": (2,)}, "Nothing to do: it is copied again from broker 2"),
+        ({"replicas": (1, 2), "leader": -1, "isr": (), "elr": (2,)}, "once the replica on broker 2 works"),
+        ({"replicas": (1, 2)}, "Start broker 2"),
+        ({"others": [replica(2)]}, "Nothing to do: broker 2 has all"),
+        ({"others": [replica(2)], "level": 13}, "Stop broker 1 and elect"),
+        ({"others": [replica(2, end_offset=4), replica(3, end_offset=6)]}, "3, which has the most. Offsets 6 to 8"),
+        ({"others": [replica(2, end_offset=2)]}, "rk log repair"),
+        ({"others": [replica(2, fault=ReplicaFault.FILE)]}, "Bring the replica on broker 2 online"),
+    ],
+)
+def test_advice(given, words):
+    assert words in report(**given)
+
+
+@pytest.mark.parametrize(
+    ("own", "lost", "holds_all"),
+    [
+        ({}, {}, True),
+        ({"end_offset": 10}, {}, True),
+        ({"end_offset": 8}, {}, False),
+        ({"last_epoch": 2}, {}, False),
+        ({"last_epoch": 4}, {}, False),
+        ({"last_epoch": -1}, {"last_epoch": -1}, False),
+        ({"start_offset": 1}, {}, False),
+        ({}, {"end_offset": -1}, False),
+        ({"start_offset": 9}, {"start_offset": 9, "last_epoch": -1}, True),
+        ({"start_offset": 9, "end_offset": 10}, {"start_offset": 9}, False),
+    ],
+)
+def test_the_proof_that_a_replica_has_all_records(own, lost, holds_all):
+    assert replica(2, **own).holds_all_of(replica(1, **lost)) is holds_all

@@ -1,0 +1,89 @@
+"""A repair keeps whole batches at their offsets, names all that it gives up, and lets no marker decide earlier records."""
+
+from __future__ import annotations
+
+import pytest
+
+from raftkafka.offline.repair_plan import RepairPlan
+from raftkafka.record.build import encode_values
+from raftkafka.record.header import HEADER_BYTES, TRANSACTIONAL, set_attributes, set_producer, stamp
+from raftkafka.record.markers import Marker, encode_marker
+from raftkafka.replica.epochs import EpochHistory
+from raftkafka.storage.batches import walk
+from raftkafka.storage.read.runs import rules_of, sound_run_in_python
+
+EPOCHS = EpochHistory([(1, 0), (4, 2)])
+
+
+def log_of(kinds, value=b"v"):
+    """One batch for each letter: plain, transactional, abort or commit. A space is an offset that compaction has removed."""
+    batches = {}
+    for offset, kind in enumerate(kinds):
+        batch = encode_values([value], timestamp_ms=1)
+        if kind == "t":
+            set_attributes(batch, 0, TRANSACTIONAL)
+            set_producer(batch, 0, producer_id=7, producer_epoch=0, base_sequence=offset)
+        elif kind in "ac":
+            batch = encode_marker(Marker(kind == "c", 0), producer_id=7, producer_epoch=0, timestamp_ms=1)
+        stamp(batch, 0, offset, EPOCHS.epoch_at(offset))
+        if kind != " ":
+            batches[offset] = batch
+    return batches
+
+
+def given_up(batches, damaged):
+    """Repair a log in which `damaged` replaces some batches. Check the result, and return the offsets that the plan names."""
+    content, end = bytearray().join((batches | damaged).values()), max(batches) + 1
+    is_sparse = len(batches) < end
+    plan = RepairPlan(EPOCHS, known_below=end, is_sparse=is_sparse)
+    plan.add(content, 0, end, is_last=True)
+    for edit in sorted(plan.edits[0], reverse=True):
+        content[edit.start : edit.end] = edit.content
+    size, _, reached, _ = sound_run_in_python(content, rules_of(0, end, end * is_sparse, EPOCHS))
+    assert (size, reached) == (len(content), end)
+    named = {offset for each in (*plan.lost, *plan.undecided) for offset in each}
+    kept = [content[each.position :][: each.size] for each in walk(content) if each.size > HEADER_BYTES]
+    assert kept == [batch for offset, batch in batches.items() if offset not in named]
+    return named
+
+
+def flipped(batch, position, mask=1):
+    return batch[:position] + bytes([batch[position] ^ mask]) + batch[position + 1 :]
+
+
+@pytest.mark.parametrize("offset", range(4))
+def test_one_bit_costs_at_most_its_batch(offset):
+    batches = log_of("pppp")
+    for position in range(len(batches[offset])):
+        is_unchecked = position < 8 or 12 <= position < 16
+        assert given_up(batches, {offset: flipped(batches[offset], position)}) == (set() if is_unchecked else {offset})
+        assert given_up(batches, {offset: flipped(batches[offset], position, 128)}) <= {offset}
+
+
+def test_a_lost_end_keeps_its_offsets_and_epochs():
+    batches = log_of("pppp")
+    assert given_up(batches, {1: batches[1][:30], 2: b"", 3: b""}) == {1, 2, 3}
+
+
+def test_a_transaction_goes_with_its_marker():
+    batches = log_of("tctpatc")
+    for position in range(16, len(batches[4])):
+        assert given_up(batches, {4: flipped(batches[4], position)}) == {2, 4}
+    assert given_up(batches, {3: flipped(batches[3], 65), 4: b""}) == {2, 3, 4}
+
+
+def test_a_transaction_outlives_a_damaged_batch_that_is_no_marker():
+    batches = log_of("tpc")
+    assert given_up(batches, {1: flipped(batches[1], 65)}) == {1}
+
+
+def test_a_batch_in_the_value_of_a_record_is_not_taken():
+    batches = log_of("ppp", value=bytes(log_of("pp")[1]))
+    assert given_up(batches, {1: flipped(batches[1], 30)}) == {1}
+
+
+def test_the_gaps_of_a_compacted_log_are_no_loss():
+    batches = log_of("p p p")
+    assert given_up(batches, {}) == set()
+    assert given_up(batches, {2: flipped(batches[2], 7, 16)}) == {1, 2, 3}
+    assert given_up(batches, {4: flipped(batches[4], 7, 16)}) == {3, 4}
