@@ -260,7 +260,7 @@ class Journal:
         """Start a new segment that contains the whole journal. On a full disk, keep using the old segment.
 
         Raises:
-            DiskFullError: the disk is full and there is no old segment.
+            StorageError: the write failed or the disk is full, and there is no old segment.
         """
         number = self._segment + 1
         path = f"{self._directory}/{segment_name(number)}"
@@ -277,6 +277,10 @@ class Journal:
                 raise
             return
         except StorageError as error:
+            if file is not None:
+                file.close()
+            if self._file is None:
+                raise
             self._fail(error)
             return
         if self._file is not None:
