@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 from contextlib import asynccontextmanager
 
 from crc32c import crc32c
@@ -12,7 +11,6 @@ from raftkafka.model.api.offsets import LATEST
 from raftkafka.model.backup import RestoreState
 from raftkafka.share import snapshot
 from raftkafka.storage.backup.names import DATA
-from tests.extremes.site import PATIENCE_S
 from tests.extremes.story import batch, new_topic, offsets, story
 from tests.extremes.tier_stories import offset_of
 from tests.extremes.values import INTEGERS
@@ -21,10 +19,10 @@ SENDER = {"node": 1, "broker_id": 1}
 
 
 async def _until(site, condition, what):
-    assert await site.world.until(condition, timeout_s=5 * PATIENCE_S), what
+    assert await site.until(condition), what
 
 
-async def _until_saved(site):
+async def until_saved(site):
     """The first of the two points may have been cut earlier."""
     for _ in range(2):
         before = site.image.backup.saved.complete_ms
@@ -36,7 +34,7 @@ async def _saved_topic(site):
     name, place = await new_topic(site, (1,), (("retention.ms", "-1"),))
     await site.ask("Produce", **batch(place))
     await site.ask("OffsetCommit", group_id=site.values.any_name("group"), topics=offsets(name))
-    await _until_saved(site)
+    await until_saved(site)
     return name, place
 
 
@@ -49,10 +47,10 @@ async def _cancel(site):
 @asynccontextmanager
 async def _without_batches(site):
     """Restores that begin meanwhile create their topics, and then wait until they are cancelled."""
-    site.store.fails = lambda method, name: method == "get" and name.endswith(DATA)
+    site.nodes.store.fails = lambda method, name: method == "get" and name.endswith(DATA)
     yield
     await _cancel(site)
-    site.store.fails = lambda method, name: False
+    site.nodes.store.fails = lambda method, name: False
 
 
 @story("DescribeBackup ListBackups VerifyBackup RestoreBackup CancelRestore", has_backup=True)
@@ -85,7 +83,7 @@ async def saves(site):
     job = place | {"offset": 0, "end": 1, "epoch": -1, "last_epoch": 0, "age_ms": 0, "is_first": True}
     await site.vary("SaveLogs", **SENDER, generation=1, jobs=job)
     await site.ask("Produce", **batch(place))
-    await _until_saved(site)
+    await until_saved(site)
     found = await site.ask("VerifyBackup", verify_id=name, at_ms=site.image.backup.saved.complete_ms)
     assert found, "the backup cannot be verified"
     assert (found.is_done, found.damaged) == (True, ()), "the backup is damaged"
@@ -98,9 +96,11 @@ async def fills(site):
     await site.ask("DeleteTopics", topics={"name": name})
     async with _without_batches(site):
         assert await site.ask("RestoreBackup", restore_id=name, topic=name), "no restore begins"
-        await asyncio.sleep(1)
+        await _until(site, lambda: name in site.image.topic_ids, "the restore creates no topic")
+        await site.until_logs_are_open()
         place = {"topic_id": site.image.topic_ids[name], "partition": 0}
-        content = site.store.objects["batch"] = bytes(batch(place)["partitions"]["records"])
+        content = bytes(batch(place)["partitions"]["records"])
+        await site.nodes.store.put("batch", content)
         piece = {"name": "batch", "position": 0, "size": len(content), "crc": crc32c(content), "start": 0, "end": 1}
         job = place | {"start": 0, "end": 1, "is_whole": True, "offset": 0, "pieces": piece, "is_last": True}
         await site.vary("FillLogs", **SENDER, restore_id=name, jobs=job, committing=(7,))

@@ -12,7 +12,6 @@ from raftkafka.model.api.znodes import SessionStep
 from raftkafka.model.settings.dynamic import DYNAMIC
 from raftkafka.model.zookeeper.acl import OPEN_ACL
 from raftkafka.model.zookeeper.ops import Check, Create, Delete, Multi, SetAcl, SetData
-from tests.extremes.site import Site
 from tests.extremes.story import acl, batch, configs, new_topic, offsets, quota, story
 from tests.extremes.values import INTEGERS, LONG_MAX, NUMERALS, TEXTS
 
@@ -86,24 +85,27 @@ async def rights(site):
     await site.vary("AlterUserScramCredentials", deletions=user)
 
 
+def registration(site):
+    """The fields with which broker 9 registers. It never runs."""
+    return {
+        "node": 9,
+        "broker_id": 9,
+        "cluster_id": site.image.cluster_id,
+        "incarnation_id": site.values.random.randbytes(16),
+        "listeners": {"name": "PLAINTEXT", **site.nodes.unused_address},
+        "rack": "rack",
+        "directories": [site.values.random.randbytes(16)],
+        "feature_level_max": site.image.feature_level,
+    }
+
+
 @story(
     "BrokerRegistration BrokerHeartbeat SetMachine AllocateProducerIds AlterPartition UnregisterBroker AlterUpkeep UpdateFeatures"
 )
 async def brokers(site):
     _, place = await new_topic(site, (1, 2))
-    level, random = site.image.feature_level, site.values.random
-    joined = await site.vary(
-        "BrokerRegistration",
-        node=9,
-        broker_id=9,
-        cluster_id=site.image.cluster_id,
-        incarnation_id=random.randbytes(16),
-        listeners={"name": "PLAINTEXT", "host": "node2", "port": 9999},
-        rack="rack",
-        directories=[random.randbytes(16)],
-        held={"topic_id": place["topic_id"], "partitions": [0]},
-        feature_level_max=level,
-    )
+    level, held = site.image.feature_level, {"topic_id": place["topic_id"], "partitions": [0]}
+    joined = await site.vary("BrokerRegistration", **registration(site), held=held)
     sender = {"node": 9, "broker_id": 9, "broker_epoch": joined.broker_epoch if joined else 0}
     await site.vary("SetMachine", **sender, machine="machine")
     await site.vary("AllocateProducerIds", **sender)
@@ -121,7 +123,7 @@ async def brokers(site):
 @story("AddRaftVoter RemoveRaftVoter")
 async def voters(site):
     cluster = {"cluster_id": site.image.cluster_id, "timeout_ms": 100}
-    await site.vary("AddRaftVoter", voter_id=2, host="node2", port=9093, **cluster)
+    await site.vary("AddRaftVoter", voter_id=2, **site.nodes.observer_address, **cluster)
     await site.vary("RemoveRaftVoter", voter_id=2, **cluster, but=["voter_id"])
 
 
@@ -167,11 +169,7 @@ async def znodes(site):
 @story("CreateLink AlterLink PromoteLink DeleteLink CopyOffsets DescribeMirrors", rounds=4)
 async def links(site):
     """The source's own values are extreme too, because a link copies them."""
-    values = site.values
-    if not site.world.neighbors:
-        site.source = Site(values, beside=site)
-        await site.source.start()
-    source = site.source
+    values, source = site.values, await site.source()
     name, place = await new_topic(source)
     producer_id = values.deal("producer", (0, 1 << 40, LONG_MAX - (1 << 40), LONG_MAX))
     assert await source.ask("Produce", **batch(place, producer_id))
@@ -179,11 +177,12 @@ async def links(site):
     await source.vary("CreateAcls", creations=acl(name))
     await source.vary("AlterClientQuotas", entries=quota("user", values.any_name("user"), value=1e6))
     await source.ask("AlterConfigs", resources=configs(TOPIC, name, {"flush.ms": values.deal("value", NUMERALS)}))
-    settings = {"bootstrap_servers": source.world.bootstrap, "topics": [name]}
+    settings = {"bootstrap_servers": source.nodes.bootstrap, "topics": [name]}
     other = settings | {"topics": ["none"], "excluded_topics": ["name.*"]}
     assert await site.ask("CreateLink", name=name, settings=settings)
     await site.vary("CreateLink", name="other", settings=other)
     await site.vary("AlterLink", name="other", is_paused=False, settings=other)
+    assert await site.until(lambda: name in site.image.topic_ids), "the link creates no topic"
     await asyncio.sleep(1)
     mirror = site.image.topic_by_name(name)
     row = {"partition": 0, "offset": 1, "metadata": "note"}
@@ -201,7 +200,7 @@ async def links(site):
 async def schemas(site):
     changes = ((b"key", b"value"), (b"gone", None))
     await site.ask("SyncSchemas", changes=changes)
-    await asyncio.sleep(0.1)
+    await site.until_logs_are_open()
     end = await site.ask("SyncSchemas")
     await site.vary("SyncSchemas", topic_id=end.topic_id, offset=end.end_offset, changes=changes)
     assert (await site.ask("SyncSchemas")).end_offset > end.end_offset, "nothing can be appended"

@@ -8,15 +8,22 @@ from __future__ import annotations
 
 import logging
 from contextlib import contextmanager
+from pathlib import Path
+from tempfile import TemporaryDirectory
 from typing import NamedTuple
 
+from raftkafka.model.errors import RaftKafkaError
 from tests.extremes import (  # noqa: F401 - they register their stories
     backup_stories,
     coordinator_stories,
     metadata_stories,
+    name_stories,
     tier_stories,
 )
-from tests.extremes.site import NodeEndedError, Site, described
+from tests.extremes.deletion import delete_everything
+from tests.extremes.faults import NodeEndedError, described, shortened
+from tests.extremes.real_nodes import MISSED_POINT, RealNodes
+from tests.extremes.site import Site
 from tests.extremes.story import STORIES
 from tests.extremes.values import Values
 
@@ -29,37 +36,62 @@ class Outcome(NamedTuple):
 
 
 def run(name: str, seed: int) -> Outcome:
-    play, site = STORIES[name], Site(Values(seed))
+    return _outcome(Site(Values(seed)), STORIES[name], _keeping)
+
+
+def run_on_real_nodes(name: str, seed: int) -> Outcome:
+    """The seed fixes the values, as far as the timing of the nodes does not change the responses."""
+    with TemporaryDirectory(prefix="raftkafka-extremes-") as directory:
+        return _outcome(Site(Values(seed), RealNodes(Path(directory))), STORIES[name], _deleting, excused=MISSED_POINT)
+
+
+async def _keeping(site, play):
+    for _ in range(play.rounds):
+        await play(site)
+        site.check_snapshot()
+    await site.check_restart()
+
+
+async def _deleting(site, play):
+    """The nodes restart before the last deletion, and after it."""
+    for left in reversed(range(play.rounds)):
+        await play(site)
+        site.check_snapshot()
+        if not left:
+            await site.check_restart()
+        await delete_everything(site)
+    await site.nodes.check_start_as_processes()
+
+
+def _outcome(site, play, rounds, *, excused=None) -> Outcome:
+    nodes = site.nodes
     if play.has_store or play.has_backup:
-        site.add_store(has_backup=play.has_backup)
+        nodes.add_store(has_backup=play.has_backup)
 
     async def scenario():
         try:
             await site.start()
-            for _ in range(play.rounds):
-                await play(site)
-                site.check_snapshot()
-            await site.check_restart()
-        except (NodeEndedError, AssertionError) as error:
+            await rounds(site, play)
+        except (NodeEndedError, AssertionError, RaftKafkaError) as error:
             site.faults.append(f"after {site.last}: {described(error)}")
 
-    with _watching_logs(site):
-        site.world.loop.run(scenario())
-    errors = [f"{message[:100]}: {error and described(error)}" for _, message, error in site.world.loop.errors]
-    ends = [each for world in (site.world, *site.world.neighbors) for each in world.history.unexpected]
-    return Outcome(list(dict.fromkeys([*errors, *ends, *site.faults])), play.apis - site.accepted)
+    with _watching_logs(site, excused):
+        nodes.run(scenario())
+    return Outcome(list(dict.fromkeys([*nodes.loop_errors, *nodes.ends, *site.faults])), play.apis - site.accepted)
 
 
 @contextmanager
-def _watching_logs(site):
+def _watching_logs(site, excused):
     """Nodes log an error for a record that they cannot read, and a warning for a malformed message of another node."""
 
     class Watch(logging.Handler):
         def emit(self, record):
+            if excused and excused.search(record.getMessage()):
+                return
             blames_a_member = "a member's subscription or assignment is malformed" in record.getMessage()
             if record.levelno >= logging.ERROR or ("malformed" in record.getMessage() and not blames_a_member):
                 cause = described(record.exc_info[1]) if record.exc_info else ""
-                site.faults.append(f"after {site.last}: {record.getMessage()[:200]!r} {cause}")
+                site.faults.append(f"after {site.last}: {shortened(record.getMessage())!r} {cause}")
 
     logger = logging.getLogger("raftkafka")
     handlers, propagate, level = logger.handlers, logger.propagate, logger.level

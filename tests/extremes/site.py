@@ -1,93 +1,92 @@
-"""A simulated cluster that takes requests and notes every fault. Node 1 is the controller, and node 2 forwards to it."""
+"""A cluster that takes requests and notes every fault. Node 1 is the controller, and node 2 forwards to it."""
 
 from __future__ import annotations
 
 import asyncio
-import traceback
-from dataclasses import replace
+import inspect
+from itertools import starmap
 
 from raftkafka.broker.requests.dispatch import error_of
 from raftkafka.metadata import snapshot
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
-from raftkafka.model.settings.values import (
-    AuthorizerSettings,
-    GroupSettings,
-    LogSettings,
-    ObjectStoreSettings,
-    TransactionSettings,
-)
+from tests.extremes.faults import NodeEndedError, described
 from tests.extremes.messages import REQUESTS, built, delivered, kafka_versions
+from tests.extremes.simulated_nodes import SimulatedNodes
 from tests.extremes.values import Values
-from tests.memory_store import MemoryStore
-from tests.simulation.world import World
 
-PATIENCE_S = 12
+WAIT_S = 60
 DISTORTIONS = 3
 _ELSEWHERE = {ErrorCode.NOT_COORDINATOR, ErrorCode.NOT_LEADER_OR_FOLLOWER}
 _MAY_WAIT = {"JoinGroup", "SyncGroup", "ShareFetch", "AddRaftVoter"}
 """These wait for as long as a client asks."""
 
 
-class NodeEndedError(Exception):
-    pass
-
-
-def described(error: BaseException) -> str:
-    frames = [
-        f"{each.filename.rpartition('raftkafka/')[2]}:{each.lineno}"
-        for each in traceback.extract_tb(error.__traceback__)
-    ]
-    return f"{type(error).__name__}: {str(error)[:160]} at {' '.join(frames[-3:])}"
-
-
 class Site:
-    """`accepted` names the APIs that have succeeded at least once. A site `beside` another one is the source of its links."""
+    """`accepted` names the APIs that have succeeded at least once. The `nodes` are simulated by default."""
 
-    def __init__(self, values: Values, *, beside: Site | None = None) -> None:
+    def __init__(self, values: Values, nodes=None) -> None:
         self.values = values
-        self.faults: list[str] = [] if beside is None else beside.faults
+        self.nodes = nodes or SimulatedNodes(values.random)
+        self.faults: list[str] = []
         self.accepted: set[str] = set()
         self.last = ""
-        self.world = World(
-            seed=values.random.getrandbits(64),
-            nodes=1,
-            observers=int(beside is None),
-            prefix="node" if beside is None else "source",
-            beside=beside and beside.world,
-            log=LogSettings(),
-            groups=GroupSettings(offsets_topic_num_partitions=1, initial_rebalance_delay_ms=0),
-        )
-        for node in self.world.nodes.values():
-            node.settings = replace(
-                node.settings,
-                transactions=TransactionSettings(topic_num_partitions=1),
-                authorizer=AuthorizerSettings(class_name="StandardAuthorizer", super_users=("User:ANONYMOUS",)),
-            )
+        self._source: Site | None = None
 
-    def add_store(self, *, has_backup: bool) -> None:
-        """Before the start. Segments are uploaded, and leave the disks, within a second."""
-        self.store = MemoryStore()
-        settings = ObjectStoreSettings(url="file:///objects", task_interval_ms=200, delete_delay_ms=8_000)
-        for node in self.world.nodes.values():
-            node.object_store = self.store
-            node.settings = replace(
-                node.settings,
-                object_store=replace(settings, backup_enable=has_backup, backup_interval_ms=1_000),
-                log=replace(node.settings.log, retention_check_interval_ms=200),
-            )
+    async def source(self) -> Site:
+        """The source of this site's links, which starts on first use."""
+        if self._source is None:
+            self._source = Site(self.values, self.nodes.new_neighbor())
+            self._source.faults = self.faults
+            await self._source.start()
+        return self._source
 
     @property
     def image(self):
-        return self.world.nodes[1].node.parts.store.image
+        return self.nodes.running[1].image
+
+    def groups(self):
+        return [group for node in self.nodes.running.values() for shard in node.parts.groups for group in shard]
+
+    async def until(self, condition) -> bool:
+        """Wait for a condition, which may be `async`. False if it does not come true."""
+        loop = asyncio.get_running_loop()
+        deadline = loop.time() + WAIT_S
+        while not (await seen if inspect.isawaitable(seen := condition()) else seen):
+            self._check_nodes_run()
+            if loop.time() >= deadline:
+                return False
+            await asyncio.sleep(0.1)
+        return True
+
+    async def until_logs_are_open(self) -> None:
+        """Also until each node knows all partitions, so that it does not refuse a request that another would take."""
+
+        def sizes(image):
+            return {each.topic_id: len(each.partitions) for each in image.topics.values()}
+
+        def are_open(node_id, node):
+            opened = {each.topic_partition for each in node.parts.replicas}
+            return sizes(node.image) == sizes(self.image) and all(
+                (topic.topic_id, number) in opened
+                for topic in self.image.topics.values()
+                for number, partition in enumerate(topic.partitions)
+                if node_id in partition.replicas
+            )
+
+        assert await self.until(lambda: all(starmap(are_open, self.nodes.running.items()))), "a log does not open"
+
+    def _check_nodes_run(self) -> None:
+        if self.nodes.ends:
+            raise NodeEndedError("a node has ended")
 
     async def start(self) -> None:
-        for node_id in self.world.nodes:
-            self.world.boot(node_id)
-        if not await self.world.until(self.world.ready, timeout_s=30):
+        await self.nodes.start()
+        if not await self.until(self.nodes.are_ready):
             raise NodeEndedError("the nodes do not start")
         for key_type in (0, 1):
             await self.ask("FindCoordinator", key_type=key_type, coordinator_keys=["any"])
+        await self.until_logs_are_open()
         await asyncio.sleep(0.5)
 
     async def vary(self, api: str, /, *, node=-1, but=(), **fields):
@@ -105,13 +104,13 @@ class Site:
         """What one client has stored must not break the response to another, whatever its version."""
         request = built(REQUESTS[api], fields)
         for version in (-1, *kafka_versions(request)):
-            for target in self.world.nodes:
+            for target in self.nodes.running:
                 await self.send(request, version, target, -1)
 
     async def _send_somehow(self, request, node):
         random = self.values.random
         versions = [-1, *(kafka_versions(request) if node < 0 else ())]
-        targets = list(self.world.nodes)
+        targets = list(self.nodes.running)
         for version in random.sample(versions, len(versions)):
             for target in random.sample(targets, len(targets)) if node < 0 else targets:
                 code, response = await self.send(request, version, target, node)
@@ -123,17 +122,16 @@ class Site:
 
     async def send(self, request, version, target, node):
         """The error code and the response of the node `target`; no code if this version cannot carry the request."""
-        host, api = self.world.nodes[target], type(request).__name__
-        if self.world.history.unexpected:
-            raise NodeEndedError("a node has ended")
-        if (found := delivered(request, version, host.node.parts.store)) is None:
+        host, api = self.nodes.running[target], type(request).__name__
+        self._check_nodes_run()
+        if (found := delivered(request, version, host.parts.store)) is None:
             return None, None
         self.last = f"{api} v{version} to node {target}"
         context = RequestContext(
             listener="PLAINTEXT", client_address="clients:1", client_host="clients", node_id=node, kafka_version=version
         )
-        task = self.world.loop.create_task(_served(host.node, context, *found), context=host.process.context.copy())
-        await asyncio.wait([task], timeout=0.2 if api in _MAY_WAIT else PATIENCE_S)
+        task = self.nodes.task_on(target, _served(host, context, *found))
+        await asyncio.wait([task], timeout=0.2 if api in _MAY_WAIT else self.nodes.patience_s)
         if not task.done():
             if api not in _MAY_WAIT:
                 self.faults.append(f"{self.last}: no response")
@@ -157,25 +155,24 @@ class Site:
         """The nodes read their journals and the coordinators' logs again, have the same state, and work."""
         await asyncio.sleep(1)
         before = self._stored()
-        for node_id in self.world.nodes:
-            self.world.kill(node_id)
+        await self.nodes.kill()
         await self.start()
+        await self.until(lambda: self._stored() == before)  # the coordinators load their logs
         self.faults += [
             f"the {name} differ after a restart" for name, now in self._stored().items() if now != before[name]
         ]
-        stores = [each.node.parts.store for each in self.world.nodes.values()]
-        if not await self.world.until(lambda: stores[0].image == stores[-1].image, timeout_s=PATIENCE_S):
+        stores = [each.parts.store for each in self.nodes.running.values()]
+        if not await self.until(lambda: stores[0].image == stores[-1].image):
             self.faults.append("the nodes have different images")
         if not await self.ask("InitProducerId"):
             self.faults.append("the cluster has no producer ids")
 
     def _stored(self):
-        image, nodes = self.image, [each.node.parts for each in self.world.nodes.values()]
+        image, nodes = self.image, [each.parts for each in self.nodes.running.values()]
         names = ("acls", "credentials", "client_quotas", "ip_rates", "broker_configs", "group_configs", "links")
-        groups = [group for node in nodes for shard in node.groups for group in shard]
         return {name: getattr(image, name) for name in names} | {
             "topics": {each.name: (each.configs, len(each.partitions)) for each in image.topics.values()},
-            "offsets": {each.group_id: dict(iter(each.offsets)) for each in groups if each.offsets},
+            "offsets": {each.group_id: dict(iter(each.offsets)) for each in self.groups() if each.offsets},
             "producers": {
                 each.transactional_id: each.producer_id
                 for node in nodes

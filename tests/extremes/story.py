@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
-
 from raftkafka.record.build import encode_records
 from tests.simulation.world import EPOCH_MS
 
@@ -27,7 +25,7 @@ async def new_topic(site, replicas=(1,), configs=()):
     assert await site.ask("CreateTopics", topics={"name": name, "assignments": ((0, replicas),), "configs": configs}), (
         "no topic can be created"
     )
-    await asyncio.sleep(0.1)
+    await site.until_logs_are_open()
     return name, {"topic_id": site.image.topic_ids[name], "partition": 0}
 
 

@@ -38,8 +38,8 @@ def test_the_error_code(api, fields, target, code):
         await site.start()
         return await site.send(request, kafka_versions(request)[-1], target, -1)
 
-    assert site.world.loop.run(scenario())[0] is code
-    assert (site.faults, site.world.loop.errors) == ([], [])
+    assert site.nodes.run(scenario())[0] is code
+    assert (site.faults, site.nodes.loop_errors) == ([], [])
 
 
 @pytest.mark.release
@@ -63,8 +63,8 @@ def test_a_node_outlives_metadata_that_is_too_large_for_a_snapshot(monkeypatch, 
         await change_until("took a snapshot")
         await site.check_restart()
 
-    site.world.loop.run(scenario())
-    assert (site.faults, site.world.loop.errors) == ([], [])
+    site.nodes.run(scenario())
+    assert (site.faults, site.nodes.loop_errors) == ([], [])
 
 
 def test_a_zookeeper_identity_fits_into_a_forwarded_change():

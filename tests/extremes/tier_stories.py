@@ -29,12 +29,11 @@ async def _write(site, place, time_ms):
     await site.ask("Produce", **batch(place, time_ms=time_ms) | {"acks": -1})
 
 
-async def _until_remote(site, place):
-    for _ in range(100):
-        if await offset_of(site, place, EARLIEST_LOCAL) == await offset_of(site, place, LATEST):
-            return
-        await asyncio.sleep(0.2)
-    raise AssertionError("the records stay on the disk")
+async def until_remote(site, place):
+    async def is_remote():
+        return await offset_of(site, place, EARLIEST_LOCAL) == await offset_of(site, place, LATEST)
+
+    assert await site.until(is_remote), "the records stay on the disk"
 
 
 async def _remote_topic(site, *times_ms):
@@ -42,7 +41,7 @@ async def _remote_topic(site, *times_ms):
     name, place = await new_topic(site, (1, 2), TIERED)
     for time_ms in (5, *times_ms):
         await _write(site, place, time_ms)
-    await _until_remote(site, place)
+    await until_remote(site, place)
     return name, place
 
 
@@ -54,7 +53,7 @@ async def tiered_records(site):
         "IncrementalAlterConfigs", resources=configs(TOPIC, name, {"message.timestamp.after.max.ms": VALID[-1]})
     )
     await _write(site, place, site.values.deal("time", INTEGERS))
-    await _until_remote(site, place)
+    await until_remote(site, place)
     for timestamp in TIMESTAMPS:
         await site.ask("ListOffsets", partitions=place | {"timestamp": timestamp})
     assert await offset_of(site, place, 5) == 0, "the first record is not found"
@@ -78,7 +77,7 @@ async def tiered_configuration(site):
     site.check_snapshot()
     assert await site.ask("AlterConfigs", resources=configs(TOPIC, name, dict(TIERED))), "the configs cannot be reset"
     await _write(site, place, 5)
-    await _until_remote(site, place)
+    await until_remote(site, place)
     assert await offset_of(site, place, LATEST_TIERED) + 1 == await offset_of(site, place, LATEST), "records are lost"
     await site.ask("DeleteTopics", topics={"name": name})
 

@@ -17,6 +17,14 @@ TEXTS = (
 )
 """The native protocol limits characters, Kafka's classic versions limit bytes, and its flexible ones take more than both."""
 
+LONGEST_NAME = "n" * 249
+TOPIC_NAMES = (
+    *(LONGEST_NAME, LONGEST_NAME[:-1] + "m", "n" * 220, "." * 249, "...", ".a", "a.", "-", "0", "a-0", "a-2147483648"),
+    *("a-delete", "a-stray", f"a-0.{'0' * 32}-delete", f"a-0.{'0' * 32}-stray", f"{'0' * 32}-delete", "a.tmp"),
+    *(".lock", ".staged", "meta.properties", "write-journal", "log-state", f"{0:020}.log", "__cluster_metadata"),
+)
+"""Legal names: long ones that differ only at their end, dots and dashes, and those of a node's own files and suffixes."""
+
 _SIGNS = ("", "", "", "+", "-", "+-", "-+", "++", " ", "\x1c")
 _DIGITS = ("0", "0", "1", "1024", "2147483647", str(LONG_MAX), str(LONG_MAX + 1))
 NUMERALS = (
