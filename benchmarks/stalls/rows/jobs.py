@@ -28,6 +28,8 @@ from raftkafka.model.api.group_members import JoinGroup, JoinGroupProtocol
 from raftkafka.model.api.groups import ListGroups
 from raftkafka.model.api.producers import DescribeProducers, ProducersPartition
 from raftkafka.model.api.transactions import AddPartitionsToTxn, DescribeTransactions, ListTransactions, TxnTopic
+from raftkafka.storage.directory.state_format import STATE_FILES
+from raftkafka.storage.directory.state_format import decode as decode_state
 from raftkafka.storage.journal.layout import JOURNAL_FILE, PAGE_BYTES
 
 EXPIRED_DAYS = 8
@@ -66,9 +68,11 @@ async def _release_journal(scene: Scene) -> None:
     demand(released() != head, "the job has not done its work")
 
 
-def _checkpoint(name: str, file: str, before: Step = write_all) -> Row:
+def _checkpoint(name: str, field: str, before: Step = write_all) -> Row:
     async def lists_all(scene: Scene) -> bool:
-        return len((scene.node.home / "logs" / file).read_bytes().splitlines()) >= scene.size
+        path = scene.node.home / "logs" / STATE_FILES[0]
+        logs = decode_state(path.read_bytes(), str(path)).logs
+        return sum(1 for log in logs.values() if getattr(log, field)) >= scene.size
 
     return ordered(name, before=before, check=lists_all)
 
@@ -220,9 +224,9 @@ _IDS = ("transactions",)
 
 ROWS = [
     job("start after SIGKILL", _restart, *_STARTING, needs=_IDS),
-    _checkpoint("high watermark checkpoint", "replication-offset-checkpoint"),
-    _checkpoint("recovery point checkpoint", "recovery-point-offset-checkpoint"),
-    _checkpoint("log start checkpoint", "log-start-offset-checkpoint", _trim),
+    _checkpoint("high watermark checkpoint", "high_watermark"),
+    _checkpoint("recovery point checkpoint", "recovery_point"),
+    _checkpoint("log start checkpoint", "start", _trim),
     job("journal checkpoint", _release_journal, "journal checkpoint", "journal commit"),
     ordered("flush", "flush", before=_write_unsynced),
     ordered("Raft's directory"),
