@@ -11,8 +11,10 @@ import fcntl
 import os
 import re
 from collections.abc import Iterator, Sequence
+from contextlib import closing
 from typing import Final
 
+from raftkafka.adapters.disk.os_disk import OsDisk
 from raftkafka.model.errors import ConfigurationError, CorruptionError, StartupError
 from raftkafka.model.frozen import frozen
 from raftkafka.replica.aborted import Aborted
@@ -20,6 +22,7 @@ from raftkafka.replica.epochs import EpochHistory
 from raftkafka.replica.producers import ProducerTable
 from raftkafka.storage.directory import checkpoint
 from raftkafka.storage.directory.log_directory import CLEAN_SHUTDOWN_FILE, LOCK_FILE, META_FILE
+from raftkafka.storage.directory.state_format import STATE_FILES, read_state
 from raftkafka.storage.epoch_file import EPOCHS_FILE
 from raftkafka.storage.producers import abort_index
 from raftkafka.storage.producers import state as producer_state
@@ -95,7 +98,7 @@ def read_log(directory: str) -> KafkaLog:
     _check_stopped(parent)
     _check_indexes(directory, files)
     name = (match["topic"], int(match["partition"]))
-    log_starts, *reached, cleaned = (_checkpoint(f"{parent}/{file}") for file in _CHECKPOINTS)
+    log_starts, *reached, cleaned = _checkpoints(parent)
     log_start = max(bases[0], (log_starts or {}).get(name, 0))
     epochs_start = _epochs_start(directory, bases[0])
     return KafkaLog(
@@ -140,7 +143,7 @@ def _log_directory(directory: str) -> str:
     parent = os.path.dirname(directory)
     return (
         parent
-        if os.path.exists(f"{parent}/{checkpoint.LOG_START_FILE}")
+        if any(os.path.exists(f"{parent}/{file}") for file in (checkpoint.LOG_START_FILE, *STATE_FILES))
         else os.path.dirname(os.path.realpath(directory))
     )
 
@@ -189,6 +192,21 @@ def _is_locked(path: str) -> bool:
     finally:
         os.close(descriptor)
     return False
+
+
+def _checkpoints(parent: str) -> list[checkpoint.Offsets | None]:
+    """The offsets of each of `_CHECKPOINTS`. A log directory of raftkafka has them in its state file."""
+    with closing(OsDisk(threads=1)) as disk:
+        stored = read_state(disk, parent)
+    if stored is None:
+        return [_checkpoint(f"{parent}/{file}") for file in _CHECKPOINTS]
+    logs = stored.logs.items()
+    return [
+        {name: log.start for name, log in logs},
+        {name: log.durable_end or log.recovery_point for name, log in logs},
+        {name: log.high_watermark for name, log in logs},
+        {name: log.cleaned_until for name, log in logs if log.cleaned_until or log.is_sparse},
+    ]
 
 
 def _checkpoint(path: str) -> checkpoint.Offsets | None:

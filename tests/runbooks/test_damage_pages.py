@@ -184,3 +184,15 @@ async def test_a_repair_of_a_directory_names_each_loss_and_reveals_no_aborted_re
     cluster.start()
     await cluster.ready()
     assert [offset for offset, _ in await read(cluster, "orders")] == expected["orders"]
+
+
+async def test_a_voter_repairs_its_raft_files_with_the_default_settings(new_cluster, tmp_path):
+    cluster = new_cluster(3, {**PROPERTIES, "controller.quorum.auto.rejoin.enable": "false"})
+    await prepared(cluster)
+    before = await fill(cluster)
+    await cluster.stop(1)
+    flip_bit(journal(cluster, 1), 200)
+    cluster.start(1)
+    await cluster.logged(1, "the damaged Raft files are kept")
+    await shell(cluster, tmp_path / "status", "$ rk cluster status | grep ^healthy   # repeat until it succeeds")
+    assert await read(cluster, "orders") == before

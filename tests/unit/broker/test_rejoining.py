@@ -24,7 +24,7 @@ class Node:
         self.world = world
         world.commit(InitializeCluster(cluster_id="cluster", feature_level=5))
         world.start_brokers(1, 2, 3)
-        self.raft = SimpleNamespace(has_applied_voters=True, has_vote=True, has_lost_vote=False)
+        self.raft = SimpleNamespace(has_applied_voters=True, has_vote=True, has_lost_vote=False, voters=tuple)
         self.log = SimpleNamespace(offline=None, lacks_space=False)
         self.opening, self.refused = set(), set()
         self.rejoining = Rejoining(
