@@ -35,11 +35,15 @@ class Edit(NamedTuple):
 
 
 class RepairPlan:
-    """Call `add` for each segment in order. `epochs` are those that the node has saved, and hold below `known_below`."""
+    """Call `add` for each segment in order. `epochs` are those that the node has saved, and hold below `known_below`.
 
-    def __init__(self, epochs: EpochHistory, *, known_below: int, is_sparse: bool) -> None:
+    `epoch_max` is the partition's leader epoch.
+    """
+
+    def __init__(self, epochs: EpochHistory, *, known_below: int, is_sparse: bool, epoch_max: int) -> None:
         self._epochs = epochs
         self._known_below = known_below if len(epochs) else 0
+        self._epoch_max = epoch_max
         self._is_sparse = is_sparse
         self._open: dict[int, list[tuple[int, StoredBatch]]] = defaultdict(list)
         """The batches of each producer's open transaction, with their segments."""
@@ -88,7 +92,7 @@ class RepairPlan:
             return batch.leader_epoch if is_deleted else self._epochs.span_at(batch.base_offset)[0]
         if following is not None and self._epoch <= following.leader_epoch < batch.leader_epoch:
             return following.leader_epoch
-        return max(self._epoch, batch.leader_epoch)
+        return batch.leader_epoch if self._epoch <= batch.leader_epoch <= self._epoch_max else self._epoch
 
     def _keep(self, content: bytearray, found: StoredBatch, batch: StoredBatch) -> None:
         if batch != found:

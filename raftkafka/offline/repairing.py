@@ -13,8 +13,9 @@ from itertools import count, pairwise
 from typing import Final
 
 from raftkafka.adapters.disk.os_disk import OsDisk
-from raftkafka.metadata.image import Image
+from raftkafka.metadata.image import Image, PartitionState
 from raftkafka.model.errors import StartupError, UnreadableError
+from raftkafka.model.fields import INT32_MAX
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import NodeId, Offset
 from raftkafka.node.raft_contents import read
@@ -68,9 +69,12 @@ async def repair(path: str, *, metadata_dir: str | None = None, execute: bool = 
         state = stack.enter_context(closing(open_state(disk, directory)))
         image = _image(disk, metadata_dir or directory)
         for name in names:
-            log = _Log(disk, directory, name, state.logs.get(name, LogState()))
+            topic = image.topic_by_name(name[0])
+            partition = None if topic is None else topic.partition(name[1])
+            epoch = INT32_MAX if partition is None else partition.leader_epoch
+            log = _Log(disk, directory, name, state.logs.get(name, LogState()), leader_epoch=epoch)
             if findings := tuple(log.findings()):
-                refusal = _why_not(image, name, state.identity.broker_id)
+                refusal = _why_not(partition, state.identity.broker_id)
                 if execute and not refusal:
                     await log.repair(state)
                 yield Repair(log=f"{name[0]}-{name[1]}", findings=findings, refusal=refusal)
@@ -96,9 +100,7 @@ def _image(disk: Disk, path: str) -> Image:
         ) from error
 
 
-def _why_not(image: Image, name: LogName, own: NodeId) -> str:
-    topic = image.topic_by_name(name[0])
-    partition = None if topic is None else topic.partition(name[1])
+def _why_not(partition: PartitionState | None, own: NodeId) -> str:
     if partition is None or own not in partition.replicas:
         return "the metadata does not assign it to this node"
     if others := {*partition.isr, *partition.elr} - {own}:
@@ -109,7 +111,7 @@ def _why_not(image: Image, name: LogName, own: NodeId) -> str:
 class _Log:
     """One log, with the plan of its repair. It holds one segment in memory at a time."""
 
-    def __init__(self, disk: Disk, directory: str, name: LogName, saved: LogState) -> None:
+    def __init__(self, disk: Disk, directory: str, name: LogName, saved: LogState, *, leader_epoch: int) -> None:
         self._disk = disk
         self._directory = directory
         self._name = name
@@ -124,7 +126,10 @@ class _Log:
         else:
             epochs, end = EpochHistory(saved.epochs), saved.durable_end
         self._plan = RepairPlan(
-            epochs, known_below=saved.recovery_point, is_sparse=saved.is_sparse or SPARSE_FILE in files
+            epochs,
+            known_below=saved.recovery_point,
+            is_sparse=saved.is_sparse or SPARSE_FILE in files,
+            epoch_max=leader_epoch,
         )
         self._outdated: list[int] = []
         """Valid segments that are not as the node has left them."""

@@ -8,7 +8,7 @@ import pytest
 
 from raftkafka.client import Admin, TopicPartition
 from raftkafka.model.api.elections import ElectionType
-from raftkafka.model.settings.values import LogSettings
+from raftkafka.model.settings.values import FlushPolicy, LogSettings
 from raftkafka.storage.batches import walk
 from tests.simulation.test_deleted_records import begin
 from tests.simulation.test_eligibility import RECORDS
@@ -41,6 +41,11 @@ async def stop(scenario, *node_ids):
         await scenario.comes_true(lambda node=node: not node.is_up)
 
 
+async def elect(world):
+    async with Admin(world.bootstrap, random=world.random) as admin:
+        await admin.elect_leaders(ElectionType.UNCLEAN, [TopicPartition("t", 0)])
+
+
 async def heals(scenario, whole):
     world = scenario.world
     await scenario.comes_true(lambda: world.ready() and len(scenario.state().isr) == len(scenario.ends()) == 3)
@@ -48,7 +53,9 @@ async def heals(scenario, whole):
     await scenario.produce("later")
 
 
-@pytest.mark.parametrize("fault", [*POSITIONS, "missing"])
+@pytest.mark.parametrize(
+    "fault", ["records", "missing", *(pytest.param(each, marks=pytest.mark.release) for each in ("offset", "epoch"))]
+)
 @pytest.mark.parametrize(("is_crash", "damaged"), [(False, 3), (True, 1), (True, 2), (True, 3)])
 def test_the_whole_replicas_take_over(is_crash, damaged, fault):
     world = new_world()
@@ -70,10 +77,6 @@ def test_the_whole_replicas_take_over(is_crash, damaged, fault):
 def test_only_an_operator_elects_a_shorter_replica_and_gets_the_longest(fault):
     world = new_world(nodes=5)
 
-    async def elect():
-        async with Admin(world.bootstrap, random=world.random) as admin:
-            await admin.elect_leaders(ElectionType.UNCLEAN, [TopicPartition("t", 0)])
-
     async def story():
         scenario, (short, longer) = await begin(world, 3)
         last = scenario.state().leader
@@ -88,7 +91,7 @@ def test_only_an_operator_elects_a_shorter_replica_and_gets_the_longest(fault):
         assert scenario.state().leader not in (short, longer)
         assert scenario.ends()[longer] == 2 * RECORDS
         whole = segment(world, longer)
-        await world.as_client(elect())
+        await world.as_client(elect(world))
         await heals(scenario, whole)
 
     assert world.run(story()).unexpected == []
@@ -108,5 +111,38 @@ def test_a_leader_without_followers_ends_the_held_elr():
         await scenario.comes_true(lambda: scenario.state().leader == follower)
         await scenario.comes_true(lambda: not scenario.state().elr, timeout_s=0.3)
         await scenario.produce("later")
+
+    assert world.run(story()).unexpected == []
+
+
+@pytest.mark.parametrize("epoch", [1, 1 << 20], ids=["lower", "above the leader's"])
+def test_a_wrong_epoch_after_the_recovery_point_makes_no_follower_truncate(epoch):
+    """No checksum covers the epoch, and no saved state knows it yet. The others are fenced, so the damaged log leads."""
+    world = World(seed=1, nodes=5, log=LogSettings(min_insync_replicas=1, flush_policy=FlushPolicy.OS))
+
+    async def story():
+        scenario, _ = await begin(world, 3)
+        for _ in range(2):
+            await scenario.restart(scenario.state().leader, unclean=False)
+            await scenario.comes_true(lambda: len(scenario.state().isr) == 3)
+        await scenario.produce("b")
+        first, *others = scenario.state().replicas
+        whole, disk = segment(world, first), world.nodes[first].disk
+        for each in world.nodes:
+            world.kill(each)
+        *_, last = walk(whole)
+        assert last.leader_epoch == 2
+        for at, mask in enumerate((epoch ^ last.leader_epoch).to_bytes(4), last.position + 12):
+            disk.flip(disk.inode(SEGMENT), at, mask)
+        for each in sorted(world.nodes.keys() - others):
+            world.boot(each)
+        await asyncio.sleep(3)
+        for each in others:
+            world.boot(each)
+        await asyncio.sleep(3)
+        assert {segment(world, each) for each in others} == {whole}
+        if epoch > last.leader_epoch:  # a lower one in an unsynced batch is noticed only when it is read
+            await world.as_client(elect(world))
+            await heals(scenario, whole)
 
     assert world.run(story()).unexpected == []

@@ -226,6 +226,9 @@ class Partition:
         self.appender.leader_epoch = state.leader_epoch
         continue_head(self.log, state.head)
         self.truncated()
+        if (epoch := self.log.epochs.epoch_at(Offset(self.appender.log_end_offset - 1))) > state.leader_epoch:
+            # No checksum covers the epoch of a batch.
+            raise CorruptionError(f"{self.log.directory} ends in leader epoch {epoch}, which has not begun yet")
         self.appender.begin_epoch(state.leader_epoch)
         forget_foreign_producers(self.log, self._promoted)
         self._reset_backlog(len(state.replicas) > 1)

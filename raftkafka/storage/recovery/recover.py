@@ -346,7 +346,12 @@ class _Recovery:
                 walk.durable_end = self._durable_end
             await walk_segment(self._disk, segment, walk, sparse=found.sparse, run=self._run)
             for epoch, offset in walk.epochs:
-                if offset >= new_epochs_from:
+                goes_back = offset > found.log_start_offset and epoch < found.epochs.epoch_at(Offset(offset - 1))
+                if goes_back and self._has_state:
+                    # Assigning it would erase the later epochs, and make the followers truncate their good batches.
+                    if self._was_durable(offset):
+                        self._mark(segment, offset)
+                elif offset >= new_epochs_from:
                     found.epochs.assign(LeaderEpoch(epoch), Offset(offset))
                 elif offset >= found.log_start_offset and found.epochs.span_at(offset)[0] != epoch:
                     self._mark(segment, offset)

@@ -31,11 +31,11 @@ def log_of(kinds, value=b"v"):
     return batches
 
 
-def given_up(batches, damaged):
+def given_up(batches, damaged, *, knows_epochs=True):
     """Repair a log in which `damaged` replaces some batches. Check the result, and return the offsets that the plan names."""
     content, end = bytearray().join((batches | damaged).values()), max(batches) + 1
     is_sparse = len(batches) < end
-    plan = RepairPlan(EPOCHS, known_below=end, is_sparse=is_sparse)
+    plan = RepairPlan(EPOCHS, known_below=end * knows_epochs, is_sparse=is_sparse, epoch_max=9)
     plan.add(content, 0, end, is_last=True)
     for edit in sorted(plan.edits[0], reverse=True):
         content[edit.start : edit.end] = edit.content
@@ -87,3 +87,9 @@ def test_the_gaps_of_a_compacted_log_are_no_loss():
     assert given_up(batches, {}) == set()
     assert given_up(batches, {2: flipped(batches[2], 7, 16)}) == {1, 2, 3}
     assert given_up(batches, {4: flipped(batches[4], 7, 16)}) == {3, 4}
+
+
+@pytest.mark.parametrize(("offset", "mask"), [(2, 1), (3, 4), (3, 64)])
+def test_an_impossible_epoch_is_corrected_by_its_neighbors(offset, mask):
+    batches = log_of("pppp")
+    assert given_up(batches, {offset: flipped(batches[offset], 15, mask)}, knows_epochs=False) == set()
