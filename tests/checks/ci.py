@@ -21,7 +21,7 @@ _CLIENTS = (
 
 PARTS = with_pytest(
     [
-        Part("integration", tests="integration"),
+        Part("integration", tests="integration extremes/test_real_nodes.py"),
         Part("image-and-chart", tests="containers chart", needs=".tools/compose .tools/kubernetes"),
         Part("long", tests="."),
         Part("stores", tests="stores", needs=".tools/stores"),
@@ -48,6 +48,7 @@ PARTS = with_pytest(
         Part(
             "seeds", commands=("python -m tests.simulation --scenario all --seeds 3 --both-appends",), is_patient=True
         ),
+        Part("enumeration", tests="enumeration", commands=("python -m tests.enumeration --every 40",), is_patient=True),
         Part(
             "fuzz",
             commands=(

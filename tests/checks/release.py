@@ -48,7 +48,7 @@ PARTS = with_pytest(
         Part("integration-2", tests="integration/test_[c-f]*.py"),
         Part("integration-3", tests="integration/test_[g-q]*.py"),
         Part("integration-4", tests="integration/test_[rs]*.py"),
-        Part("integration-5", tests="integration"),
+        Part("integration-5", tests="integration extremes/test_real_nodes.py"),
         Part("other-tests", tests="."),
         Part("stores", tests="stores", needs=".tools/stores"),
         Part("chaos-tests", tests="chaos", needs=".tools/stores"),
@@ -111,6 +111,12 @@ PARTS = with_pytest(
         Part("wheels", commands=(f"make wheels PYTHONS='{' '.join(PYTHONS)}'",), needs=".venv/.installed-wheels"),
         Part("lint", commands=("make lint",), needs="linters", is_patient=True),
         Part("simulator", tests="simulation extremes", is_patient=True),
+        Part(
+            "enumeration",
+            tests="enumeration",
+            commands=("python -m tests.enumeration --jobs 2 --seed $RAFTKAFKA_SEED",),
+            is_patient=True,
+        ),
         Part(
             "both-appends",
             commands=(f"python -m tests.simulation --scenario all {_FRESH} --seeds 5 --both-appends",),

@@ -52,6 +52,11 @@ class Cluster(World):
     def is_single(self) -> bool:
         return len(self.nodes) == 1
 
+    @property
+    def commits_alone(self) -> bool:
+        """Whether one replica may hold committed records that the others lack."""
+        return self.victim.settings.log.min_insync_replicas == 1
+
     def configure(self, section: str, **values: Any) -> None:
         for node in self.nodes.values():
             node.settings = replace(node.settings, **{section: replace(getattr(node.settings, section), **values)})

@@ -19,10 +19,15 @@ ENDING: Final = "ending"
 DAMAGE: Final = "damage"
 FLIPS: Final = 4
 """Besides the bytes that have changed last, so many are flipped, evenly spread over those that are not zero."""
+THOROUGH: Final = ("stop-1,end=stopped", "stop-1,end=killed", "append-1,end=power-cut")
+"""No other case stands for the damage after these endings. The first two leave a log start and an aborted record in
+closed segments. After the third, acknowledged records are only in the journal."""
 
 
 def remember(cluster: Cluster, path: str) -> None:
-    """Keep the content of a file that is about to change."""
+    """Keep the content of a file that is about to change. The files of a new folder have no past."""
+    if cluster.victim.disk.find(path) is None:
+        cluster.versions = {name: each for name, each in cluster.versions.items() if not name.startswith(f"{path}/")}
     node, versions = cluster.victim.disk.find(path), cluster.versions.get(path, [])
     if isinstance(node, Inode) and node.content and node.content not in versions:
         cluster.versions[path] = [*versions, bytes(node.content)]
@@ -32,9 +37,8 @@ def endings(cluster: Cluster) -> Iterator[Case]:
     """In the endings with `-last`, the other nodes stop first, so the victim is the last leader."""
     names = ["stopped", "killed", "power-cut"]
     if not cluster.is_single:
-        commits_alone = cluster.victim.settings.log.min_insync_replicas == 1
-        # If such a leader is killed and damaged, nothing shows what it has committed.
-        names = ["stopped-last", "blackout"] if commits_alone else ["stopped", "power-cut", "killed-last"]
+        # If the last leader is killed and damaged, nothing shows what it has committed alone.
+        names = ["stopped-last", "blackout"] if cluster.commits_alone else ["stopped", "power-cut", "killed-last"]
     for name in names:
         yield Case(name=name, family=ENDING, story=partial(_end, ending=name))
 
@@ -69,7 +73,7 @@ def _cases(run: Run, ending: str) -> Iterator[Case]:
     def case(how: str, path: str, damaged: power.Contents, story: Any = None) -> Case:
         likeness = (ending, kind_of(path), kind_of(how))
         if cluster.is_single:
-            likeness = (ending, kind_of(path), how, path == newest[kind_of(path)], run.script == "stop-1")
+            likeness = (ending, kind_of(path), how, path == newest[kind_of(path)], run.name in THOROUGH and run.name)
         return Case(
             name=f"{how}:{path}",
             family=DAMAGE,
@@ -81,7 +85,8 @@ def _cases(run: Run, ending: str) -> Iterator[Case]:
 
     for path, file in held.items():
         rest = _without(held, path)
-        yield case("missing", path, rest)
+        if cluster.is_single or not _is_whole_disk(path):  # an operator replaces a disk
+            yield case("missing", path, rest)
         if file is None:
             folder = {name: each for name, each in held.items() if name not in rest}
             yield case("late", path, rest, partial(_mount_late, path=path, folder=folder))
@@ -105,6 +110,10 @@ def variants(content: bytes, versions: list[bytes]) -> Iterator[tuple[str, bytes
         yield f"cut{number}", content[:size]
     for number, version in enumerate(versions[:1] + versions[-1:]):
         yield f"stale{number}", version
+
+
+def _is_whole_disk(path: str) -> bool:
+    return path.count("/") == 1
 
 
 def _without(held: power.Contents, path: str) -> power.Contents:
@@ -157,7 +166,7 @@ async def _mount_late(run: Run, path: str, folder: power.Contents) -> None:
     """The folder is absent for one start. Like a mount, it then hides whatever has taken its place."""
     cluster = run.cluster
     await _start(cluster)
-    if cluster.is_single:
+    if cluster.is_single or (cluster.commits_alone and _is_whole_disk(path)):
         await verdicts.is_right_or_refuses(cluster, writes=False)
     else:
         await verdicts.serves(cluster.client)

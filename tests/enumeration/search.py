@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import gc
+import math
 import multiprocessing
 import re
 from collections import Counter, defaultdict
@@ -42,12 +43,17 @@ class Selection:
     def choose(self, offers: Iterable[Offer]) -> Iterator[Offer]:
         families: dict[str, dict[object, Offer]] = defaultdict(dict)
         for offer in sorted(offers, key=lambda each: self._rank("alike", each)):
-            if offer.family == ENDING and DAMAGE in self.families:
-                yield offer
-            elif offer.family in self.families and re.search(self.pattern, offer.name):
+            if self._wants(offer):
                 families[offer.family].setdefault(offer.name if self.is_exhaustive else offer.likeness, offer)
-        for chosen in families.values():
-            yield from sorted(chosen.values(), key=lambda each: self._rank("slice", each))[:: self.every]
+        for family, chosen in families.items():
+            # An ending only leads to damage, which is sliced itself.
+            every = math.isqrt(self.every) if family == ENDING else self.every
+            yield from sorted(chosen.values(), key=lambda each: self._rank("slice", each))[::every]
+
+    def _wants(self, offer: Offer) -> bool:
+        if offer.family == ENDING:
+            return DAMAGE in self.families
+        return offer.family in self.families and re.search(self.pattern, offer.name) is not None
 
     def _rank(self, purpose: str, offer: Offer) -> bytes:
         return sha256(f"{purpose} {self.seed} {offer.name}".encode()).digest()
@@ -119,6 +125,7 @@ async def _follow_script(run: Run) -> None:
     cluster.watch.on_step, cluster.watch.on_call = on_step, on_call
     await SCRIPTS[run.script][0](cluster)
     await asyncio.sleep(SETTLE_S)
+    # Each offer may return in a fork, whose own story then takes over.
     if run.name == run.script:
         crashes.before("end", "")
     if run.name == run.script:

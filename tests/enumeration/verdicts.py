@@ -14,7 +14,7 @@ from tests.enumeration.cluster import Cluster
 from tests.enumeration.ledger import Presence, Topic, ViolationError
 
 REFUSAL_S: Final = 1.5
-"""A single node that may refuse a request is asked for so long."""
+"""A cluster that may refuse a request is asked for so long."""
 ELECTIONS_MAX: Final = 3
 
 
@@ -49,7 +49,7 @@ async def serves(client: Client, *, seeks: bool = False) -> None:
 
 
 async def is_right_or_refuses(cluster: Cluster, *, writes: bool = True, seeks: bool = False) -> list[str]:
-    """Whatever a single node answers is right. Return its refusals."""
+    """Whatever the cluster answers is right. Return its refusals."""
     client, refusals = cluster.client, []
 
     async def unless_refused(check: Awaitable[Any]) -> Any:
