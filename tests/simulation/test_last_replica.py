@@ -141,8 +141,7 @@ def test_a_wrong_epoch_after_the_recovery_point_makes_no_follower_truncate(epoch
             world.boot(each)
         await asyncio.sleep(3)
         assert {segment(world, each) for each in others} == {whole}
-        if epoch > last.leader_epoch:  # a lower one in an unsynced batch is noticed only when it is read
-            await world.as_client(elect(world))
-            await heals(scenario, whole)
+        await world.as_client(elect(world))
+        await heals(scenario, whole)
 
     assert world.run(story()).unexpected == []

@@ -344,14 +344,12 @@ class _Recovery:
             walk.producers, walk.aborted = found.producers, found.aborted
             if self._has_state and self._was_durable(walk.next_offset):
                 walk.durable_end = self._durable_end
+            if self._has_state:
+                walk.epochs_rise_after = found.log_start_offset
+                walk.epoch = found.epochs.epoch_at(Offset(walk.next_offset - 1))
             await walk_segment(self._disk, segment, walk, sparse=found.sparse, run=self._run)
             for epoch, offset in walk.epochs:
-                goes_back = offset > found.log_start_offset and epoch < found.epochs.epoch_at(Offset(offset - 1))
-                if goes_back and self._has_state:
-                    # Assigning it would erase the later epochs, and make the followers truncate their good batches.
-                    if self._was_durable(offset):
-                        self._mark(segment, offset)
-                elif offset >= new_epochs_from:
+                if offset >= new_epochs_from:
                     found.epochs.assign(LeaderEpoch(epoch), Offset(offset))
                 elif offset >= found.log_start_offset and found.epochs.span_at(offset)[0] != epoch:
                     self._mark(segment, offset)

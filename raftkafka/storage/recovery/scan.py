@@ -9,6 +9,7 @@ from dataclasses import dataclass, field
 from functools import partial
 from typing import Final
 
+from raftkafka.model.settings.values import INT64_MAX
 from raftkafka.ports.disk import Disk
 from raftkafka.record.header import HEADER_BYTES
 from raftkafka.replica.aborted import AbortedTransactions
@@ -36,6 +37,10 @@ class Walk:
     """A batch is known to end at this offset."""
     gap: range = range(0)
     """The offsets that the last batch has skipped or covered, if it has skipped any."""
+    epoch: int = -1
+    """The leader epoch of the last batch."""
+    epochs_rise_after: int = INT64_MAX
+    """After this offset, a lower epoch is bad. It would erase the later epochs, and make the followers truncate."""
     epochs: list[tuple[int, int]] = field(default_factory=list)
     producers: ProducerTable | None = None
     """If set, every valid batch is applied to this table."""
@@ -78,10 +83,7 @@ def _take(
     for _ in range(STEP_BATCHES):
         rest = file_bytes - position - within
         state, batch = _next(chunk, within, rest=rest, expected=walk.next_offset, sparse=sparse)
-        if batch is not None and batch.last_offset - segment.base_offset > RELATIVE_MAX:
-            # The checksum does not cover the offset. In a sparse log, only the segment's offset range reveals a bad one.
-            state, batch = "bad", None
-        if sparse and batch is not None and walk.next_offset < walk.durable_end <= batch.last_offset:
+        if batch is not None and not _is_in_place(batch, segment, walk, sparse=sparse):
             state, batch = "bad", None
         if state != "good":
             break
@@ -96,8 +98,18 @@ def _take(
         if not walk.epochs or walk.epochs[-1][0] != batch.leader_epoch:
             walk.epochs.append((batch.leader_epoch, batch.base_offset))
         within += batch.size
+        walk.epoch = batch.leader_epoch
         walk.valid_end, walk.next_offset = position + within, batch.last_offset + 1
     return state, batch, within
+
+
+def _is_in_place(batch: StoredBatch, segment: Segment, walk: Walk, *, sparse: bool) -> bool:
+    """Check the offset and the epoch, which the checksum does not cover. A sparse log accepts any higher offset otherwise."""
+    if batch.last_offset - segment.base_offset > RELATIVE_MAX:
+        return False
+    if sparse and walk.next_offset < walk.durable_end <= batch.last_offset:
+        return False
+    return batch.leader_epoch >= walk.epoch or batch.base_offset <= walk.epochs_rise_after
 
 
 def _next(chunk: bytes, within: int, *, rest: int, expected: int, sparse: bool) -> tuple[str, StoredBatch | None]:

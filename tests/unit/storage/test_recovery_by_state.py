@@ -193,6 +193,15 @@ async def test_a_flip_outside_the_checksum_of_a_batch_is_damage(saved, disk, byt
         disk.flip(saved.path(0), at * len(batches[0]) + byte, mask)
 
 
+async def test_an_epoch_that_goes_back_after_the_durable_end_is_torn(saved, disk):
+    [synced] = saved.append(epoch=1)
+    await saved.flush()
+    saved.append(epoch=1)
+    disk.flip(saved.path(0), len(synced) + 15)
+    log = await saved.open()
+    assert (log.corruption, log.log_end_offset, log.epochs.latest) == (None, 1, 1)
+
+
 async def test_a_segment_from_before_its_compaction_is_damage(saved, disk):
     saved.config = LogConfig(cleanup_policy="compact")
     await saved.open()
