@@ -25,6 +25,7 @@ from raftkafka.node.raft_contents import check_joint
 from raftkafka.node.raft_files import DAMAGE_RUNBOOK, raft_files_in, remedy_without_voters
 from raftkafka.ports.consensus import RaftVoter
 from raftkafka.ports.disk import Disk
+from raftkafka.storage.directory.folders import keep_damaged
 from raftkafka.wire.node_auth import NodeIdentity
 
 _log = logging.getLogger("raftkafka.raft")
@@ -136,7 +137,9 @@ def _set_aside(disk: Disk, path: str, new_id: bytes) -> None:
     raft_directory.write_directory_id(disk, path, new_id)
     for name in raft_files_in(disk, path):
         if name not in (raft_directory.WITHOUT_VOTE_FILE, raft_directory.FILE_NAME):
-            disk.rename(f"{path}/{name}", f"{path}/{ASIDE_PREFIX}{name}")
+            if disk.exists(kept := f"{path}/{ASIDE_PREFIX}{name}"):
+                keep_damaged(disk, kept)  # from an earlier repair
+            disk.rename(f"{path}/{name}", kept)
     disk.sync_dir(path)
     _log.warning(
         "the damaged Raft files are kept as %s/%s*. This node copies the metadata from the leader, and has no vote until then",

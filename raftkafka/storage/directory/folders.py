@@ -50,6 +50,14 @@ def with_suffix(path: str, suffix: str) -> str:
     return f"{parent}/{topic[: NAME_MAX - len(end)]}{end}"
 
 
+def keep_damaged(disk: Disk, path: str) -> str:
+    """Give a damaged file a name under which it is kept and ignored. Returns the new path."""
+    paths = (f"{path}.{number}-damaged" for number in count())
+    target = next(each for each in paths if not disk.exists(each))
+    disk.rename(path, target)
+    return target
+
+
 def encode_partition_metadata(topic_id: TopicId) -> bytes:
     return f"version: 0\ntopic_id: {encode_topic_id(topic_id)}\n".encode("ascii")
 

@@ -11,7 +11,7 @@ from dataclasses import replace
 
 from raftkafka.model.errors import CorruptionError, FileError, StartupError
 from raftkafka.ports.disk import Disk
-from raftkafka.storage.directory.folders import log_name
+from raftkafka.storage.directory.folders import keep_damaged, log_name
 from raftkafka.storage.directory.identity import META_FILE, DirectoryIdentity, check_owner, decode_identity
 from raftkafka.storage.directory.state import DirectoryState, ExpectedJournal, LogState
 from raftkafka.storage.directory.state_file import StateFile
@@ -72,9 +72,11 @@ def start_using(disk: Disk, path: str, state: StateFile) -> StateFile:
 
 def _in_doubt(disk: Disk, path: str, identity: DirectoryIdentity, damage: str) -> StateFile:
     """Replace a state of which both copies are lost. The batches cannot tell where their logs began or ended."""
-    doubt = f"{damage}, and it has no valid copy"
+    doubt = f"{damage}, and it has no valid copy, so the log start is unknown too, and deleted records may return"
     _log.error("%s: the logs in %s cannot lead until another replica has confirmed them", doubt, path)
     logs = dict.fromkeys(filter(None, map(log_name, disk.list_dir(path))), LogState(doubt=doubt))
     # Without the voids, a replay could overwrite good records. No journal has this id, so the file is only set aside.
     journal = ExpectedJournal(b"") if disk.exists(f"{path}/{JOURNAL_FILE}") else None
+    for damaged in filter(disk.exists, [f"{path}/{name}" for name in STATE_FILES]):
+        keep_damaged(disk, damaged)
     return StateFile.create(disk, path, DirectoryState(replace(identity, unsynced=True), journal=journal), logs)

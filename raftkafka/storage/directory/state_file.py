@@ -7,7 +7,7 @@ has every synced change, so the loss of one costs nothing. A failed sync is neve
 from __future__ import annotations
 
 import logging
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Container, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from functools import partial
 from typing import Final
@@ -64,11 +64,14 @@ class StateFile:
         return cls(disk, path, StoredState(directory, dict(logs), 1, content))
 
     def open(self) -> None:
-        """Make both copies equal and durable, and open them. On a full disk one is enough, until the next `save`."""
+        """Make both copies equal and durable, and open them. One is enough: each `save` then tries to restore the other."""
         for path in self._paths:
             with suppress(DiskFullError, FileError):
                 self._disk.remove(path + NEXT_SUFFIX)
+            try:
                 self._copies.append(self._open_copy(path))
+            except (DiskFullError, FileError) as error:
+                _log.warning("%s: going on with the other copy", error)
         if not self._copies:
             raise StorageError(f"neither {self._paths[0]} nor its copy can be opened for writing")
         self._content = b""
@@ -165,12 +168,30 @@ class StateFile:
         changes = [(name, before, self.logs.get(name)) for name, before in self._unwritten.items()]
         line = encode_line(self._sequence + 1, self._durable, directory, changes)
         with self._failing_for_good():
-            _append_to_all([*self._copies, *self._next_copies], line)
+            self._append(line)
         self._sequence += 1
         self._written_directory = self.directory
         self._unwritten.clear()
         if self._backlog is not None:
             self._backlog.append(line)
+
+    def _append(self, line: bytes) -> None:
+        """If the disk is full, no file keeps the line."""
+        longer: list[File] = []
+        for file in (*self._copies, *self._next_copies):
+            try:
+                file.append((line,))
+                longer.append(file)
+            except DiskFullError:
+                for each in longer:
+                    each.truncate(each.size - len(line))
+                raise
+            except FileError as error:
+                if file not in self._copies or len(self._copies) == 1:
+                    raise
+                _log.warning("%s: going on with the other copy", error)
+                self._copies.remove(file)
+                file.close()
 
     def write_ahead(self) -> None:
         """Write the changes if the disk has space, and have them synced in the background."""
@@ -208,15 +229,18 @@ class StateFile:
         _log.warning("%s: writing it again", error)
         self.write()
         content = encode_snapshot(self._sequence, self.directory, self.logs)
-        for path in self._paths:
+        paths = [file.path for file in self._copies]
+        for path in paths:
             self._disk.write_atomic(path, content)
-        self._reopen()
+        self._reopen(paths)
 
-    def _reopen(self) -> None:
+    def _reopen(self, current: Container[str]) -> None:
+        """Open the copies that have all lines."""
         while self._copies:
             self._copies.pop().close()
         for path in self._paths:
-            self._copies.append(self._disk.open(path, in_place=True))
+            if path in current:
+                self._copies.append(self._disk.open(path, in_place=True))
 
     @contextmanager
     def _failing_for_good(self, *, unless: type[StorageError] | tuple[()] = DiskFullError) -> Iterator[None]:
@@ -269,22 +293,14 @@ class StateFile:
 
     def _put_in_place(self) -> None:
         self._has_new_names = True
+        current = {file.path for file in self._copies}
         try:
             for file in self._next_copies:
                 file.close()
             for path in self._paths:
-                self._disk.rename(path + NEXT_SUFFIX, path)
+                with suppress(DiskFullError, FileError):
+                    self._disk.rename(path + NEXT_SUFFIX, path)
+                    current.add(path)
         finally:
             with self._failing_for_good(unless=()):
-                self._reopen()
-
-
-def _append_to_all(files: list[File], line: bytes) -> None:
-    """If the disk is full, no file keeps the line."""
-    for count, file in enumerate(files):
-        try:
-            file.append((line,))
-        except DiskFullError:
-            for longer in files[:count]:
-                longer.truncate(longer.size - len(line))
-            raise
+                self._reopen(current)

@@ -7,12 +7,12 @@ from __future__ import annotations
 
 import logging
 from contextlib import ExitStack, closing, suppress
-from itertools import count
 from typing import Final, NamedTuple
 
 from raftkafka.model.disk_room import DiskRoom
 from raftkafka.model.errors import DiskFullError
 from raftkafka.ports.disk import Disk, File
+from raftkafka.storage.directory.folders import keep_damaged
 from raftkafka.storage.directory.state import ExpectedJournal
 from raftkafka.storage.directory.state_file import StateFile
 from raftkafka.storage.journal.layout import (
@@ -224,8 +224,7 @@ async def remove_journal(disk: Disk, directory: str, state: StateFile | None, *,
     if keeps_file and disk.exists(path):
         if state is not None:
             await state.sync()
-        kept = next(each for number in count() if not disk.exists(each := f"{path}.{number}-damaged"))
-        disk.rename(path, kept)
+        kept = keep_damaged(disk, path)
         await disk.sync_names(directory)
         _log.warning("%s could not be applied completely, and is kept as %s", path, kept)
     # Stop expecting the file first, so that a crash in between does not look like a lost journal.

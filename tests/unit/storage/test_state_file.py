@@ -7,7 +7,14 @@ from random import Random
 
 import pytest
 
-from raftkafka.model.errors import CorruptionError, DiskFullError, StorageError, SyncFailedError, UnfitSettingsError
+from raftkafka.model.errors import (
+    CorruptionError,
+    DiskFullError,
+    FileError,
+    StorageError,
+    SyncFailedError,
+    UnfitSettingsError,
+)
 from raftkafka.storage.directory import state_file
 from raftkafka.storage.directory.identity import DirectoryIdentity
 from raftkafka.storage.directory.opening import open_state, start_using
@@ -101,7 +108,8 @@ def test_without_both_copies_all_logs_are_in_doubt(disk, is_removed):
     for _ in range(2):
         state = open_state(disk, "/data", OWN)
         assert state.identity.unsynced
-        assert "no valid copy" in state.logs[NAME].doubt
+        assert "deleted records may return" in state.logs[NAME].doubt
+        assert disk.exists("/data/log-state.0-damaged") is not is_removed
         disk.crash()
 
 
@@ -125,6 +133,25 @@ async def test_a_full_disk_delays_a_note_and_refuses_a_withdrawal(disk, free_byt
     await state.sync()
     disk.crash()
     assert stored_start(disk) == 1
+    assert disk.read_file(PATHS[0]) == disk.read_file(PATHS[1])
+
+
+@pytest.mark.parametrize("path", PATHS)
+async def test_one_copy_is_enough_until_the_other_can_be_written_again(disk, path):
+    def immutable(_, changed):
+        if changed == path:
+            raise FileError("operation not permitted")
+
+    state = begin(disk)
+    disk.on_step = immutable
+    for start in (1, 2):
+        state.set(NAME, starting_at(start))
+        await state.save()
+        disk.crash()
+        state = open_state(disk, "/data")
+        assert state.logs[NAME].start == start
+    disk.on_step = lambda *_: None
+    await state.save()
     assert disk.read_file(PATHS[0]) == disk.read_file(PATHS[1])
 
 
