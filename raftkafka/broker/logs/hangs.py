@@ -10,7 +10,7 @@ from __future__ import annotations
 import asyncio
 import logging
 import math
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final
 
@@ -56,6 +56,8 @@ class HangWatch:
         paths = sorted([*log_dirs, raft_directory], key=len, reverse=True)
         self._directories = {path: _Directory(path) for path in paths}
         self._raft = self._directories[raft_directory]
+        self.links: Mapping[str, str] = {}
+        """The targets of the partition directories that are symbolic links, each with its log directory."""
         self._waited_s: dict[Wait, float] = {}
         self._timer: asyncio.TimerHandle | None = None
         self.health = dict.fromkeys(log_dirs, Health.SOUND)
@@ -97,13 +99,17 @@ class HangWatch:
         """The directories that hang, each with the reason."""
         reasons: dict[str, str] = {}
         for wait, waited_s in self._waited_s.items():
-            path = next((each for each in self._directories if f"{wait.path}/".startswith(f"{each}/")), None)
+            path = self._directory_of(wait.path)
             is_bulk = self._syncs_in_bulk and wait.action == "sync" and path in self.health
             limit_s = self._timeout_s * (BULK_SYNC_FACTOR if is_bulk else 1)
             if path is not None and waited_s >= limit_s:
                 cause = f"a {wait.action} of {wait.path} has not ended within {limit_s:g} s"
                 reasons.setdefault(path, f"the disk of {path} hangs: {cause}")
         return reasons
+
+    def _directory_of(self, path: str) -> str | None:
+        linked = self.links.get(path) or self.links.get(path.rpartition("/")[0])
+        return linked or next((each for each in self._directories if f"{path}/".startswith(f"{each}/")), None)
 
     def _update(self, directory: _Directory, reason: str | None, now: float) -> None:
         if reason is not None and directory.reason is None:

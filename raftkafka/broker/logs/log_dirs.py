@@ -106,6 +106,8 @@ class LogDirs:
         self._unusable: dict[str, StorageError] = {}
         """Log directories that could not be opened; they are offline."""
         self._is_closing = False
+        self.links: dict[str, str] = {}
+        """The targets of the partition directories that are symbolic links, each with its log directory."""
         self.cluster_id = ""
         try:
             for path in settings.log_dirs:
@@ -272,6 +274,8 @@ class LogDirs:
         directory, name = opened.directory, (topic.name, int(key.partition))
         await self._follow_feature_level(opened)
         if existed := key in opened.found:
+            if (target := directory.log_path(*name)) != directory.partition_path(*name):
+                self.links[target] = directory.path
             await opened.upkeep.before_open(key)
             path = await directory.reopen(topic.name, key, since=self._broker_epoch)
         else:

@@ -57,6 +57,7 @@ def build_member(
         on_all_failed=given.on_fatal,
         feature_level=lambda: store.image.feature_level,
     )
+    given.hangs.links = log_dirs.links
     sources = KafkaSources(settings.cluster_secret)
     raft = build_raft(
         given,

@@ -77,3 +77,9 @@ def test_each_relapse_lengthens_the_suspicion_until_the_disk_has_worked_for_long
         if suspect_s:
             assert disks.after(suspect_s)[0] is SUSPECT
         assert disks.after(LOOK_S)[0] is SOUND
+
+
+def test_the_disk_of_a_linked_partition_counts_for_its_log_directory():
+    disks = Disks()
+    disks.watch.links = {"/second/t-0": "/ab"}
+    assert disks.after(11, Wait("sync", "/second/t-0/0.log", 1)) == [Health.SOUND, Health.HUNG]
