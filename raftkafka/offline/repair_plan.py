@@ -78,6 +78,11 @@ class RepairPlan:
                 self.cut_bytes = len(content) - self._position
             self._lose(content, len(content), max(end, self.end))
 
+    def finish(self, *, may_lack_end: bool) -> None:
+        """Call after the last segment. An end that is cut off or may be missing can have held markers too."""
+        if may_lack_end or self.cut_bytes:
+            self._drop_open_transactions()
+
     def _placed(self, batch: StoredBatch, next_offset: int, limit: int) -> StoredBatch | None:
         """The batch at its true offset, or None if that is unknown. `next_offset` is where its successor claims to begin."""
         count = batch.last_offset - batch.base_offset + 1

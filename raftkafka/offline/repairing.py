@@ -39,6 +39,7 @@ from raftkafka.storage.saved_log import START_SUFFIX
 from raftkafka.storage.segment.segment import ABORT_INDEX_SUFFIX, base_offsets, file_name
 
 KEPT_SUFFIX: Final = ".before-repair"
+_INTERRUPTED: Final = "a repair was interrupted"
 _CHUNK_BYTES: Final = 1 << 20
 _PAGE_BYTES: Final = 4096
 
@@ -64,6 +65,7 @@ async def repair(path: str, *, metadata_dir: str | None = None, execute: bool = 
     with ExitStack() as stack:
         disk = stack.enter_context(closing(OsDisk(threads=1)))
         directory, names = _logs_at(disk, path)
+        _check_user(directory)
         await replay_journal(directory)
         stack.callback(disk.lock(f"{directory}/{LOCK_FILE}").release)
         state = stack.enter_context(closing(open_state(disk, directory)))
@@ -88,6 +90,16 @@ def _logs_at(disk: Disk, path: str) -> tuple[str, list[LogName]]:
     if name is None or not disk.exists(path):
         raise StartupError(f"{path} is neither a log directory nor a partition's folder in one")
     return disk.real_path(os.path.dirname(path)), [name]
+
+
+def _check_user(directory: str) -> None:
+    """The node could not open the files that root writes for it."""
+    with suppress(OSError):  # the replay says what is wrong with the directory
+        if os.geteuid() == 0 and (owner := os.stat(f"{directory}/{META_FILE}").st_uid) != 0:
+            raise StartupError(
+                f"{directory} belongs to another user, who could not open repaired files of root. "
+                f"Run the command as that user, for example with sudo -u '#{owner}'"
+            )
 
 
 def _image(disk: Disk, path: str) -> Image:
@@ -146,6 +158,7 @@ class _Log:
             is_resized = not is_last and described.get((base, following), len(content)) != len(content)
             if is_resized and base not in self._plan.edits:
                 self._outdated.append(base)
+        self._plan.finish(may_lack_end=self._saved.doubt not in ("", _INTERRUPTED))
 
     def findings(self) -> Iterator[str]:
         plan = self._plan
@@ -173,7 +186,7 @@ class _Log:
             saved = saved._replace(recovery_point=min(saved.recovery_point, first), segments=earlier, is_final=False)
             if saved.durable_end is None:
                 self._disk.remove(f"{self._directory}/{CLEAN_SHUTDOWN_FILE}")
-            state.set(self._name, saved._replace(doubt=saved.doubt or "a repair was interrupted"))
+            state.set(self._name, saved._replace(doubt=saved.doubt or _INTERRUPTED))
             await state.save()
             drop_snapshots(self._disk, self._path, snapshot_offsets(self._files), above=first)
             for base in base_offsets(self._files, ABORT_INDEX_SUFFIX):

@@ -445,7 +445,7 @@ def _settle_doubt(partition: Partition, state: PartitionState) -> None:
     """
     if doubt := partition.log.saved.doubt:
         if len(state.isr) == 1:
-            remedy = shell_command("rk log repair", partition.log.directory)
+            remedy = shell_command("rk log repair", partition.space.directory)
             raise CorruptionError(
                 f"its last records may be missing: {doubt}. To accept that, stop the node and run {remedy}"
             )

@@ -72,11 +72,17 @@ class Situation:
     def _last_resort(self, lost: ReplicaState) -> tuple[str, str | None]:
         topic, number = self.place
         elect = shell_command("rk cluster elect-leaders --unclean", topic=topic, partition=number)
+        dry_run = f"Stop broker {lost.node_id}, and run this on its machine. It shows what a repair loses, and changes nothing yet:"
+        repair = shell_command("rk log repair", lost.path)
         best = most_complete(self.replicas)
         chooses_best = self.feature_level >= LOG_STATE
         if best is not None and chooses_best and best.holds_all_of(lost):
             return f"Nothing to do: broker {best.node_id} has all its records, and is about to lead.", None
         if best is not None and best.end_offset > best.start_offset:
+            if lost.fault == ReplicaFault.DAMAGED and best.end_offset < lost.end_offset:
+                other_way = f"`{elect}` would elect broker {best.node_id}, which has the most. {_loss(best, lost)}"
+                other_way = other_way if chooses_best else "An unclean election would lose the newest records"
+                return f"{other_way} that way, so look at a repair first. {dry_run}", repair
             if not chooses_best:
                 return (
                     f"Stop broker {lost.node_id} and elect another replica. The records that it lacks are lost:",
@@ -91,10 +97,7 @@ class Situation:
             )
         if lost.fault == ReplicaFault.MISSING:
             return "Begin again with an empty log. All records of the partition are lost:", elect
-        return (
-            f"Stop broker {lost.node_id}, and run this on its machine. It shows what a repair loses, and changes nothing yet:",
-            shell_command("rk log repair", lost.path),
-        )
+        return dry_run, repair
 
 
 def _loss(best: ReplicaState, lost: ReplicaState) -> str:

@@ -72,6 +72,16 @@ def test_a_transaction_goes_with_its_marker():
     assert given_up(batches, {3: flipped(batches[3], 65), 4: b""}) == {2, 3, 4}
 
 
+@pytest.mark.parametrize(
+    ("rest", "may_lack_end", "undecided"), [(b"", False, []), (b"", True, [2]), (b"bad", False, [2])]
+)
+def test_a_transaction_goes_with_an_end_that_may_have_held_its_marker(rest, may_lack_end, undecided):
+    plan = RepairPlan(EPOCHS, known_below=3, is_sparse=False, epoch_max=9)
+    plan.add(bytearray().join(log_of("tct").values()) + rest, 0, 3, is_last=True)
+    plan.finish(may_lack_end=may_lack_end)
+    assert [each.start for each in plan.undecided] == undecided
+
+
 def test_a_transaction_outlives_a_damaged_batch_that_is_no_marker():
     batches = log_of("tpc")
     assert given_up(batches, {1: flipped(batches[1], 65)}) == {1}
