@@ -77,6 +77,7 @@ EXAMPLES: Final[Mapping[str, Sequence[str]]] = {
     "rk lint": ("rk lint server-1.properties server-2.properties server-3.properties",),
     "rk log adopt": ("rk log adopt server.properties /var/lib/kafka/orders-0 /var/lib/kafka/orders-1",),
     "rk log dump": ("rk log dump raftkafka-data/node-1/orders-0/00000000000000000000.log --deep",),
+    "rk log repair": ("rk log repair raftkafka-data/node-1/orders-0",),
     "rk log replay": ("rk log replay raftkafka-data/node-1",),
     "rk log verify": ("rk log verify raftkafka-data/node-1/orders-0",),
     "rk why group": ("rk why group billing",),

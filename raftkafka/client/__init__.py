@@ -60,6 +60,7 @@ if TYPE_CHECKING:
     from raftkafka.model.api.links import LinkSettings, SourceAccess, SourceTls, SourceTokens
     from raftkafka.model.api.partitions import NewPartitions
     from raftkafka.model.api.quotas import QuotaAlteration, QuotaEntityPart, QuotaFilter, QuotaMatch, QuotaOperation
+    from raftkafka.model.api.replicas import ReplicasOf
     from raftkafka.model.api.scram import ScramDeletion, ScramUpsertion
     from raftkafka.model.api.share_fetch import AcknowledgeType
     from raftkafka.model.api.topics import NewTopic
@@ -122,6 +123,7 @@ _HOMES = {
     "QuotaFilter": "raftkafka.model.api.quotas",
     "QuotaMatch": "raftkafka.model.api.quotas",
     "QuotaOperation": "raftkafka.model.api.quotas",
+    "ReplicasOf": "raftkafka.model.api.replicas",
     "RaftKafkaError": "raftkafka.model.errors",
     "RebalanceInProgressError": "raftkafka.client.consumer.group.errors",
     "RecordMetadata": "raftkafka.client.types",
@@ -195,6 +197,7 @@ __all__ = [
     "RebalanceInProgressError",
     "RecordMetadata",
     "RejectRecord",
+    "ReplicasOf",
     "ResourceType",
     "ScramDeletion",
     "ScramMechanism",
