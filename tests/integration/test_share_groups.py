@@ -266,7 +266,11 @@ async def test_members_have_epochs_and_a_group_has_one_kind(queue):
 
 
 async def test_new_records_are_delivered_at_offsets_that_the_log_has_lost(tmp_path):
-    async with Cluster(topics={"jobs": 1}, directory=tmp_path) as cluster, AsyncExitStack() as stack:
+    unsynced = {"log.flush.policy": "os"}  # a node knows where its synced records ended
+    async with (
+        Cluster(topics={"jobs": 1}, directory=tmp_path, properties=unsynced) as cluster,
+        AsyncExitStack() as stack,
+    ):
         queue = Queue(cluster, stack)
         await queue.put([b"kept"])
         (segment,) = tmp_path.rglob("jobs-0/*.log")
@@ -277,7 +281,6 @@ async def test_new_records_are_delivered_at_offsets_that_the_log_has_lost(tmp_pa
         assert await a.ack((0, 2, RELEASE, RELEASE, ACCEPT)) is E.NONE
         await cluster.kill(1)
         os.truncate(segment, size)
-        (segment.parents[1] / "write-journal").unlink()
         await cluster.restart(1)
         await queue.put([b"new", b"new", b"new"])
         assert await (await queue.worker("b")).fetch() == [(0, 0, 2), (1, 3, 1)]
