@@ -279,6 +279,9 @@ class Log:
         if self.offline is not None or state.offline is not None:
             return before._replace(durable_end=durable_end)
         has_state_file = durable_end is not None
+        epochs = self._epoch_file.entries if has_state_file else ()
+        if epochs and epochs[-1].start_offset >= state.log_end_offset:
+            epochs = epochs[:-1]  # it has no records, so a change of leader need not rewrite the state of idle logs
         # A running compaction has withdrawn the segments that it replaces.
         with_segments = with_segments and has_state_file and not self.compactor.is_running
         return LogState(
@@ -289,7 +292,7 @@ class Log:
             high_watermark=state.high_watermark,
             cleaned_until=self.compactor.cleaned_until,
             durable_end=durable_end,
-            epochs=self._epoch_file.entries if has_state_file else (),
+            epochs=epochs,
             segments=self._describe_segments() if with_segments else before.segments,
             is_sparse=before.is_sparse or self._segments.has_sparse_mark,
             voids=before.voids,

@@ -304,8 +304,6 @@ class LogDirectory:
         listed = self.state.logs.get(name)
         if listed is None or (listed.durable_end is None and not self.was_clean):
             await self._make_durable(path)
-        elif not self.was_clean:
-            await self._disk.sync_names(path)  # a killed process may have left its last segment's name unsynced
         if listed is None or listed.topic_id != topic_partition.topic_id:
             # The checkpoints go by the name, and the state file by the topic id.
             kept = listed if listed is not None and self.state_file is None else LogState()

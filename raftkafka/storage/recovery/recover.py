@@ -36,7 +36,7 @@ from raftkafka.storage.epoch_file import load_epochs
 from raftkafka.storage.producers import abort_index
 from raftkafka.storage.producers.state import load, snapshot_offsets
 from raftkafka.storage.recovery import files
-from raftkafka.storage.recovery.scan import Walk, walk_segment
+from raftkafka.storage.recovery.scan import Walk, read_little, walk_segment
 from raftkafka.storage.recovery.unknown_end import looks_torn, valid_after
 from raftkafka.storage.saved_log import RECOVERY_LIMIT_FILE, START_SUFFIX, load_recovery_limit
 from raftkafka.storage.segment.segment import Segment, base_offsets
@@ -137,11 +137,13 @@ class _Recovery:
     async def recover(self, *, knows_end: bool, now_ms: int) -> None:
         found, segments = self.found, self.found.segments
         swaps_are_sound = await self._finish_swaps()
-        await self._run(partial(self._find_segments, now_ms))
+        await self._run(partial(self._load_listing, now_ms))
         if not segments:
             self._begin_empty()
             self._check_end()
             return
+        if self._has_state and not self._clean and not (len(segments) == 1 and self._is_last_synced_once):
+            await self._disk.sync_names(self._directory)  # a killed process may have left them only in the page cache
         epochs = await self._saved_epochs()
         self._check_start(epochs)
         # If a swap cannot be completed, segments below the recovery point may be missing.
@@ -162,6 +164,11 @@ class _Recovery:
         else:
             await self._finish(first, epochs or EpochHistory())
 
+    @property
+    def _is_last_synced_once(self) -> bool:
+        """Whether the last segment has been synced since it was created or truncated."""
+        return self._has_state and self._saved.recovery_point > self.found.segments[-1].base_offset
+
     # The files
 
     async def _finish_swaps(self) -> bool:
@@ -174,7 +181,7 @@ class _Recovery:
         self.found.names = self._disk.list_dir(self._directory)
         return are_sound
 
-    def _find_segments(self, now_ms: int) -> None:
+    def _load_listing(self, now_ms: int) -> None:
         found = self.found
         for name in files.REPLACED_BY_STATE if self._has_state else ():
             if name in self._names:
@@ -182,6 +189,7 @@ class _Recovery:
         found.segments += files.find_segments(self._disk, self._directory, found.names, self._config, clean=self._clean)
         for segment in found.segments:
             segment.created_ms = now_ms
+        found.epochs = EpochHistory(sliced(self._saved.epochs))
 
     def _begin_empty(self) -> None:
         found, start = self.found, self.found.log_start_offset
@@ -201,7 +209,7 @@ class _Recovery:
     async def _saved_epochs(self) -> EpochHistory | None:
         """None if they must be derived from all batches."""
         if self._has_state:
-            return await self._run(lambda: EpochHistory(sliced(self._saved.epochs)))
+            return self.found.epochs
         epochs = await self._run(partial(load_epochs, self._disk, self._directory, self.found.names))
         first = self.found.segments[0]
         start = None if epochs is None else epochs.span_at(-1)[1]
@@ -325,9 +333,9 @@ class _Recovery:
         if not await self._run(partial(self._load_indexes, segment)):
             return False
         if segment.index is not None and segment.index.last is not None:
-            segment.note_first(await self._disk.read_cold(segment.opened(), 0, HEADER_BYTES))
+            segment.note_first(await read_little(self._disk, segment.opened(), 0, HEADER_BYTES))
             relative, position = segment.index.last
-            header = await self._disk.read_cold(segment.opened(), position, HEADER_BYTES)
+            header = await read_little(self._disk, segment.opened(), position, HEADER_BYTES)
             batch = shape_at(header, 0) if len(header) == HEADER_BYTES else None
             if batch is not None and batch.last_offset == segment.base_offset + relative:
                 walk.valid_end, walk.next_offset = position, batch.base_offset
@@ -394,6 +402,8 @@ class _Recovery:
         found, point = self.found, self._saved.recovery_point
         active, start = found.segments[-1], found.log_start_offset
         end = active.next_offset
+        if self._is_last_synced_once and end == self._durable_end:
+            point = Offset(end)  # the replay of the journal has synced the rest
         if found.producers.end > end:
             # A clean shutdown left a snapshot above the current log end, or the segments of a damaged log overlap.
             self._drop_snapshots(above=end)

@@ -10,7 +10,7 @@ from functools import partial
 from typing import Final
 
 from raftkafka.model.settings.values import INT64_MAX
-from raftkafka.ports.disk import Disk
+from raftkafka.ports.disk import Disk, File
 from raftkafka.record.header import HEADER_BYTES
 from raftkafka.replica.aborted import AbortedTransactions
 from raftkafka.replica.producers import ProducerTable
@@ -21,6 +21,7 @@ from raftkafka.storage.segment.segment import Segment
 from raftkafka.storage.steps import RunsSteps
 
 CHUNK_BYTES: Final = 4 << 20
+ON_LOOP_BYTES: Final = 16 << 10
 STEP_BATCHES: Final = 500
 """The most batches that are checked in one step."""
 
@@ -58,8 +59,9 @@ async def walk_segment(disk: Disk, segment: Segment, walk: Walk, *, sparse: bool
     if position == 0:
         segment.reset_indexes()
     count = CHUNK_BYTES
+    read = partial(read_little, disk) if file_bytes - position <= ON_LOOP_BYTES else disk.read_cold
     while position < file_bytes:
-        chunk = await disk.read_cold(file, position, min(count, file_bytes - position))
+        chunk = await read(file, position, min(count, file_bytes - position))
         state, batch, within = await run(partial(_take, segment, walk, chunk, position, file_bytes, sparse=sparse))
         position += within
         if state == "good":
@@ -73,6 +75,12 @@ async def walk_segment(disk: Disk, segment: Segment, walk: Walk, *, sparse: bool
                 # The last batch has reached the durable end only because its offset is too high.
                 walk.next_offset = walk.gap.start
             return
+
+
+async def read_little(disk: Disk, file: File, position: int, count: int) -> bytes:
+    """A start reads a little of thousands of logs. If that is cached, a thread would cost more than the read."""
+    cached = file.read_cached(position, count)
+    return await disk.read_cold(file, position, count) if cached is None else bytes(cached)
 
 
 def _take(

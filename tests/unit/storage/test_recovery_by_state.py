@@ -112,6 +112,7 @@ async def test_below_level_14_removed_indexes_are_derived_too(saved, logs, disk)
 
 async def test_described_segments_are_not_read(saved, disk, monkeypatch):
     await saved.fill()
+    disk.cold = True
     read, read_cold = set(), disk.read_cold
     monkeypatch.setattr(disk, "read_cold", lambda file, *part: read.add(file.path) or read_cold(file, *part))
     await saved.open()
