@@ -10,9 +10,10 @@ from __future__ import annotations
 import logging
 from asyncio.tasks import sleep
 from contextlib import suppress
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import Final, NamedTuple
 
 from raftkafka.broker import background
+from raftkafka.broker.logs.directory_in_use import DirectoryInUse
 from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.broker.turns import in_slices
 from raftkafka.metadata.image import PartitionState
@@ -20,9 +21,6 @@ from raftkafka.model.errors import FileError, StorageError
 from raftkafka.model.ids import NodeId, TopicIdPartition
 from raftkafka.model.slices import sliced
 from raftkafka.ports.disk import Disk
-
-if TYPE_CHECKING:
-    from raftkafka.broker.logs.log_dir import OpenLogDir
 
 _log = logging.getLogger("raftkafka.log")
 
@@ -39,7 +37,7 @@ class _Copy(NamedTuple):
 class DamagedCopies:
     """The copies in one log directory whose replicas are not in sync again. Later, a copy is left to the operator."""
 
-    def __init__(self, disk: Disk, opened: OpenLogDir) -> None:
+    def __init__(self, disk: Disk, opened: DirectoryInUse) -> None:
         self._disk = disk
         self._opened = opened
         self._copies: dict[TopicIdPartition, _Copy] = {}

@@ -12,9 +12,10 @@ import logging
 from asyncio.tasks import sleep
 from collections.abc import AsyncIterator, Callable, Iterator
 from contextlib import asynccontextmanager, suppress
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from raftkafka.broker import background
+from raftkafka.broker.logs.directory_in_use import DirectoryInUse
 from raftkafka.broker.logs.flusher import SHARE, SHARE_MIN, Flusher
 from raftkafka.broker.logs.journal_writer import PORTION_BYTES, JournalWriter
 from raftkafka.broker.logs.late_sync import AFTER_JOURNAL_S, LateSync
@@ -25,9 +26,6 @@ from raftkafka.model.ids import Offset, TopicIdPartition
 from raftkafka.ports.disk import Disk
 from raftkafka.storage.journal.replay import Journaled, Piece, note_replayed, replay
 from raftkafka.storage.journal.ring import Journal, Mark
-
-if TYPE_CHECKING:
-    from raftkafka.broker.logs.log_dir import OpenLogDir
 
 _log = logging.getLogger("raftkafka.log")
 
@@ -46,7 +44,7 @@ class JournalUpkeep:
         journal: Journal,
         left: Journaled | None,
         *,
-        directory: OpenLogDir,
+        directory: DirectoryInUse,
         writer: JournalWriter,
         flusher: Flusher,
         disk: Disk,
