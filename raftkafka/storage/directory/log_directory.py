@@ -289,7 +289,9 @@ class LogDirectory:
     def has(self, topic: str, topic_partition: TopicIdPartition) -> bool:
         """Whether the partition has a directory here, even one that has no topic id yet."""
         path = self.partition_path(topic, topic_partition.partition)
-        return self._disk.exists(path) and folders.read_topic_id(self._disk, path) in (None, topic_partition.topic_id)
+        listed = self.state.logs.get((topic, topic_partition.partition), LogState())
+        topic_id = folders.read_topic_id(self._disk, path) or listed.topic_id
+        return self._disk.exists(path) and topic_id in (None, topic_partition.topic_id)
 
     # Opening and creating logs
 

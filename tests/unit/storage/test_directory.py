@@ -262,3 +262,10 @@ async def test_a_topic_id_that_a_failed_sync_has_left_only_in_the_cache_is_not_b
     first.close()
     disk.sync_error = None
     assert open_directory(disk).discover() == []
+
+
+async def test_a_log_without_its_topic_id_is_not_taken_for_that_of_a_deleted_topic(disk):
+    directory = open_directory(disk)
+    path = await directory.create("t", TopicIdPartition(NEW, 0))
+    disk.remove(f"{path}/partition.metadata")
+    assert [directory.has("t", TopicIdPartition(each, 0)) for each in (OLD, NEW)] == [False, True]
