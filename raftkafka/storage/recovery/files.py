@@ -14,11 +14,13 @@ from raftkafka.storage.epoch_file import EPOCHS_FILE, NEXT_SUFFIX
 from raftkafka.storage.journal.voids import VOIDS_FILE
 from raftkafka.storage.producers.state import SNAPSHOT_SUFFIX
 from raftkafka.storage.recovery.scan import CHUNK_BYTES
+from raftkafka.storage.saved_log import START_SUFFIX
 from raftkafka.storage.segment.segment import (
     ABORT_INDEX_SUFFIX,
     ASIDE_SUFFIX,
     DELETED_SUFFIX,
     INDEX_SUFFIX,
+    LOG_SUFFIX,
     TIME_INDEX_SUFFIX,
     Segment,
     base_offsets,
@@ -53,6 +55,21 @@ def find_segments(disk: Disk, directory: str, names: Sequence[str], config: LogC
             segments[-1].next_offset = base
         segments.append(segment)
     return segments
+
+
+def announce_deletion(disk: Disk, directory: str, names: Sequence[str]) -> list[str]:
+    """Return `names`, with the file that announces the log start if a crash has kept only the rename of an old segment.
+
+    That rename shows the node's intent just as well, but `find_segments` removes it.
+    """
+    renamed = base_offsets(names, LOG_SUFFIX + DELETED_SUFFIX)
+    if not renamed or renamed[0] >= (start := min(base_offsets(names), default=0)):
+        return list(names)
+    name = file_name(start, START_SUFFIX)
+    with suppress(DiskFullError):
+        disk.open(f"{directory}/{name}", create=True).close()
+        disk.sync_dir(directory)
+    return sorted({*names, name})
 
 
 def drop_snapshots(disk: Disk, directory: str, offsets: Sequence[int], *, above: int) -> list[int]:

@@ -183,8 +183,9 @@ class _Recovery:
 
     def _load_listing(self, now_ms: int) -> None:
         found = self.found
-        for name in files.REPLACED_BY_STATE if self._has_state else ():
-            if name in self._names:
+        if self._has_state:
+            found.names = files.announce_deletion(self._disk, self._directory, found.names)
+            for name in sorted(self._names.intersection(files.REPLACED_BY_STATE)):
                 self._disk.remove(f"{self._directory}/{name}")
         found.segments += files.find_segments(self._disk, self._directory, found.names, self._config, clean=self._clean)
         for segment in found.segments:

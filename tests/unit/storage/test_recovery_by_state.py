@@ -159,6 +159,15 @@ async def test_retention_before_the_start_is_saved_is_no_damage(saved):
     assert (saved.state.logs[NAME].start, log.corruption, log.log_start_offset) == (0, None, 6)
 
 
+async def test_a_segment_that_was_renamed_for_its_deletion_is_not_missed(saved, disk):
+    await saved.fill()
+    disk.rename(saved.path(0), saved.path(0, ".log.deleted"))
+    for _ in range(2):
+        log = await saved.open()
+        assert (log.corruption, log.log_start_offset) == (None, 3)
+        disk.crash()
+
+
 @pytest.mark.parametrize("end", [0, 4, 7])
 async def test_a_truncation_lowers_the_durable_end_first(saved, disk, end):
     await saved.fill()
