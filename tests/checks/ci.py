@@ -6,7 +6,8 @@ Long parts come first, so that the short ones fill the end of a run.
 from tests.checks.part import Part, with_pytest
 
 SEED = 1
-LIMIT_S = 45 * 60
+LIMIT_S = 70 * 60
+"""It ends a part that hangs. A patient part gets little processor time until the others are done."""
 ENVIRONMENT = {"RAFTKAFKA_EXAMPLES": "0.1", "RAFTKAFKA_RAFT_SEEDS": "2"}
 
 _CLIENTS = (
