@@ -13,6 +13,7 @@ from collections.abc import Sequence
 from typing import Final
 
 from raftkafka.adapters.raft import directory as raft_directory
+from raftkafka.adapters.raft import synced_end
 from raftkafka.adapters.raft.journal_load import load
 from raftkafka.adapters.raft.snapshot import FILE_NAME as SNAPSHOT_FILE
 from raftkafka.model.errors import StartupError, StorageError, UnfitSettingsError
@@ -91,7 +92,7 @@ def remove_raft_files(disk: Disk, path: str) -> None:
     """Remove only the Raft files, because `metadata.log.dir` may be a log directory. Journals go first and the id last,
     so that the node refuses to start after a partial removal.
     """
-    for name in raft_files_in(disk, path):
+    for name in (*raft_files_in(disk, path), synced_end.FILE_NAME):
         disk.remove(f"{path}/{name}")
     disk.sync_dir(path)
 

@@ -15,6 +15,7 @@ from raftkafka.adapters.raft import directory as raft_directory
 from raftkafka.adapters.raft.consensus import RaftConsensus
 from raftkafka.adapters.raft.journal_load import load
 from raftkafka.adapters.raft.snapshot import SnapshotStore
+from raftkafka.adapters.raft.synced_end import SyncedEnd
 from raftkafka.adapters.raft.voters import VoterBook
 from raftkafka.adapters.raft.witnesses import Witnesses
 from raftkafka.broker.logs.log_dirs import LogDirs
@@ -83,6 +84,10 @@ def _check(settings: Settings, disk: Disk, path: str, history: Lineage, *, has_j
             raise ForeignHistoryError(f"{behind}: it was cut short, or the directories do not belong together")
         # A follower may learn of a commit before it has the entry. `HistoryGuard` restricts its vote meanwhile.
         _log.warning("%s: this node needs a leader that has that entry", behind)
+    if (journal.segment, journal.end) < SyncedEnd(disk, path).read():
+        raise StartupError(
+            f"the Raft journal in {path} lacks records that were synced: it was cut short, or is an older copy"
+        )
     if journal.segment:
         recorded = next((each.directory_id for each in book.current if each.node_id == settings.node_id), b"")
         _check_id(disk, path, recorded, is_alone=is_alone)

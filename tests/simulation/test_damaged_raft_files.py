@@ -152,12 +152,30 @@ def test_a_journal_that_went_back_helps_to_elect_no_node_that_lacks_committed_en
         term = cluster.nodes[1].node.parts.consensus.term
         cluster.kill(1, 2)
         damage(cluster, 2, "journal-", "stale", older=older)
+        cluster.disk(2).remove("/metadata/synced-end")  # as after a power loss
         cluster.world.boot(2)
         cluster.world.boot(3)
         await asyncio.sleep(5)
         assert max(cluster.nodes[each].node.parts.consensus.term for each in (2, 3)) <= term
         await cluster.start(1)
         await cluster.until(lambda: all("third" in each.node.image.topic_ids for each in cluster.nodes.values()))
+
+    cluster.run(story)
+
+
+def test_a_journal_that_went_back_is_noticed_before_the_history_knows_of_its_entries():
+    cluster = Cluster()
+
+    async def story():
+        await cluster.begin()
+        older, history = raft_files(cluster, 2, "journal-"), cluster.disk(2).read_file("/data/cluster-history")
+        await cluster.fill("second")
+        cluster.kill(1, 2, 3)
+        damage(cluster, 2, "journal-", "stale", older=older)
+        cluster.disk(2).write_atomic("/data/cluster-history", history)
+        cluster.world.boot(3)
+        (said,) = await refusals(cluster, 2)
+        assert "lacks records that were synced" in said
 
     cluster.run(story)
 

@@ -21,6 +21,7 @@ from typing import Final
 from raftkafka.adapters.raft import journal_records as records
 from raftkafka.adapters.raft.journal_load import load, segment_name
 from raftkafka.adapters.raft.library import Entry
+from raftkafka.adapters.raft.synced_end import SyncedEnd
 from raftkafka.broker import background
 from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.model.errors import DiskFullError, StartupError, StorageError
@@ -73,6 +74,7 @@ class Journal:
         self._segment = 0
         self._position = 0  # position of the next record
         self._synced = 0  # the file is durable up to this position
+        self._synced_end = SyncedEnd(disk, directory)
         self._pending: list[bytes] = []
         self._pending_bytes = 0
         self._written = 0  # records since the start of this process
@@ -137,6 +139,7 @@ class Journal:
                 await self._sync_task
         self._file.close()
         self._file = None
+        self._synced_end.close()
 
     # Changes: visible in memory immediately, written by `kick`, durable after its sync
 
@@ -235,6 +238,7 @@ class Journal:
         self._durable = max(self._durable, written)
         if file is self._file:
             self._synced = max(self._synced, position)
+            self._synced_end.note(self._segment, self._synced)
             self._remove(obsolete)
         while self._unsynced_entries and self._unsynced_entries[0][0] <= self._durable:
             self.durable_index = max(self.durable_index, self._unsynced_entries.popleft()[1])
