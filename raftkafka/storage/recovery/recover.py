@@ -84,7 +84,8 @@ async def recover(
     run: RunsSteps,
 ) -> Recovered:
     """See `Log.open`."""
-    disk.make_dir(directory)
+    if not saved.durable_end:
+        disk.make_dir(directory)
     recovery = _Recovery(disk, directory, config, saved, clean=clean, run=run)
     try:
         await recovery.recover(knows_end=saved.durable_end is not None and not acknowledges_unsynced, now_ms=now_ms)
@@ -149,11 +150,14 @@ class _Recovery:
         # If a swap cannot be completed, segments below the recovery point may be missing.
         first = self._first_to_scan() if self._has_state or (epochs is not None and swaps_are_sound) else 0
         await self._load_closed(first)
-        began = Walk(next_offset=segments[first].base_offset)
+        began = Walk(next_offset=segments[first].base_offset, may_be_cached=self._clean)
         is_trusted = self._clean and first == len(segments) - 1 and epochs is not None and await self._resume(began)
         if not is_trusted:
-            self._drop_snapshots(above=began.next_offset)
-        found.producers = await self._producers(found.snapshots, upto=began.next_offset)
+            # A removal costs a sync. The state vouches for the records below an earlier snapshot, so that one may stay.
+            vouched = min(self._saved.recovery_point, self._durable_end - 1) if self._has_state else 0
+            self._drop_snapshots(above=max(began.next_offset, vouched))
+        usable = [each for each in found.snapshots if is_trusted or each <= began.next_offset]
+        found.producers = await self._producers(usable, upto=began.next_offset)
         if epochs is not None:
             found.epochs = epochs.copy()
             found.epochs.truncate_from_end(Offset(self._saved.recovery_point if self._has_state else began.next_offset))
@@ -184,7 +188,8 @@ class _Recovery:
     def _load_listing(self, now_ms: int) -> None:
         found = self.found
         if self._has_state:
-            found.names = files.announce_deletion(self._disk, self._directory, found.names)
+            if not self._clean:
+                found.names = files.announce_deletion(self._disk, self._directory, found.names)
             for name in sorted(self._names.intersection(files.REPLACED_BY_STATE)):
                 self._disk.remove(f"{self._directory}/{name}")
         found.segments += files.find_segments(self._disk, self._directory, found.names, self._config, clean=self._clean)

@@ -32,6 +32,7 @@ class Walk:
 
     valid_end: int = 0
     next_offset: int = 0
+    may_be_cached: bool = False
     is_stopped: bool = False
     """Whether bad bytes follow `valid_end`."""
     durable_end: int = 0
@@ -59,7 +60,8 @@ async def walk_segment(disk: Disk, segment: Segment, walk: Walk, *, sparse: bool
     if position == 0:
         segment.reset_indexes()
     count = CHUNK_BYTES
-    read = partial(read_little, disk) if file_bytes - position <= ON_LOOP_BYTES else disk.read_cold
+    is_little = walk.may_be_cached and file_bytes - position <= ON_LOOP_BYTES
+    read = partial(read_little, disk) if is_little else disk.read_cold
     while position < file_bytes:
         chunk = await read(file, position, min(count, file_bytes - position))
         state, batch, within = await run(partial(_take, segment, walk, chunk, position, file_bytes, sparse=sparse))

@@ -58,6 +58,8 @@ Stored = bytes | PagedFile
 
 def stored_in(disk: Disk, path: str) -> Stored:
     size = disk.file_size(path)
+    if not size:
+        return b""
     return disk.read_file(path) if size <= PAGE_BYTES else PagedFile(disk, path, size)
 
 

@@ -42,9 +42,9 @@ def file_name(base_offset: int, suffix: str = LOG_SUFFIX) -> str:
 
 def base_offsets(names: Iterable[str], suffix: str = LOG_SUFFIX) -> list[int]:
     """The offsets in the names of a directory's segments, or of its files with another suffix, in ascending order."""
-    stems = (name.removesuffix(suffix) for name in names if name.endswith(suffix))
-    numbers = (int(stem) for stem in stems if len(stem) == NAME_DIGITS and stem.isdecimal() and stem.isascii())
-    return sorted(each for each in numbers if each <= INT64_MAX)
+    stems = [name.removesuffix(suffix) for name in names if name.endswith(suffix)]
+    numbers = [int(stem) for stem in stems if len(stem) == NAME_DIGITS and stem.isdecimal() and stem.isascii()]
+    return sorted([each for each in numbers if each <= INT64_MAX])
 
 
 class Segment(SegmentEnd):
