@@ -181,6 +181,16 @@ _RETRIABLE = frozenset(
 class RaftKafkaError(Exception):
     """The base class of all exceptions that raftkafka raises deliberately."""
 
+    def __reduce__(self) -> tuple[object, ...]:
+        """Pickling would call the constructor with `args`, which fits few subclasses."""
+        return _restored, (type(self), self.args), self.__dict__
+
+
+def _restored(kind: type[RaftKafkaError], args: tuple[object, ...]) -> RaftKafkaError:
+    error = kind.__new__(kind)
+    error.args = args
+    return error
+
 
 class ApiError(RaftKafkaError):
     """A request was refused: `code` says why in Kafka's terms, `message` says it in one clear line."""
