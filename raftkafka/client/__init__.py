@@ -53,6 +53,7 @@ if TYPE_CHECKING:
         RecordMetadata,
         ShareRecord,
         TopicPartition,
+        WrongThreadError,
     )
     from raftkafka.model.api.backup import BackupSource, StoreAccess
     from raftkafka.model.api.configs import AlterableConfig, AlterOperation, ResourceType
@@ -146,6 +147,7 @@ _HOMES = {
     "TopicPartition": "raftkafka.client.types",
     "TransactionAbortedError": "raftkafka.client.producer.errors",
     "TransactionStateError": "raftkafka.client.producer.errors",
+    "WrongThreadError": "raftkafka.client.types",
 }
 
 __all__ = [
@@ -219,6 +221,7 @@ __all__ = [
     "TopicPartition",
     "TransactionAbortedError",
     "TransactionStateError",
+    "WrongThreadError",
 ]
 
 

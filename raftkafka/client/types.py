@@ -134,6 +134,10 @@ class NotRunningError(RaftKafkaError):
     """The client has not been started, or was stopped."""
 
 
+class WrongThreadError(RaftKafkaError):
+    """The call comes from another thread, event loop or process than the one that runs the client. It has no effect."""
+
+
 class NothingToReadError(RaftKafkaError):
     """The consumer reads, but has neither subscribed nor been assigned a partition."""
 

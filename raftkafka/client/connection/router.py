@@ -17,6 +17,7 @@ from typing import Final
 from raftkafka.client.connection.address import Address
 from raftkafka.client.connection.backoff import Backoff
 from raftkafka.client.connection.cluster_view import ClusterView, in_parts
+from raftkafka.client.connection.loop_thread import LoopThread
 from raftkafka.client.connection.missing_partitions import MissingPartitions
 from raftkafka.client.connection.pool import PERMANENT, Channel, ChannelPool, Connect
 from raftkafka.client.connection.unreadable import UnreadableTopics
@@ -78,6 +79,7 @@ class Router:
         """A partitioned node keeps sending useless responses, so the next request does not prefer connected nodes."""
 
     async def start(self) -> None:
+        self.thread = LoopThread()
         if self._refresher is None:
             self._stopping = False
             self._refresher = asyncio.get_running_loop().create_task(self._refresh_until_stopped())

@@ -26,13 +26,14 @@ from raftkafka.client.connection.router import Router
 from raftkafka.client.connection.security import SecurityOptions, client_security
 from raftkafka.client.consumer.group.coordinator import Coordinator
 from raftkafka.client.consumer.group.subscription import checked_topics
+from raftkafka.client.handlers import check_handler
 from raftkafka.client.share.errors import AcknowledgementFailedError, AcknowledgementFailure
 from raftkafka.client.share.fetcher import ShareFetcher
-from raftkafka.client.share.handlers import Handler, check_handler
 from raftkafka.client.share.holdings import VERDICTS
 from raftkafka.client.share.member import ShareMember
 from raftkafka.client.share.polls import Polls
 from raftkafka.client.share.settings import ShareSettings
+from raftkafka.client.share.verdicts import Handler
 from raftkafka.client.share.workers import Running, Workers
 from raftkafka.client.types import NothingToReadError, NotRunningError, ShareRecord
 from raftkafka.model.api.share_fetch import AcknowledgeType
@@ -304,6 +305,7 @@ class ShareConsumer:
     def _check_running(self) -> None:
         if not self._running:
             raise NotRunningError("the consumer is not running: use `async with`, or start() it")
+        self._router.thread.check()
 
     def _check_readable(self) -> None:
         self._check_running()

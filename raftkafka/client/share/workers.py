@@ -11,16 +11,15 @@ import logging
 from asyncio.tasks import sleep
 from collections import deque
 from collections.abc import Awaitable, Callable
-from concurrent.futures import Future, ThreadPoolExecutor
+from concurrent.futures import Future
 from contextlib import suppress
-from contextvars import copy_context
-from inspect import iscoroutinefunction
 from typing import Final, cast
 
+from raftkafka.client.handlers import HandlerThreads, complete, in_own_context, is_async
 from raftkafka.client.share.errors import AcknowledgementFailure
 from raftkafka.client.share.fetcher import ShareFetcher
-from raftkafka.client.share.handlers import Handler, call, complete, outcome_of, verdict_on
 from raftkafka.client.share.jobs import Job, Jobs
+from raftkafka.client.share.verdicts import Handler, outcome_of, verdict_on
 from raftkafka.client.types import ShareRecord
 from raftkafka.model.api.share_fetch import AcknowledgeType
 from raftkafka.model.errors import ApiError, ErrorCode
@@ -57,8 +56,7 @@ class Workers:
         self._jobs = Jobs(fetcher.machine.buffer, fetcher.settings, concurrency, running.tasks)
         self._strays = running.strays
         self._loop = asyncio.get_running_loop()
-        is_async = iscoroutinefunction(handler) or iscoroutinefunction(type(handler).__call__)
-        self._threads = None if is_async else ThreadPoolExecutor(concurrency, "raftkafka-handler")
+        self._threads = None if is_async(handler) else HandlerThreads()
         self._tasks: set[_Task] = set()
         self._idle: deque[asyncio.Future[None]] = deque()
         self._drained: asyncio.Future[None] = self._loop.create_future()
@@ -104,7 +102,7 @@ class Workers:
             for task in others:
                 task.cancel()
             if self._threads is not None:
-                self._threads.shutdown(wait=False, cancel_futures=True)
+                self._threads.close()
         if others:
             await asyncio.wait(others)
         if overdue:  # they were cancelled before, and may be cleaning up
@@ -161,8 +159,7 @@ class Workers:
             kind = _RELEASE
             try:
                 while True:
-                    if (result := await (handler(job.record) if handler else self._in_thread(job))) is not None:
-                        await complete(result)
+                    await in_own_context(complete(handler(job.record) if handler else self._in_thread(job)))
                     if (now := time()) > self._slice_ends_s or not jobs.accept_and_take(job, now):
                         break
                     wake()
@@ -204,7 +201,7 @@ class Workers:
 
     async def _in_thread(self, job: Job) -> object:
         assert self._threads is not None
-        future = self._threads.submit(copy_context().run, call, self._handler, job.record)
+        future = self._threads.submit(self._handler, job.record)
         try:
             return await asyncio.wrap_future(future)
         except asyncio.CancelledError:

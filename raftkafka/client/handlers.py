@@ -1,0 +1,118 @@
+"""What a handler of records may be, and how one call of it runs. Layer 3.
+
+Invariant: each call has its own copy of the context, so that no call sees the context variables of another.
+"""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Awaitable, Callable, Generator
+from concurrent.futures import Future
+from contextlib import suppress
+from contextvars import copy_context
+from functools import partial
+from inspect import (
+    isasyncgen,
+    isasyncgenfunction,
+    isawaitable,
+    iscoroutinefunction,
+    isgenerator,
+    isgeneratorfunction,
+    signature,
+)
+from queue import SimpleQueue
+from types import coroutine
+from typing import Any, TypeVar
+
+_Record = TypeVar("_Record")
+
+
+def check_handler(handler: Callable[[_Record], object]) -> None:
+    """Raises TypeError."""
+    if not callable(handler):
+        raise TypeError(f"the handler must be a function, not {type(handler).__name__}")
+    if isgeneratorfunction(handler) or isasyncgenfunction(handler):
+        raise TypeError("the handler must not yield: calling a generator function does not run its body")
+    with suppress(ValueError):  # some built-in functions have no signature
+        try:
+            signature(handler, follow_wrapped=False).bind(None)
+        except TypeError as error:  # every record would fail
+            raise TypeError(f"the handler must take one argument, the record: {error}") from None
+
+
+def is_async(handler: Callable[[_Record], object]) -> bool:
+    """Whether the handler runs on the event loop. Any other runs in a thread, and may block."""
+    return iscoroutinefunction(handler) or iscoroutinefunction(type(handler).__call__)
+
+
+async def complete(result: object) -> None:
+    """A handler may return work that has not run yet, as a lambda that calls a coroutine function does."""
+    while isawaitable(result):
+        result = await result
+    if isgenerator(result) or isasyncgen(result):
+        raise TypeError("the handler returned a generator, which nothing runs")
+
+
+@coroutine
+def in_own_context(work: Awaitable[object]) -> Generator[Any, Any, None]:
+    """Await `work` in a copy of the current context. A task would do the same, but costs two turns of the loop."""
+    context, steps = copy_context(), work.__await__()
+    resume: Callable[[Any], Any] = steps.send
+    given: object = None
+    while True:
+        try:
+            awaited = context.run(resume, given)
+        except StopIteration:
+            return
+        try:
+            resume, given = steps.send, (yield awaited)
+        except BaseException as error:  # noqa: BLE001 - it is raised within `work`
+            resume, given = steps.throw, error
+
+
+class HandlerThreads:
+    """Runs plain handlers. Unlike those of an executor, the threads do not keep the process alive if a handler hangs.
+
+    A thread starts whenever all others are busy, so the caller limits the number of calls.
+    """
+
+    def __init__(self) -> None:
+        self._calls: SimpleQueue[tuple[Future[object], Callable[[], object]] | None] = SimpleQueue()
+        self._idle = threading.Semaphore(0)
+        self._count = 0
+
+    def submit(self, handler: Callable[[_Record], object], record: _Record) -> Future[object]:
+        if not self._idle.acquire(blocking=False):
+            threading.Thread(target=self._serve, name=f"raftkafka-handler_{self._count}", daemon=True).start()
+            self._count += 1
+        future: Future[object] = Future()
+        self._calls.put((future, partial(copy_context().run, handler, record)))
+        return future
+
+    def close(self) -> None:
+        """Returns at once. Each thread ends when the calls so far are done."""
+        for _ in range(self._count):
+            self._calls.put(None)
+
+    def _serve(self) -> None:
+        while (call := self._calls.get()) is not None:
+            self._run(*call)
+            del call  # an idle thread must not keep its last record
+
+    def _run(self, future: Future[object], call: Callable[[], object]) -> None:
+        report: Callable[[], None] | None = None
+        if future.set_running_or_notify_cancel():
+            try:
+                report = partial(future.set_result, _without_stop_iteration(call))
+            except BaseException as error:  # noqa: BLE001 - the future passes it on
+                report = partial(future.set_exception, error)
+        self._idle.release()  # before the report, which may lead to the next call
+        if report is not None:
+            report()
+
+
+def _without_stop_iteration(call: Callable[[], object]) -> object:
+    try:
+        return call()
+    except StopIteration as error:  # a future of Python 3.11 refuses it, and would never end
+        raise RuntimeError("the handler raised StopIteration") from error
