@@ -130,6 +130,17 @@ class BufferFullError(RaftKafkaError):
     """`buffer_memory` is full and the record was not accepted. Wait for `Producer.ready` and send again."""
 
 
+class RecordsLostError(ApiError):
+    """`count` records have failed, and no future has passed their error to the program.
+
+    `code` is that of the first failure, which is also the `__cause__`. After REQUEST_TIMED_OUT, they may be written.
+    """
+
+    def __init__(self, code: ErrorCode, message: str = "", count: int = 0) -> None:
+        super().__init__(code, message)
+        self.count = count
+
+
 class NotRunningError(RaftKafkaError):
     """The client has not been started, or was stopped."""
 

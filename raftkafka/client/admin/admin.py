@@ -108,14 +108,20 @@ class Admin(
 
     async def start(self) -> None:
         if not self._running:
-            self._router = Router(bootstrap=self._bootstrap, connect=self._connect, random=self._random)
+            self._started_router = Router(bootstrap=self._bootstrap, connect=self._connect, random=self._random)
             self._running = True
             await self._router.start()
 
     async def stop(self) -> None:
         if self._running:
-            self._running = False
-            await self._router.stop()
+            router, self._running = self._router, False
+            await router.stop()
+
+    @property
+    def _router(self) -> Router:  # type: ignore[override]
+        """Every call begins here."""
+        self._started_router.thread.check()
+        return self._started_router
 
     async def __aenter__(self) -> Self:
         await self.start()

@@ -78,7 +78,7 @@ class ChannelPool:
         """Return the running connection attempt, starting one if needed."""
         key = (address, purpose)
         task = self._connecting.get(key)
-        if task is None:
+        if task is None or task.cancelling():
             task = asyncio.get_running_loop().create_task(self._open(key))
             self._connecting[key] = task
             task.add_done_callback(_retrieve)
@@ -103,7 +103,8 @@ class ChannelPool:
             self._channels[key] = channel
             return channel
         finally:
-            del self._connecting[key]
+            if self._connecting.get(key) is asyncio.current_task():
+                del self._connecting[key]
 
     def keep_only(self, addresses: Collection[Address]) -> None:
         """Close connections to other addresses (a broker that moved)."""

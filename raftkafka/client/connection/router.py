@@ -10,7 +10,7 @@ from __future__ import annotations
 import asyncio
 import logging
 from asyncio.tasks import sleep
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Sequence
 from random import Random
 from typing import Final
 
@@ -48,9 +48,10 @@ class Router:
         random: Random,
         metadata_max_age_s: float = 300.0,
         allow_auto_topic_creation: bool = False,
-        on_abandoned: Callable[[], None] = lambda: None,
+        on_abandoned: Callable[[], Awaitable[None] | None] = lambda: None,
     ) -> None:
-        """`on_abandoned` is called when the event loop ends although `stop` was never called."""
+        """`on_abandoned` is called when the event loop ends although `stop` was not called. It may delay that end."""
+        self.thread = LoopThread()
         self.view = ClusterView()
         self.unreadable = UnreadableTopics()
         self.on_update: list[Callable[[], None]] = []
@@ -71,7 +72,7 @@ class Router:
         self._demand = asyncio.Event()
         self._waiters: list[asyncio.Future[None]] = []
         self._refresher: asyncio.Task[None] | None = None
-        self._stopping = False
+        self._stopping = self._was_started = False
         self._on_abandoned = on_abandoned
         self._last_failure: RaftKafkaError | None = None
         self._failures = 0
@@ -79,17 +80,24 @@ class Router:
         """A partitioned node keeps sending useless responses, so the next request does not prefer connected nodes."""
 
     async def start(self) -> None:
-        self.thread = LoopThread()
-        if self._refresher is None:
-            self._stopping = False
+        """Also revives a router whose tasks `asyncio.run` has cancelled at its end, so that a client can stop in order."""
+        self._stopping = False
+        if self._refresher is None or self._refresher.cancelling():
+            if self._was_started:
+                self.request_update()  # the cancellation may have interrupted one
+            self._was_started = True
             self._refresher = asyncio.get_running_loop().create_task(self._refresh_until_stopped())
+
+    async def rest(self) -> None:
+        """Stop refreshing until the next `start`."""
+        refresher, self._refresher = self._refresher, None
+        if refresher is not None and refresher is not asyncio.current_task():
+            refresher.cancel()
+            await asyncio.gather(refresher, return_exceptions=True)
 
     async def stop(self) -> None:
         self._stopping = True
-        if self._refresher is not None:
-            self._refresher.cancel()
-            await asyncio.gather(self._refresher, return_exceptions=True)
-            self._refresher = None
+        await self.rest()
         await self._pool.close()
         waiters, self._waiters = self._waiters, []
         for waiter in waiters:
@@ -176,6 +184,8 @@ class Router:
 
         def done(task: asyncio.Task[Channel]) -> None:
             if task.cancelled():
+                if not self._stopping:
+                    on_done(NotReachableError(f"the attempt to connect to broker {node_id} was cancelled"))
                 return
             error = task.exception()
             if error is not None and not isinstance(error, RaftKafkaError):
@@ -244,8 +254,8 @@ class Router:
         try:
             await self._refresh_for_ever()
         except asyncio.CancelledError:
-            if not self._stopping:
-                self._on_abandoned()
+            if self._refresher is asyncio.current_task() and (ending := self._on_abandoned()) is not None:
+                await ending
             raise
 
     async def _refresh_for_ever(self) -> None:
