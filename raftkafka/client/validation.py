@@ -3,11 +3,14 @@
 from __future__ import annotations
 
 from operator import index
+from typing import Final
 
 from raftkafka.client.types import Headers
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.topics import NAME_MAX_CHARS
 from raftkafka.record.layout import RecordFields
+
+_BUFFERS: Final = bytes | bytearray | memoryview
 
 
 def checked_topic(name: str) -> str:
@@ -37,18 +40,21 @@ def checked_record(key: bytes | None, value: bytes | None, timestamp_ms: int, he
         value = _as_bytes(value)
     if key.__class__ is not bytes and key is not None:
         key = _as_bytes(key)
-    if headers:
-        headers = tuple((_as_name(name), None if content is None else _as_bytes(content)) for name, content in headers)
-    return key, value, index(timestamp_ms), headers
+    if not headers:
+        return key, value, index(timestamp_ms), ()
+    copied = [(_as_name(name), None if content is None else _as_bytes(content)) for name, content in headers]
+    return key, value, index(timestamp_ms), tuple(copied)
 
 
 def _as_bytes(given: object) -> bytes:
-    if isinstance(given, bytes | bytearray | memoryview):
+    if isinstance(given, _BUFFERS):
         return bytes(given)
     raise TypeError(f"expected bytes, not {type(given).__name__}")
 
 
 def _as_name(given: object) -> str:
     if isinstance(given, str):
+        if not given.isascii():
+            given.encode()  # a lone surrogate would otherwise fail the whole batch, when it is sent
         return given
     raise TypeError(f"a header's name must be a str, not {type(given).__name__}")

@@ -11,7 +11,9 @@ from collections import deque
 from collections.abc import Callable, Sequence
 from typing import Final
 
-from raftkafka.client.producer.batch import OnDone, PartitionQueue, ProducerBatch
+from raftkafka.client.losses import Losses, Outputs
+from raftkafka.client.producer.batch import PartitionQueue, ProducerBatch
+from raftkafka.client.producer.bulk import BulkDelivery
 from raftkafka.client.producer.compiled import Room
 from raftkafka.client.types import BufferFullError, RecordMetadata, TopicPartition
 from raftkafka.model.errors import ApiError
@@ -23,9 +25,16 @@ class Accumulator(Room):
     """All queues of one producer, and the memory that they share."""
 
     def __init__(
-        self, *, batch_size: int, memory_max_bytes: int, delivery_timeout_s: float, compression: int = NO_COMPRESSION
+        self,
+        *,
+        batch_size: int,
+        memory_max_bytes: int,
+        delivery_timeout_s: float,
+        losses: Losses,
+        compression: int = NO_COMPRESSION,
     ) -> None:
         self.queues: dict[TopicPartition, PartitionQueue] = {}
+        self._losses = losses
         self.used_bytes = 0
         self.batch_size: Final = batch_size
         self.max_bytes = memory_max_bytes
@@ -104,14 +113,16 @@ class Accumulator(Room):
         if batch is None or opened:
             self.used_bytes += HEADER_BYTES
             batch = self._new_batch(queue)
-        batch.outcome.futures[len(batch.records)] = future
+        batch.outcome.adopt(len(batch.records), future)
         batch.records.append(record)
         batch.size_bytes += size_bytes
         return opened or batch.size_bytes >= self.batch_size
 
-    def append_encoded(self, queue: PartitionQueue, encoded: bytearray, record_count: int, on_done: OnDone) -> None:
+    def append_encoded(self, queue: PartitionQueue, encoded: bytearray, record_count: int, bulk: BulkDelivery) -> None:
         """Add a batch that is ready to be sent, its bytes reserved already."""
-        self._new_batch(queue).hold(encoded, record_count, on_done)
+        batch = self._new_batch(queue)
+        batch.hold(encoded, record_count, bulk.part(record_count))
+        batch.outcome.outputs = bulk.outputs
 
     def _new_batch(self, queue: PartitionQueue) -> ProducerBatch:
         now = self._loop.time()
@@ -130,9 +141,9 @@ class Accumulator(Room):
 
     def fail(self, batch: ProducerBatch, error: ApiError) -> None:
         if self.on_failure is None:
-            batch.fail(error)
+            batch.fail(error, self._losses)
         else:
-            batch.fail(self.on_failure(error), reported=True)
+            batch.fail(self.on_failure(error), None)
         self._forget(batch)
 
     def _forget(self, batch: ProducerBatch) -> None:
@@ -149,9 +160,9 @@ class Accumulator(Room):
         """Records that are neither acknowledged nor failed."""
         return sum(batch.record_count for batch in self._incomplete)
 
-    def incomplete(self) -> Sequence[asyncio.Future[None]]:
-        """One future for each batch that is neither acknowledged nor failed."""
-        return [batch.finished() for batch in self._incomplete]
+    def incomplete(self, outputs: Outputs | None = None) -> Sequence[asyncio.Future[None]]:
+        """One future for each batch that is neither acknowledged nor failed. `outputs` selects those with its records."""
+        return [batch.finished() for batch in self._incomplete if outputs is None or outputs in batch.outcome.outputs]
 
     def forget_numbers(self) -> None:
         """Reset all queues, so that they use the producer id and epoch of the next transaction."""

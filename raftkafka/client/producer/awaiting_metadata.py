@@ -7,9 +7,11 @@ from __future__ import annotations
 
 import asyncio
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
+from raftkafka.client.losses import Losses, Outputs
+from raftkafka.client.producer.futures import Delivery, Outcome
 from raftkafka.client.types import RecordMetadata
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.record.layout import RecordFields
@@ -38,9 +40,10 @@ class AwaitingMetadata:
         drop: Callable[[int], None],
         request_update: Callable[[], None],
         max_block_s: float,
+        losses: Losses,
         on_failure: Callable[[Exception], Exception] | None = None,
     ) -> None:
-        """`on_failure` is called for each record that fails here; it gives the error for the record's future."""
+        """`on_failure` is called when records fail here; it gives the error for their futures."""
         self.empty = asyncio.Event()
         self.empty.set()
         self._settle = settle
@@ -48,6 +51,7 @@ class AwaitingMetadata:
         self._drop = drop
         self._request_update = request_update
         self._max_block_s = max_block_s
+        self._losses = losses
         self._on_failure = on_failure
         self._queues: dict[str, deque[_Waiting]] = {}
         self._loop = asyncio.get_running_loop()
@@ -58,6 +62,10 @@ class AwaitingMetadata:
 
     def __len__(self) -> int:
         return sum(map(len, self._queues.values()))
+
+    def has_any_of(self, outputs: Outputs) -> bool:
+        futures = (each.future for queue in self._queues.values() for each in queue)
+        return any(isinstance(each, Delivery) and outputs in each.outcome.outputs for each in futures)
 
     def add(
         self,
@@ -101,10 +109,8 @@ class AwaitingMetadata:
     def _route_one(self, topic: str, waiting: _Waiting) -> None:
         try:
             self._route(topic, waiting.partition, waiting.record, waiting.size_bytes, waiting.future)
-        except (ArithmeticError, LookupError, TypeError, ValueError) as error:
-            # A custom partitioner raised: fail only this record.
-            self._drop(waiting.size_bytes)
-            self._tell(waiting.future, error)
+        except Exception as error:  # noqa: BLE001 - a custom partitioner raised: fail only this record
+            self._fail_together([waiting], error)
 
     def _expire(self) -> None:
         self._timer = None
@@ -119,20 +125,23 @@ class AwaitingMetadata:
             self._timer = self._loop.call_at(earliest, self._expire)
 
     def _fail(self, topic: str, error: ApiError, *, until: float | None = None) -> None:
-        queue = self._queues[topic]
+        queue, failed = self._queues[topic], []
         while queue and (until is None or queue[0].deadline <= until):
-            waiting = queue.popleft()
-            self._drop(waiting.size_bytes)
-            self._tell(waiting.future, error)
+            failed.append(queue.popleft())
         if not queue:
             del self._queues[topic]
+        if failed:
+            self._fail_together(failed, error)
 
-    def _tell(self, future: asyncio.Future[RecordMetadata], error: Exception) -> None:
-        told = error if self._on_failure is None else self._on_failure(error)
-        if not future.done():
-            future.set_exception(told)
-            if self._on_failure is not None:
-                future.exception()  # mark as retrieved: the error is reported elsewhere
+    def _fail_together(self, failed: Sequence[_Waiting], error: Exception) -> None:
+        outcome = Outcome(self._loop)
+        for index, waiting in enumerate(failed):
+            self._drop(waiting.size_bytes)
+            outcome.adopt(index, waiting.future)
+        if self._on_failure is None:
+            outcome.fail(error, len(failed), self._losses)
+        else:
+            outcome.fail(self._on_failure(error), len(failed), None)
 
     def _note_if_empty(self) -> None:
         if not self._queues:

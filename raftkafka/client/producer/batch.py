@@ -13,6 +13,7 @@ from itertools import takewhile
 from typing import Final, NamedTuple
 
 from raftkafka.client.connection.pool import Channel
+from raftkafka.client.losses import Losses
 from raftkafka.client.producer.compiled import Filling
 from raftkafka.client.producer.futures import Outcome
 from raftkafka.client.types import UNKNOWN_OFFSET, TopicPartition
@@ -117,9 +118,9 @@ class ProducerBatch(Filling):
         self.outcome.succeed(topic_partition, base_offset, log_append_time_ms, self.records)
         self._finish(base_offset, None)
 
-    def fail(self, error: ApiError, *, reported: bool = False) -> None:
-        """`reported` means that the application sees the error even if it ignores the futures."""
-        self.outcome.fail(error, len(self.records), reported=reported)
+    def fail(self, error: ApiError, losses: Losses | None) -> None:
+        """`losses` is None if the application sees the error even if it ignores the futures."""
+        self.outcome.fail(error, len(self.records), losses)
         self._finish(UNKNOWN_OFFSET, error)
 
     def _finish(self, base_offset: int, error: ApiError | None) -> None:

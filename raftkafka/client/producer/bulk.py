@@ -6,7 +6,9 @@ import asyncio
 from collections.abc import Iterator, Sequence
 from typing import Final
 
+from raftkafka.client.losses import Losses
 from raftkafka.client.producer.batch import OnDone
+from raftkafka.client.producer.futures import Outcome
 from raftkafka.client.types import UNKNOWN_OFFSET, BatchMetadata, TopicPartition
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.record.build import encode_values
@@ -50,19 +52,19 @@ def encode_chunk(
             yield from encode_chunk(part, timestamp_ms, bytes_max, checksum=checksum, compression=compression)
 
 
-class BulkDelivery:
-    """Tracks the batches of one `send_batch`; `future` resolves when the last one completes."""
+class BulkDelivery(Outcome):
+    """Tracks the batches of one `send_batch`. Its future resolves when the last one completes."""
 
-    def __init__(self, topic_partition: TopicPartition, count: int, future: asyncio.Future[BatchMetadata]) -> None:
-        self.future = future
+    def __init__(self, topic_partition: TopicPartition, count: int, losses: Losses | None) -> None:
+        super().__init__(asyncio.get_running_loop())
         self._topic_partition = topic_partition
+        self._losses = losses
+        self._failed_count = 0
         self._count = count
         self._parts = 0
         self._open = 1  # `seal` removes this count
-        self._base_offset = UNKNOWN_OFFSET
         self._last_offset = UNKNOWN_OFFSET
         self._last_part = -1
-        self._error: ApiError | None = None
 
     def part(self, record_count: int) -> OnDone:
         """Return the completion callback for the next batch of `record_count` records."""
@@ -72,6 +74,7 @@ class BulkDelivery:
         def on_done(base_offset: int, error: ApiError | None) -> None:
             if error is not None:
                 self._error = self._error or error
+                self._failed_count += record_count
             elif base_offset != UNKNOWN_OFFSET:
                 if number == 0:
                     self._base_offset = base_offset
@@ -88,11 +91,15 @@ class BulkDelivery:
 
     def _close_one(self) -> None:
         self._open -= 1
-        if self._open or self.future.done():
+        if self._open:
             return
         if self._error is not None:
-            self.future.set_exception(self._error)
+            self.fail(self._error, self._failed_count, self._losses)
         else:
-            self.future.set_result(
-                BatchMetadata(*self._topic_partition, self._base_offset, self._last_offset, self._count)
-            )
+            self.succeed(self._topic_partition, self._base_offset, -1, ())
+
+    def _has_unused_futures(self, used: int, count: int) -> bool:
+        return not used
+
+    def _metadata(self, index: int) -> BatchMetadata:
+        return BatchMetadata(*self._topic_partition, self._base_offset, self._last_offset, self._count)

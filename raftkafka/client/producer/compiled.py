@@ -8,9 +8,9 @@ from raftkafka.compiled import load
 
 IS_COMPILED: Final = load("values._fast")
 if IS_COMPILED:
-    from raftkafka.compiled.values._fast import Appender, Filling, Room, Sticky
+    from raftkafka.compiled.values._fast import Appender, Filling, Room, Sticky, murmur2
 else:
-    from raftkafka.client.producer.appending import Appender, Filling, Room, Sticky
+    from raftkafka.client.producer.appending import Appender, Filling, Room, Sticky, murmur2
 
 
-__all__ = ["IS_COMPILED", "Appender", "Filling", "Room", "Sticky"]
+__all__ = ["IS_COMPILED", "Appender", "Filling", "Room", "Sticky", "murmur2"]

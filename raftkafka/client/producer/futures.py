@@ -10,16 +10,33 @@ import asyncio
 from array import array
 from collections.abc import Callable, Generator, Sequence
 from contextvars import Context
-from typing import Any, Final
+from typing import Any, Final, Self, TypeVar
 
-from raftkafka.client.types import UNKNOWN_OFFSET, RecordMetadata, TopicPartition
-from raftkafka.model.errors import ApiError
+from raftkafka.client.losses import Loss, Losses, Outputs
+from raftkafka.client.types import UNKNOWN_OFFSET, BatchMetadata, RecordMetadata, TopicPartition
 from raftkafka.record.layout import RecordFields
 
 _NOWHERE: Final = TopicPartition("", -1)
+_Metadata = TypeVar("_Metadata")
 
 
-class Outcome:
+class Pending:
+    """What the future of a record refers to until the record is in a batch. `outputs` are those that it belongs to."""
+
+    __slots__ = ("loop", "outputs")
+
+    def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
+        self.loop = loop
+        self.outputs: tuple[Outputs, ...] = ()
+
+    def join(self, index: int, future: asyncio.Future[Any]) -> None:
+        """Called when the program first uses the future."""
+
+    def belongs_to(self, outputs: tuple[Outputs, ...]) -> None:
+        self.outputs = tuple(dict.fromkeys(self.outputs + outputs)) if self.outputs else outputs
+
+
+class Outcome(Pending):
     """The result of one batch. `futures` holds the initialized futures by record index."""
 
     __slots__ = (
@@ -27,25 +44,37 @@ class Outcome:
         "_done",
         "_error",
         "_log_append_time_ms",
+        "_loss",
         "_times",
         "_topic_partition",
         "_unseen",
         "futures",
-        "loop",
     )
 
     def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
         self.loop = loop
-        self.futures: dict[int, asyncio.Future[RecordMetadata]] = {}
+        self.outputs = ()
+        self.futures: dict[int, asyncio.Future[Any]] = {}
         self._topic_partition = _NOWHERE
         self._done = False
         self._base_offset = UNKNOWN_OFFSET
         self._log_append_time_ms = -1
         self._times: Sequence[int] = ()
-        self._error: ApiError | None = None
+        self._error: Exception | None = None
+        self._loss: Loss | None = None
         self._unseen: asyncio.Future[None] | None = None
 
-    def join(self, index: int, future: asyncio.Future[RecordMetadata]) -> None:
+    def adopt(self, index: int, future: asyncio.Future[Any]) -> None:
+        """Make `future` that of the record at `index`."""
+        if isinstance(future, Delivery):
+            if future.outcome.outputs:
+                self.belongs_to(future.outcome.outputs)
+            future.outcome, future.index = self, index
+            if not future.is_set_up:
+                return
+        self.futures[index] = future
+
+    def join(self, index: int, future: asyncio.Future[Any]) -> None:
         """Register the future of the record at `index`. It resolves immediately if the batch is complete."""
         if not self._done:
             self.futures[index] = future
@@ -54,6 +83,8 @@ class Outcome:
         else:
             if self._unseen is not None:
                 self._unseen.exception()  # mark the exception as retrieved
+            if self._loss is not None:
+                self._loss.count = 0
             future.set_exception(self._error)
 
     def succeed(
@@ -78,24 +109,38 @@ class Outcome:
             if not futures[index].done():
                 futures[index].set_result(self._metadata(index))
 
-    def fail(self, error: ApiError, count: int, *, reported: bool = False) -> None:
-        """`reported`: the application gets the error another way, so asyncio need not warn about unretrieved
-        exceptions.
+    def fail(self, error: Exception, count: int, losses: Losses | None) -> None:
+        """Fail `count` records, and add them to `losses` unless a future passes the error to the program.
+
+        Without `losses`, the program gets the error another way, so asyncio need not warn about unretrieved exceptions.
         """
         self._done = True
         self._error = error
         futures, self.futures = self.futures, {}
+        is_handled = False
         for index in sorted(futures):
-            if not futures[index].done():
-                futures[index].set_exception(error)
-                if reported:
-                    futures[index].exception()
-        if len(futures) < count and not reported:
+            if not (future := futures[index]).done():
+                future.set_exception(error)
+                is_handled = is_handled or isinstance(future, Delivery)
+                if losses is None:
+                    future.exception()
+        if losses is None:
+            return
+        if self._has_unused_futures(len(futures), count):
             # Make asyncio log an unretrieved error once per batch.
             self._unseen = self.loop.create_future()
             self._unseen.set_exception(error)
+        # The caller of `send_and_wait` gets either the error or its own cancellation.
+        awaited = sum(not isinstance(each, Delivery) for each in futures.values())
+        if count > awaited and not is_handled:
+            self._loss = Loss(error, count - awaited)
+            for each in (losses, *[outputs.losses for outputs in self.outputs]):
+                each.add(self._loss)
 
-    def _metadata(self, index: int) -> RecordMetadata:
+    def _has_unused_futures(self, used: int, count: int) -> bool:
+        return used < count
+
+    def _metadata(self, index: int) -> RecordMetadata | BatchMetadata:
         base = self._base_offset
         time_ms = self._log_append_time_ms
         topic, partition = self._topic_partition
@@ -107,22 +152,31 @@ class Outcome:
         )
 
 
-class Delivery(asyncio.Future[RecordMetadata]):
-    """The future of one record. Made by an `Appender` without `__init__`; `outcome` is None once it is set up."""
+class Delivery(asyncio.Future[_Metadata]):
+    """The future of a `send` or a `send_batch`. It is made without `__init__`, by `of` or by an `Appender`."""
 
-    __slots__ = ("index", "outcome")
+    __slots__ = ("_is_set_up", "index", "outcome")
 
     index: int
-    outcome: Outcome | None
+    outcome: Pending
+
+    @classmethod
+    def of(cls, outcome: Pending) -> Self:
+        made = cls.__new__(cls)
+        made.outcome, made.index = outcome, 0
+        return made
+
+    @property
+    def is_set_up(self) -> bool:
+        return hasattr(self, "_is_set_up")
 
     def _set_up(self) -> None:
-        outcome = self.outcome
-        if outcome is not None:
-            self.outcome = None
-            super().__init__(loop=outcome.loop)
-            outcome.join(self.index, self)
+        if not hasattr(self, "_is_set_up"):
+            self._is_set_up = True
+            super().__init__(loop=self.outcome.loop)
+            self.outcome.join(self.index, self)
 
-    def __await__(self) -> Generator[Any, None, RecordMetadata]:
+    def __await__(self) -> Generator[Any, None, _Metadata]:
         self._set_up()
         return super().__await__()
 
@@ -136,7 +190,7 @@ class Delivery(asyncio.Future[RecordMetadata]):
         self._set_up()
         return super().done()
 
-    def result(self) -> RecordMetadata:
+    def result(self) -> _Metadata:
         self._set_up()
         return super().result()
 
@@ -160,7 +214,7 @@ class Delivery(asyncio.Future[RecordMetadata]):
         self._set_up()
         return super().remove_done_callback(fn)
 
-    def set_result(self, result: RecordMetadata, /) -> None:
+    def set_result(self, result: _Metadata, /) -> None:
         self._set_up()
         super().set_result(result)
 

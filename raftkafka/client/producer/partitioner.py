@@ -4,32 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from random import Random
-from struct import iter_unpack
-from typing import Final
 
-from raftkafka.client.producer.compiled import Sticky
+from raftkafka.client.producer.compiled import Sticky, murmur2
 
 Partitioner = Callable[[bytes, int], int]
 """`(key, partition count) -> partition`, for records that have a key."""
-
-_SEED: Final = 0x9747B28C
-_M: Final = 0x5BD1E995
-_MASK: Final = 0xFFFFFFFF
-
-
-def murmur2(key: bytes) -> int:
-    """MurmurHash2, 32 bits, seed 0x9747b28c, as a signed integer: `org.apache.kafka.common.utils.Utils.murmur2`."""
-    length = len(key)
-    whole = length & ~3
-    hashed = _SEED ^ length
-    for (word,) in iter_unpack("<I", key[:whole]):
-        word = word * _M & _MASK  # noqa: PLW2901 - the mixed word, as the reference calls it
-        hashed = (hashed * _M & _MASK) ^ ((word ^ word >> 24) * _M & _MASK)
-    if length != whole:
-        hashed = (hashed ^ int.from_bytes(key[whole:], "little")) * _M & _MASK
-    hashed = (hashed ^ hashed >> 13) * _M & _MASK
-    hashed ^= hashed >> 15
-    return hashed - (1 << 32) if hashed & 0x80000000 else hashed
 
 
 def partition_by_key(key: bytes, partitions: int) -> int:

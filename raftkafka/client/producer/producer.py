@@ -12,6 +12,7 @@ import logging
 from asyncio.tasks import sleep
 from collections.abc import Sequence
 from random import Random
+from threading import get_ident
 from types import TracebackType
 from typing import TYPE_CHECKING, Final, Self, Unpack
 
@@ -22,9 +23,12 @@ from raftkafka.client.connection.first_contact import FirstContact
 from raftkafka.client.connection.pool import Connect
 from raftkafka.client.connection.router import Router
 from raftkafka.client.connection.security import SecurityOptions, client_security
+from raftkafka.client.losses import WATCHING, Losses, Outputs
 from raftkafka.client.producer.accumulator import Accumulator
 from raftkafka.client.producer.awaiting_metadata import AwaitingMetadata
 from raftkafka.client.producer.bulk import BulkDelivery, encode_chunk, records_per_chunk
+from raftkafka.client.producer.ending import flush_to_end
+from raftkafka.client.producer.futures import Delivery, Pending
 from raftkafka.client.producer.partitioner import Partitioner, StickyChoice, partition_by_key
 from raftkafka.client.producer.producer_id import Identity
 from raftkafka.client.producer.sender import Sender, SenderSettings
@@ -58,6 +62,7 @@ IN_FLIGHT_MAX: Final = 5
 """Kafka's limit with idempotence: brokers remember this many batches per producer."""
 
 _ACKS: Final = {"all": -1, -1: -1, 0: 0, 1: 1, "0": 0, "1": 1, "-1": -1}
+_watching: Final = WATCHING.get
 
 
 class Producer(Transactional):
@@ -164,7 +169,8 @@ class Producer(Transactional):
         self._sticky: dict[str, StickyChoice] = {}
         self._routes: dict[str, Route] = {}
         """Empty unless the producer runs."""
-        self._running = False
+        self._losses = Losses()
+        self._running = self._is_stopping = False
 
     async def start(self) -> None:
         """Start the producer. It connects in the background, so `send` may be called immediately."""
@@ -180,11 +186,13 @@ class Producer(Transactional):
             allow_auto_topic_creation=self._allow_auto_create_topics,
             on_abandoned=self._abandoned,
         )
+        self._thread = self._router.thread
         self._accumulator = Accumulator(
             batch_size=self._batch_size,
             memory_max_bytes=self._buffer_memory,
             delivery_timeout_s=self._delivery_timeout_s,
             compression=self._compression,
+            losses=self._losses,
         )
         self._transactions = None if self._transactional_id is None else self._make_transactions(self._transactional_id)
         self._identity = self._make_identity() if self._idempotent and self._transactions is None else None
@@ -201,6 +209,7 @@ class Producer(Transactional):
             drop=self._accumulator.release,
             request_update=self._router.request_update,
             max_block_s=self._max_block_s,
+            losses=self._losses,
             on_failure=None if self._transactions is None else self._transactions.record_failed,
         )
         # Partitions may have been added, or the topic recreated.
@@ -210,27 +219,49 @@ class Producer(Transactional):
         await self._router.start()
         if self._identity is not None:
             self._identity.request()
+        try:
+            await sleep(0)  # only a task that has begun notices the end of the event loop
+        except asyncio.CancelledError:
+            await self._close()
+            raise
 
     async def stop(self, *, flush: bool = True) -> None:
-        """Flush for at most `delivery_timeout_ms`, then close.
+        """Flush for at most `delivery_timeout_ms`, then close. An open transaction is aborted.
 
-        Records that are still unacknowledged fail with an unknown outcome. An open transaction is aborted.
+        Records that are still unacknowledged fail with an unknown outcome. `flush=False` gives them up at once, and
+        reports no losses.
+
+        Raises:
+            RecordsLostError: records have failed, now or earlier, and no future has passed that on.
         """
+        await self._stop(flush=flush, is_orderly=True)
+
+    async def _stop(self, *, flush: bool, is_orderly: bool) -> None:
+        if self._running:
+            self._thread.check()
+        try:
+            if self._running:
+                self._is_stopping = True
+                await self._router.start()
+                if self._transactions is not None:
+                    await self._transactions.stop()
+                if flush:
+                    await flush_to_end(self.flush, self._pending, is_orderly=is_orderly)
+        finally:
+            await self._close()
+            if (error := self._losses.report()) is not None and flush:
+                raise error
+
+    async def _close(self) -> None:
         if not self._running:
             return
-        try:
-            if self._transactions is not None:
-                await self._transactions.stop()
-            if flush:
-                await self.flush()
-        finally:
-            self._running = False
-            self._routes.clear()
-            self._awaiting_metadata.stop()
-            self._sender.stop()
-            if self._identity is not None:
-                await self._identity.stop()
-            await self._router.stop()
+        self._running = self._is_stopping = False
+        self._routes.clear()
+        self._awaiting_metadata.stop()
+        self._sender.stop()
+        if self._identity is not None:
+            await self._identity.stop()
+        await self._router.stop()
 
     async def __aenter__(self) -> Self:
         await self.start()
@@ -239,16 +270,26 @@ class Producer(Transactional):
     async def __aexit__(
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
-        # After an exception, do not wait for the cluster: it may be the cause.
-        await self.stop(flush=error is None)
+        """After an exception, the flush ends once it has made no progress for 10 s. Raises like `stop`."""
+        if error is None:
+            await self.stop()
+        else:
+            await self._stop(flush=True, is_orderly=False)
 
-    def _abandoned(self) -> None:
-        if records := len(self._awaiting_metadata) + self._accumulator.incomplete_records:
-            _log.warning(
-                "a producer was not stopped, and %d record%s not acknowledged: use `async with`, or await flush() and stop()",
-                records,
-                " is" if records == 1 else "s are",
-            )
+    async def _abandoned(self) -> None:
+        """The event loop is ending. The program may still call `stop`, or may have forgotten it."""
+        if self._pending() and self._transactions is None:
+            await self._router.start()
+            await flush_to_end(self.flush, self._pending, is_orderly=False)
+            if self._is_stopping or not self._running:
+                return
+            await (self._close() if self._pending() else self._router.rest())
+        if not self._is_stopping and (error := self._losses.error()) is not None:
+            _log.warning("a producer was not stopped, and %s. Use `async with`, or await stop()", error.message)
+
+    def _pending(self) -> int:
+        """The number of records that are neither acknowledged nor failed."""
+        return len(self._awaiting_metadata) + self._accumulator.incomplete_records
 
     def _make_identity(self) -> Identity:
         return Identity(
@@ -310,30 +351,33 @@ class Producer(Transactional):
             ApiError: MESSAGE_TOO_LARGE if the record exceeds `max_request_size`.
             NotRunningError: before `start` or after `stop`.
             TransactionStateError: the producer has a `transactional_id`, and no transaction is open.
+            WrongThreadError: the call does not come from the producer's event loop.
             TypeError: the topic, key, value or a header has the wrong type.
         """
         route = self._routes.get(topic)
-        plain = key is None and timestamp_ms is None and headers == ()
-        if plain and route is not None:
-            appender = route.appender if partition is None else route.appenders.get(partition)
-            if appender is not None:
-                delivery = appender(value)
-                if delivery is not None:
-                    return delivery
-        record = checked_record(key, value, self._clock.now_ms() if timestamp_ms is None else timestamp_ms, headers)
+        delivery = None
+        if route is not None and get_ident() == self._thread.ident:
+            delivery = route.append(value, key, partition, timestamp_ms, headers)
+        if delivery is None:
+            record = checked_record(key, value, self._clock.now_ms() if timestamp_ms is None else timestamp_ms, headers)
+            delivery = self._send_slowly(topic, partition, record)
+        if (outputs := _watching()) and delivery.outcome.outputs is not outputs:
+            self._count_among(outputs, delivery.outcome)
+        return delivery
+
+    def _send_slowly(self, topic: str, partition: int | None, record: RecordFields) -> Delivery[RecordMetadata]:
         size_bytes = estimated_size(record[0], record[1], record[3])
-        if route is None or size_bytes > self._record_bytes_max:
-            self._check(topic, partition, size_bytes)
-            self._accumulator.reserve(size_bytes)
-            return self._take(topic, partition, record, size_bytes)
-        queue = route.queue(record[0], size_bytes) if partition is None else route.lane_of(partition)
+        self._check(topic, partition, size_bytes)
         self._accumulator.reserve(size_bytes)
-        future: asyncio.Future[RecordMetadata] = self._loop.create_future()
-        if self._accumulator.append(queue, record, size_bytes, future):
-            self._sender.wake(queue)
-            if plain:
-                route.take_plain(partition)
-        return future
+        delivery: Delivery[RecordMetadata] = Delivery.of(Pending(self._loop))
+        self._take(topic, partition, record, size_bytes, delivery)
+        return delivery
+
+    def _count_among(self, outputs: tuple[Outputs, ...], records: Pending) -> None:
+        """The records were sent by the reader of a consumer, whose commits must wait for them."""
+        records.belongs_to(outputs)
+        for each in outputs:
+            each.add(self)
 
     async def send_and_wait(
         self,
@@ -348,17 +392,19 @@ class Producer(Transactional):
         """Wait for buffer space (BufferFullError after `max_block_ms`), `send`, and wait for the acknowledgement."""
         record = checked_record(key, value, self._clock.now_ms() if timestamp_ms is None else timestamp_ms, headers)
         size_bytes = estimated_size(record[0], record[1], record[3])
+        self._check_running()
         route = self._routes.get(topic)
+        future: asyncio.Future[RecordMetadata] = self._loop.create_future()
         if route is None or size_bytes > self._record_bytes_max or not self._accumulator.reserve_now(size_bytes):
             self._check(topic, partition, size_bytes)
             await self._reserve_when_free(size_bytes)
-            return await self._take(topic, partition, record, size_bytes)
+            self._take(topic, partition, record, size_bytes, future)
+            return await future
         try:
             queue = route.queue(record[0], size_bytes) if partition is None else route.lane_of(partition)
         except BaseException:
             self._accumulator.release(size_bytes)
             raise
-        future: asyncio.Future[RecordMetadata] = self._loop.create_future()
         if self._accumulator.append(queue, record, size_bytes, future):
             self._sender.wake_awaited(queue)
         return await future
@@ -392,7 +438,8 @@ class Producer(Transactional):
         else:
             self._router.track((topic,))
             queue = accumulator.queue(TopicPartition(topic, partition))
-        bulk = BulkDelivery(queue.topic_partition, len(values), self._loop.create_future())
+        bulk = BulkDelivery(queue.topic_partition, len(values), None if self._transactions else self._losses)
+        self._count_among(_watching(), bulk)
         step = records_per_chunk(len(values), total_bytes, self._batch_size)
         for first in range(0, len(values), step):
             for encoded, count in encode_chunk(
@@ -403,22 +450,37 @@ class Producer(Transactional):
                 compression=self._compression,
             ):
                 await self._reserve_when_free(len(encoded), transaction)
-                accumulator.append_encoded(queue, encoded, count, bulk.part(count))
+                accumulator.append_encoded(queue, encoded, count, bulk)
                 self._sender.wake(queue)
             await sleep(0)  # let the sender run before encoding the next chunk
         bulk.seal()
-        return bulk.future
+        return Delivery.of(bulk)
 
     async def ready(self) -> None:
         """Wait until half of `buffer_memory` is free. No timeout is needed, because buffered records expire."""
+        self._check_running()
         await self._accumulator.reserve_when_free(self._buffer_memory // 2)
         self._accumulator.release(self._buffer_memory // 2)
         self._check_running()
 
     async def flush(self) -> None:
         """Send all buffered records without lingering, and wait until each is acknowledged or has failed."""
+        if self._running:
+            self._thread.check()
         await self._awaiting_metadata.empty.wait()
         await self._sender.flush()
+
+    @property
+    def _is_running(self) -> bool:
+        return self._running
+
+    async def _flush_outputs(self, outputs: Outputs) -> None:
+        if asyncio.get_running_loop() is not self._loop:
+            # A handler in a thread has a producer in an event loop of its own, and must stop it itself.
+            return
+        if self._awaiting_metadata.has_any_of(outputs):
+            await self._awaiting_metadata.empty.wait()
+        await self._sender.flush(outputs)
 
     async def partitions_for(self, topic: str) -> int:
         """Return the topic's partition count, waiting up to `max_block_ms` for its metadata or creation.
@@ -426,6 +488,7 @@ class Producer(Transactional):
         Raises:
             ApiError: the topic is not available; the code is the broker's last error.
         """
+        self._check_running()
         self._router.track((checked_topic(topic),))
 
         def settled() -> bool:
@@ -443,11 +506,15 @@ class Producer(Transactional):
     def _check_running(self) -> None:
         if not self._running:
             raise NotRunningError("the producer is not running: use `async with`, or start() it")
+        self._thread.check()
 
     def _check(self, topic: str, partition: int | None, size_bytes: int) -> None:
         self._check_running()
         if self._transactions is not None:
             self._transactions.check_open()
+        self._check_record(topic, partition, size_bytes)
+
+    def _check_record(self, topic: str, partition: int | None, size_bytes: int) -> None:
         checked_topic(topic)
         if partition is not None and partition < 0:
             raise ValueError(f"partition {partition} is negative")
@@ -483,15 +550,23 @@ class Producer(Transactional):
             raise
 
     def _take(
-        self, topic: str, partition: int | None, record: RecordFields, size_bytes: int
-    ) -> asyncio.Future[RecordMetadata]:
-        future: asyncio.Future[RecordMetadata] = self._loop.create_future()
+        self,
+        topic: str,
+        partition: int | None,
+        record: RecordFields,
+        size_bytes: int,
+        future: asyncio.Future[RecordMetadata],
+    ) -> None:
+        """Accept a record whose bytes are reserved."""
         if topic not in self._routes and (topic in self._awaiting_metadata or self._route(topic) is None):
             self._awaiting_metadata.add(topic, partition, record, size_bytes, future)
             self._router.track((topic,))
-        else:
+            return
+        try:
             self._append(topic, partition, record, size_bytes, future)
-        return future
+        except Exception:  # of a custom partitioner
+            self._accumulator.release(size_bytes)
+            raise
 
     def _append(
         self,

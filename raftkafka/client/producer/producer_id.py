@@ -55,7 +55,8 @@ class Identity(Numbering):
 
     def request(self) -> None:
         """Request an id in the background, with retries. Cheap to call repeatedly."""
-        if self._task is None and self.producer_id < 0 and self.refusal is None:
+        is_under_way = self._task is not None and not self._task.cancelling()  # `asyncio.run` cancels all at its end
+        if not is_under_way and self.producer_id < 0 and self.refusal is None:
             self._task = asyncio.get_running_loop().create_task(self._acquire())
 
     def renew(self, spent: ProducerId) -> None:

@@ -33,6 +33,7 @@ from raftkafka.client.connection.awaited_answers import OVERDUE_AFTER_S, Awaited
 from raftkafka.client.connection.backoff import Backoff
 from raftkafka.client.connection.pool import Channel
 from raftkafka.client.connection.router import Router
+from raftkafka.client.losses import Outputs
 from raftkafka.client.producer.accumulator import Accumulator
 from raftkafka.client.producer.batch import Delivered, Failed, Flight, PartitionQueue, ProducerBatch
 from raftkafka.client.producer.expiry import Deadlines
@@ -157,13 +158,16 @@ class Sender:
         self._stopped = False
         router.on_update.append(self._on_update)
 
-    async def flush(self) -> None:
-        """Send everything that was added before, without lingering, and wait until it is acknowledged or failed."""
+    async def flush(self, outputs: Outputs | None = None) -> None:
+        """Send everything that was added before, without lingering, and wait until it is acknowledged or failed.
+
+        With `outputs`, wait only for the records that belong to them.
+        """
         self._flushing += 1
         try:
-            self._wake_all()
-            incomplete = self._accumulator.incomplete()
+            incomplete = self._accumulator.incomplete(outputs)
             if incomplete:
+                self._wake_all()
                 await asyncio.wait(incomplete)
         finally:
             self._flushing -= 1

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import deque
 from collections.abc import Callable
 
 from raftkafka.client.connection.cluster_view import TopicView
@@ -9,7 +10,7 @@ from raftkafka.client.producer.accumulator import Accumulator
 from raftkafka.client.producer.batch import PartitionQueue, ProducerBatch
 from raftkafka.client.producer.compiled import Appender
 from raftkafka.client.producer.futures import Delivery
-from raftkafka.client.producer.partitioner import Partitioner, StickyChoice
+from raftkafka.client.producer.partitioner import Partitioner, StickyChoice, partition_by_key
 from raftkafka.client.types import TopicPartition
 
 
@@ -18,13 +19,12 @@ class Route:
 
     __slots__ = (
         "_accumulator",
-        "_now_ms",
         "_partitioner",
         "_queues",
         "_sticky",
         "_view",
-        "appender",
-        "appenders",
+        "_waiting",
+        "append",
         "partitions",
     )
 
@@ -41,23 +41,12 @@ class Route:
         self._accumulator = accumulator
         self._sticky = sticky
         self._partitioner = partitioner
-        self._now_ms = now_ms
         self._queues: dict[int, PartitionQueue] = {}
-        self.appender: Appender[ProducerBatch] | None = None
-        """The fast path for the current sticky partition."""
-        self.appenders: dict[int, Appender[ProducerBatch]] = {}
-        """The fast paths for partitions that the application chose."""
-
-    def take_plain(self, partition: int | None) -> None:
-        """Create an appender after a plain value took the slow path, since more are likely to follow."""
-        if partition is None:
-            self.appender = self._appender(self.lane_of(self._sticky.current), self._sticky)
-        elif partition not in self.appenders:
-            self.appenders[partition] = self._appender(self.lane_of(partition), None)
-
-    def _appender(self, queue: PartitionQueue, sticky: StickyChoice | None) -> Appender[ProducerBatch]:
-        accumulator, partition = self._accumulator, queue.topic_partition.partition
-        return Appender(queue.waiting, accumulator, sticky, partition, accumulator.batch_size, Delivery, self._now_ms)
+        self._waiting: list[deque[ProducerBatch] | None] = [None] * self.partitions
+        hashes_keys = partitioner is partition_by_key
+        appender = Appender(self._waiting, accumulator, sticky, hashes_keys, accumulator.batch_size, Delivery, now_ms)
+        self.append = appender.append
+        """The fast path."""
 
     def queue(self, key: bytes | None, size_bytes: int) -> PartitionQueue:
         """Choose the queue by key, or the sticky partition for a keyless record."""
@@ -76,4 +65,6 @@ class Route:
             if partition < 0:
                 raise ValueError(f"partition {partition} is negative")
             queue = self._queues[partition] = self._accumulator.queue(TopicPartition(self._view.name, partition))
+            if partition < self.partitions:
+                self._waiting[partition] = queue.waiting
         return queue

@@ -16,7 +16,10 @@
 #include <structmember.h>
 #include <time.h>
 
-#define RECORD_OVERHEAD_MAX 36 /* a test checks that this matches build.py */
+/* A test checks that these match build.py. */
+#define RECORD_OVERHEAD_MAX 36
+#define HEADER_OVERHEAD_MAX 10
+#define CHARACTER_BYTES_MAX 4
 
 /* ---- Counters ---- */
 
@@ -134,41 +137,73 @@ static PyTypeObject sticky_type = {
     .tp_members = sticky_members,
 };
 
+/* ---- Hashing ---- */
+
+static uint32_t hash_of(const uint8_t *key, Py_ssize_t length)
+{
+    const uint32_t m = 0x5BD1E995;
+    uint32_t hashed = 0x9747B28C ^ (uint32_t)length;
+
+    for (; length >= 4; key += 4, length -= 4) {
+        uint32_t word = (key[0] | (uint32_t)key[1] << 8 | (uint32_t)key[2] << 16 | (uint32_t)key[3] << 24) * m;
+        hashed = (hashed * m) ^ ((word ^ word >> 24) * m);
+    }
+    if (length > 0) {
+        while (length-- > 0)
+            hashed ^= (uint32_t)key[length] << (8 * length);
+        hashed *= m;
+    }
+    hashed = (hashed ^ hashed >> 13) * m;
+    return hashed ^ hashed >> 15;
+}
+
+static PyObject *murmur2(PyObject *module, PyObject *given)
+{
+    Py_buffer key;
+    uint32_t hashed;
+
+    (void)module;
+    if (PyObject_GetBuffer(given, &key, PyBUF_SIMPLE) < 0)
+        return NULL;
+    hashed = hash_of(key.buf, key.len);
+    PyBuffer_Release(&key);
+    return PyLong_FromLong((int32_t)hashed);
+}
+
 /* ---- Appending ---- */
 
 typedef struct {
     PyObject_HEAD
-    PyObject *waiting; /* an exact deque, like the room's waiters */
+    PyObject *queues; /* a list of exact deques or None */
     Room *room;
-    Sticky *sticky; /* NULL if the application chooses the partition */
+    Sticky *sticky;
     PyTypeObject *delivery;
     PyObject *now_ms; /* NULL for the system clock */
-    PyObject *deque, *no_headers, *time;
+    PyObject *deque, *time;
     int64_t time_ms; /* the value of `time` */
-    Py_ssize_t partition, batch_bytes, outcome_at, index_at;
+    Py_ssize_t batch_bytes, outcome_at, index_at;
+    int hashes_keys;
 } Appender;
 
 static int appender_traverse(Appender *self, visitproc visit, void *arg)
 {
-    Py_VISIT(self->waiting);
+    Py_VISIT(self->queues);
     Py_VISIT(self->room);
     Py_VISIT(self->sticky);
     Py_VISIT(self->delivery);
     Py_VISIT(self->now_ms);
     Py_VISIT(self->deque);
-    Py_VISIT(self->no_headers);
     return 0;
 }
 
 static int appender_clear(Appender *self)
 {
-    Py_CLEAR(self->waiting);
+    Py_CLEAR(self->queues);
     Py_CLEAR(self->room);
     Py_CLEAR(self->sticky);
     Py_CLEAR(self->delivery);
     Py_CLEAR(self->now_ms);
     Py_CLEAR(self->deque);
-    Py_CLEAR(self->no_headers);
     Py_CLEAR(self->time);
     return 0;
 }
@@ -203,39 +238,31 @@ static Py_ssize_t slot_of(PyTypeObject *type, const char *name)
 
 static PyObject *appender_new(PyTypeObject *type, PyObject *arguments, PyObject *names)
 {
-    static char *keywords[] = {"waiting", "room", "sticky", "partition", "batch_bytes", "delivery", "now_ms", NULL};
-    PyObject *waiting, *room, *sticky, *delivery, *now_ms, *collections;
-    Py_ssize_t partition, batch_bytes;
+    static char *keywords[] = {"queues", "room", "sticky", "hashes_keys", "batch_bytes", "delivery", "now_ms", NULL};
+    PyObject *queues, *room, *sticky, *delivery, *now_ms, *collections;
+    Py_ssize_t batch_bytes;
+    int hashes_keys;
     Appender *self;
 
-    if (!PyArg_ParseTupleAndKeywords(arguments, names, "OO!OnnO!O", keywords, &waiting, &room_type, &room, &sticky,
-                                     &partition, &batch_bytes, &PyType_Type, &delivery, &now_ms))
+    if (!PyArg_ParseTupleAndKeywords(arguments, names, "O!O!O!pnO!O", keywords, &PyList_Type, &queues, &room_type,
+                                     &room, &sticky_type, &sticky, &hashes_keys, &batch_bytes, &PyType_Type, &delivery,
+                                     &now_ms))
         return NULL;
-    if (sticky != Py_None && !PyObject_TypeCheck(sticky, &sticky_type)) {
-        PyErr_SetString(PyExc_TypeError, "sticky is a Sticky or None");
-        return NULL;
-    }
     if ((self = (Appender *)type->tp_alloc(type, 0)) == NULL)
         return NULL;
-    self->waiting = Py_NewRef(waiting);
+    self->queues = Py_NewRef(queues);
     self->room = (Room *)Py_NewRef(room);
-    self->sticky = sticky == Py_None ? NULL : (Sticky *)Py_NewRef(sticky);
+    self->sticky = (Sticky *)Py_NewRef(sticky);
     self->delivery = (PyTypeObject *)Py_NewRef(delivery);
     self->now_ms = now_ms == Py_None ? NULL : Py_NewRef(now_ms);
-    self->partition = partition;
+    self->hashes_keys = hashes_keys;
     self->batch_bytes = batch_bytes;
-    if ((self->no_headers = PyTuple_New(0)) == NULL)
-        goto fail;
     if ((collections = PyImport_ImportModule("collections")) == NULL)
         goto fail;
     self->deque = PyObject_GetAttrString(collections, "deque");
     Py_DECREF(collections);
     if (self->deque == NULL)
         goto fail;
-    if ((PyObject *)Py_TYPE(waiting) != self->deque) {
-        PyErr_SetString(PyExc_TypeError, "waiting is a deque");
-        goto fail;
-    }
     if ((self->outcome_at = slot_of(self->delivery, "outcome")) < 0 ||
         (self->index_at = slot_of(self->delivery, "index")) < 0)
         goto fail;
@@ -268,24 +295,69 @@ static PyObject *time_now(Appender *self)
     return Py_NewRef(self->time);
 }
 
-/* A borrowed reference to the open batch if `bytes` more fit without side effects, or NULL for the slow path. */
-static Filling *open_batch(Appender *self, Py_ssize_t bytes)
+/* Adds the length of a key or value to `bytes`. Returns false for the slow path. */
+static inline int add_field(PyObject *field, int64_t *bytes)
 {
-    PyObject *last;
-    Filling *batch;
-    Py_ssize_t count = Py_SIZE(self->waiting);
-    Room *room = self->room;
-    Sticky *sticky = self->sticky;
+    if (field == Py_None)
+        return 1;
+    if (!PyBytes_CheckExact(field) || PyBytes_GET_SIZE(field) > INT32_MAX)
+        return 0;
+    *bytes += PyBytes_GET_SIZE(field);
+    return *bytes <= INT32_MAX;
+}
 
-    if (sticky != NULL && (sticky->current != self->partition || sticky->given_bytes >= sticky->switch_bytes))
+/* Like add_field, for a tuple of headers. */
+static int add_headers(PyObject *headers, int64_t *bytes)
+{
+    for (Py_ssize_t at = 0; at < PyTuple_GET_SIZE(headers); at++) {
+        PyObject *header = PyTuple_GET_ITEM(headers, at), *name;
+        if (!PyTuple_CheckExact(header) || PyTuple_GET_SIZE(header) != 2)
+            return 0;
+        name = PyTuple_GET_ITEM(header, 0);
+        if (!PyUnicode_CheckExact(name) || !PyUnicode_IS_COMPACT_ASCII(name) || PyUnicode_GET_LENGTH(name) > INT32_MAX)
+            return 0;
+        *bytes += HEADER_OVERHEAD_MAX + CHARACTER_BYTES_MAX * (int64_t)PyUnicode_GET_LENGTH(name);
+        if (*bytes > INT32_MAX || !add_field(PyTuple_GET_ITEM(header, 1), bytes))
+            return 0;
+    }
+    return 1;
+}
+
+/* The record's partition, or -1 if the slow path must choose. `key` is bytes or None. */
+static Py_ssize_t partition_of(Appender *self, PyObject *key, PyObject *chosen)
+{
+    Py_ssize_t count = PyList_GET_SIZE(self->queues);
+    int overflow;
+
+    if (chosen != Py_None)
+        return PyLong_CheckExact(chosen) ? PyLong_AsLongAndOverflow(chosen, &overflow) : -1;
+    if (key == Py_None)
+        return self->sticky->given_bytes < self->sticky->switch_bytes ? self->sticky->current : -1;
+    if (!self->hashes_keys || count == 0)
+        return -1;
+    return (Py_ssize_t)(hash_of((const uint8_t *)PyBytes_AS_STRING(key), PyBytes_GET_SIZE(key)) & 0x7FFFFFFF) % count;
+}
+
+/* A borrowed reference to the open batch if `bytes` more fit without side effects, or NULL for the slow path. */
+static Filling *open_batch(Appender *self, Py_ssize_t partition, Py_ssize_t bytes)
+{
+    PyObject *waiting, *last;
+    Filling *batch;
+    Py_ssize_t count;
+    Room *room = self->room;
+
+    if (partition < 0 || partition >= PyList_GET_SIZE(self->queues))
+        return NULL;
+    waiting = PyList_GET_ITEM(self->queues, partition);
+    if ((PyObject *)Py_TYPE(waiting) != self->deque)
         return NULL;
     if (room->waiters == NULL || (PyObject *)Py_TYPE(room->waiters) != self->deque || Py_SIZE(room->waiters) != 0)
         return NULL;
     if (bytes > room->max_bytes || room->used_bytes < 0 || room->used_bytes > room->max_bytes - bytes)
         return NULL;
-    if (count == 0)
+    if ((count = Py_SIZE(waiting)) == 0)
         return NULL;
-    if ((last = PySequence_GetItem(self->waiting, count - 1)) == NULL) {
+    if ((last = PySequence_GetItem(waiting, count - 1)) == NULL) {
         PyErr_Clear();
         return NULL;
     }
@@ -301,62 +373,77 @@ static Filling *open_batch(Appender *self, Py_ssize_t bytes)
     return batch;
 }
 
-static PyObject *appender_call(Appender *self, PyObject *arguments, PyObject *names)
+/* A new reference to (key, value, time, headers), None for the slow path, or NULL with an exception. */
+static PyObject *new_record(Appender *self, PyObject *key, PyObject *value, PyObject *time, PyObject *headers,
+                            int64_t *bytes)
 {
-    PyObject *value, *time, *record, *delivery, *index;
-    Filling *batch;
-    Py_ssize_t bytes;
+    PyObject *record = NULL;
 
-    if ((names != NULL && PyDict_GET_SIZE(names) != 0) || PyTuple_GET_SIZE(arguments) != 1) {
-        PyErr_SetString(PyExc_TypeError, "an Appender takes one value");
-        return NULL;
-    }
-    value = PyTuple_GET_ITEM(arguments, 0);
-    if (!PyBytes_CheckExact(value) || PyBytes_GET_SIZE(value) > INT32_MAX)
+    if (!add_field(key, bytes) || !add_field(value, bytes))
         Py_RETURN_NONE;
-    bytes = RECORD_OVERHEAD_MAX + PyBytes_GET_SIZE(value);
-    if (open_batch(self, bytes) == NULL) /* a cheap check before allocating; repeated below */
+    if (!PyTuple_CheckExact(headers) && !PyList_CheckExact(headers))
         Py_RETURN_NONE;
-    if ((time = time_now(self)) == NULL)
+    if ((headers = PySequence_Tuple(headers)) == NULL) /* the caller may change a list later */
         return NULL;
-    if (!PyLong_CheckExact(time)) {
+    if ((time = time == Py_None ? time_now(self) : Py_NewRef(time)) != NULL) {
+        int is_plain = PyLong_CheckExact(time) && add_headers(headers, bytes);
+        record = is_plain ? PyTuple_Pack(4, key, value, time, headers) : Py_NewRef(Py_None);
         Py_DECREF(time);
-        Py_RETURN_NONE;
     }
-    record = PyTuple_Pack(4, Py_None, value, time, self->no_headers);
-    Py_DECREF(time);
-    if (record == NULL)
-        return NULL;
-    if ((delivery = self->delivery->tp_alloc(self->delivery, 0)) == NULL) {
-        Py_DECREF(record);
+    Py_DECREF(headers);
+    return record;
+}
+
+static PyObject *appender_append(Appender *self, PyObject *const *arguments, Py_ssize_t count)
+{
+    enum { VALUE, KEY, PARTITION, TIME, HEADERS, COUNT };
+    PyObject *record, *delivery, *index;
+    Filling *batch;
+    int64_t bytes = RECORD_OVERHEAD_MAX;
+
+    if (count != COUNT) {
+        PyErr_SetString(PyExc_TypeError, "append takes a value, a key, a partition, a timestamp and headers");
         return NULL;
     }
-    if ((batch = open_batch(self, bytes)) == NULL) {
+    record = new_record(self, arguments[KEY], arguments[VALUE], arguments[TIME], arguments[HEADERS], &bytes);
+    if (record == NULL || record == Py_None)
+        return record;
+    if ((delivery = self->delivery->tp_alloc(self->delivery, 0)) == NULL)
+        goto fail;
+    batch = open_batch(self, partition_of(self, arguments[KEY], arguments[PARTITION]), (Py_ssize_t)bytes);
+    if (batch == NULL) {
         Py_DECREF(record);
         Py_DECREF(delivery);
         Py_RETURN_NONE;
     }
-    if ((index = PyLong_FromSsize_t(PyList_GET_SIZE(batch->records))) == NULL) {
-        Py_DECREF(record);
-        Py_DECREF(delivery);
-        return NULL;
-    }
+    if ((index = PyLong_FromSsize_t(PyList_GET_SIZE(batch->records))) == NULL)
+        goto fail;
     *(PyObject **)((char *)delivery + self->index_at) = index;
     *(PyObject **)((char *)delivery + self->outcome_at) = Py_NewRef(batch->outcome);
-    if (PyList_Append(batch->records, record) < 0) {
-        Py_DECREF(record);
-        Py_DECREF(delivery);
-        return NULL;
-    }
+    if (PyList_Append(batch->records, record) < 0)
+        goto fail;
+    /* The record holds only bytes and text, so it cannot be part of a cycle. A full buffer would slow each collection.
+     */
+    PyObject_GC_UnTrack(record);
     Py_DECREF(record);
     batch->size_bytes += bytes;
     self->room->used_bytes += bytes;
-    if (self->sticky != NULL && self->sticky->given_bytes <= PY_SSIZE_T_MAX - bytes)
+    if (arguments[KEY] == Py_None && arguments[PARTITION] == Py_None &&
+        self->sticky->given_bytes <= PY_SSIZE_T_MAX - bytes)
         self->sticky->given_bytes += bytes;
     return delivery;
+fail:
+    Py_DECREF(record);
+    Py_XDECREF(delivery);
+    return NULL;
 }
 
-PyDoc_STRVAR(appender_doc, "Appender(waiting, room, sticky, partition, batch_bytes, delivery, now_ms)\n\n"
+static PyMethodDef appender_methods[] = {
+    {"append", (PyCFunction)(void (*)(void))appender_append, METH_FASTCALL, NULL},
+    {NULL, NULL, 0, NULL},
+};
+
+PyDoc_STRVAR(appender_doc, "Appender(queues, room, sticky, hashes_keys, batch_bytes, delivery, now_ms)\n\n"
                            "See appending.py.");
 
 static PyTypeObject appender_type = {
@@ -369,7 +456,12 @@ static PyTypeObject appender_type = {
     .tp_dealloc = (destructor)appender_dealloc,
     .tp_traverse = (traverseproc)appender_traverse,
     .tp_clear = (inquiry)appender_clear,
-    .tp_call = (ternaryfunc)appender_call,
+    .tp_methods = appender_methods,
+};
+
+static PyMethodDef functions[] = {
+    {"murmur2", murmur2, METH_O, "murmur2(key) -> int\n\nSee appending.py."},
+    {NULL, NULL, 0, NULL},
 };
 
 static struct PyModuleDef definition = {
@@ -377,6 +469,7 @@ static struct PyModuleDef definition = {
     .m_name = "raftkafka.compiled.values._fast",
     .m_doc = "The producer's per-record path, compiled; see appending.py.",
     .m_size = 0,
+    .m_methods = functions,
 };
 
 PyMODINIT_FUNC PyInit__fast(void)

@@ -13,6 +13,7 @@ from hypothesis import strategies as st
 
 from raftkafka.client.producer import appending, compiled
 from raftkafka.client.producer.futures import Delivery
+from raftkafka.client.producer.partitioner import partition_by_key
 from raftkafka.record.build import RECORD_OVERHEAD_MAX, estimated_size
 
 needs_compiler = pytest.mark.skipif(not compiled.IS_COMPILED, reason="no compiler was there")
@@ -27,7 +28,7 @@ class NoFuture:
 class Producer:
     """The producer state that either kind of Appender works on."""
 
-    def __init__(self, kind, *, named=False, now_ms=lambda: 7) -> None:
+    def __init__(self, kind, *, hashes_keys=True, now_ms=lambda: 7) -> None:
         self.kind = kind
         self.room = kind.Room()
         self.room.waiters, self.room.used_bytes, self.room.max_bytes = deque(), 0, 2_000
@@ -35,8 +36,13 @@ class Producer:
         self.sticky.current, self.sticky.given_bytes, self.sticky.switch_bytes = 3, 0, 900
         self.waiting = deque()
         self.gone = []
-        sticky = None if named else self.sticky
-        self.appender = kind.Appender(self.waiting, self.room, sticky, 3, BATCH_BYTES, Delivery, now_ms)
+        self.queues = [None, self.waiting, deque(), self.waiting]
+        self.append = kind.Appender(
+            self.queues, self.room, self.sticky, hashes_keys, BATCH_BYTES, Delivery, now_ms
+        ).append
+
+    def appender(self, value, key=None, partition=None, timestamp_ms=None, headers=()):
+        return self.append(value, key, partition, timestamp_ms, headers)
 
     def open(self):
         batch = self.kind.Filling()
@@ -46,7 +52,7 @@ class Producer:
     def act(self, action, argument):
         """Run the action and return its outcome in a form common to both kinds."""
         if action == "append":
-            delivery = self.appender(argument)
+            delivery = self.appender(*argument) if isinstance(argument, tuple) else self.appender(argument)
             return None if delivery is None else (type(delivery), delivery.index, delivery.outcome)
         if action == "open":
             self.open()
@@ -70,9 +76,18 @@ class Producer:
 
 
 values = st.binary(max_size=40) | st.sampled_from([None, bytearray(b"x"), "x", 5, bytes(600), bytes(200), b""])
+header = st.tuples(st.sampled_from(["", "trace", "trace", "é", b"x"]), values) | st.sampled_from([["a", b""], ("a",)])
+headers = st.lists(header, max_size=2) | st.lists(header, max_size=2).map(tuple) | st.sampled_from([None, {}])
+records = st.tuples(
+    st.binary(max_size=40) | values,
+    st.binary(max_size=9) | values,
+    st.none() | st.sampled_from([-1, 0, 1, 2, 3, 4, 1 << 70, True, "1"]),
+    st.none() | st.sampled_from([5, 1 << 70, 1.5]),
+    st.just([("a", b"b"), ("c", None)]) | headers,
+)
 actions = st.one_of(
-    st.tuples(st.just("append"), values),
-    st.tuples(st.just("append"), values),
+    st.tuples(st.just("append"), records),
+    st.tuples(st.just("append"), records),
     st.tuples(st.just("append"), values),
     st.tuples(st.just("free"), st.integers(0, 2_100)),
     st.tuples(st.sampled_from(["open", "open", "close", "take", "wait", "grant"]), st.none()),
@@ -82,8 +97,8 @@ actions = st.one_of(
 
 @needs_compiler
 @given(st.lists(actions, max_size=60), st.booleans())
-def test_both_take_and_refuse_the_same(steps, named):
-    ours, theirs = Producer(compiled, named=named), Producer(appending, named=named)
+def test_both_take_and_refuse_the_same(steps, hashes_keys):
+    ours, theirs = Producer(compiled, hashes_keys=hashes_keys), Producer(appending, hashes_keys=hashes_keys)
     for step in [("open", None), *steps]:
         assert ours.act(*step) == theirs.act(*step)
         assert ours.state() == theirs.state()
@@ -97,6 +112,25 @@ def test_what_is_counted_is_the_estimate_of_the_longer_way(kind, size):
     assert producer.act("append", bytes(size)) == (Delivery, 0, 0)
     assert producer.room.used_bytes == estimated_size(None, bytes(size)) == RECORD_OVERHEAD_MAX + size
     assert producer.state()[0] == [([(None, bytes(size), 7, ())], 61 + RECORD_OVERHEAD_MAX + size)]
+
+
+@needs_compiler
+@given(st.binary(max_size=40))
+def test_both_hash_a_key_alike(key):
+    assert compiled.murmur2(key) == appending.murmur2(key)
+
+
+@pytest.mark.parametrize("kind", KINDS)
+def test_a_record_with_a_key_and_headers_goes_to_the_partition_of_its_key(kind):
+    producer, headers = Producer(kind), [("trace", b"abc"), ("empty", None)]
+    producer.open()
+    keys = [b"key-%d" % number for number in range(8)]
+    taken = [key for key in keys if producer.appender(b"", key, headers=headers) is not None]
+    assert taken == [key for key in keys if partition_by_key(key, 4) in (1, 3)] != []
+    assert producer.room.used_bytes == len(taken) * estimated_size(keys[0], b"", headers)
+    assert producer.sticky.given_bytes == 0
+    headers.clear()
+    assert producer.waiting[0].records[0] == (taken[0], b"", 7, (("trace", b"abc"), ("empty", None)))
 
 
 @pytest.mark.parametrize("kind", KINDS)
@@ -152,29 +186,31 @@ def test_whatever_is_put_into_the_attributes_is_refused_or_taken_by_the_longer_w
         producer.waiting.pop()
     producer.waiting.append("no batch")
     assert producer.appender(b"x") is None
-    with pytest.raises(TypeError, match="one value"):
-        producer.appender()
-    with pytest.raises(TypeError, match="one value"):
-        producer.appender(value=b"x")
+    producer.queues[3] = [batch]
+    assert producer.appender(b"x") is None
+    producer.queues.clear()
+    assert producer.appender(b"x", b"key") is None
+    with pytest.raises(TypeError, match="takes a value"):
+        producer.append(b"x")
     with pytest.raises(TypeError, match="no slot outcome"):
-        compiled.Appender(deque(), producer.room, None, 0, 9, NoFuture, None)
-    with pytest.raises(TypeError, match="deque"):
-        compiled.Appender([], producer.room, None, 0, 9, Delivery, None)
+        compiled.Appender([], producer.room, producer.sticky, True, 9, NoFuture, None)
+    with pytest.raises(TypeError, match="list"):
+        compiled.Appender(deque(), producer.room, producer.sticky, True, 9, Delivery, None)
     with pytest.raises(TypeError, match="Sticky"):
-        compiled.Appender(deque(), producer.room, 1, 0, 9, Delivery, None)
+        compiled.Appender([], producer.room, 1, True, 9, Delivery, None)
 
 
 @needs_compiler
 def test_references_are_given_back():
-    value = bytes(50)
+    value, headers = bytes(50), [("a", b"b")]
     producer = Producer(compiled, now_ms=None)
     producer.room.max_bytes = 1 << 40
     producer.sticky.switch_bytes = 1 << 40
-    counted = [value, Delivery, producer.room, producer.waiting, producer.sticky]
+    counted = [value, headers, headers[0], Delivery, producer.room, producer.waiting, producer.sticky]
     before = [sys.getrefcount(each) for each in counted]
     for _ in range(200):
         producer.open()
-        while (delivery := producer.appender(value)) is not None:
+        while (delivery := producer.appender(value, value, 3, None, headers)) is not None:
             del delivery
         producer.waiting.clear()
     gc.collect()

@@ -9,6 +9,7 @@ import weakref
 
 import pytest
 
+from raftkafka.client.losses import Losses
 from raftkafka.client.producer.futures import Delivery, Outcome
 from raftkafka.client.types import UNKNOWN_OFFSET, RecordMetadata, TopicPartition
 from raftkafka.model.errors import ApiError, ErrorCode
@@ -98,7 +99,7 @@ async def test_a_failure_reaches_everybody(early, caplog):
     outcome, futures = outcome_of()
     if early:
         assert not any(future.done() for future in futures)
-    outcome.fail(ERROR, 4)
+    outcome.fail(ERROR, 4, Losses())
     assert futures[0].exception() is ERROR
     for future in futures:
         with pytest.raises(ApiError, match="gone"):
@@ -111,7 +112,7 @@ async def test_a_failure_reaches_everybody(early, caplog):
 @pytest.mark.parametrize("looked_at", [0, 1])
 async def test_a_failure_that_nobody_asks_for_is_logged_once_for_a_batch(looked_at, caplog):
     outcome, futures = outcome_of()
-    outcome.fail(ERROR, 4)
+    outcome.fail(ERROR, 4, Losses())
     for future in futures[:looked_at]:
         assert future.exception() is ERROR
         del future
@@ -133,7 +134,7 @@ async def test_who_keeps_a_future_does_not_keep_the_records():
 
 async def test_an_error_whose_frames_hold_its_future_is_collected():
     outcome, futures = outcome_of(1)
-    outcome.fail(ERROR.__class__(ERROR.code, "cycle"), 1)
+    outcome.fail(ERROR.__class__(ERROR.code, "cycle"), 1, Losses())
     gone = weakref.ref(futures[0])
 
     async def look(future: Delivery) -> None:

@@ -541,37 +541,11 @@ async def test_without_batches_each_record_travels_alone(cluster):
     assert len(cluster.topics["t"][0].batches) == 3
 
 
-def test_a_producer_that_is_not_stopped_says_what_is_lost(cluster, caplog):
-    async def forget() -> None:
-        producer = producer_of(cluster)
-        await producer.start()
-        producer.send("t", b"one")
-        producer.send("t", b"two")
-
-    asyncio.run(forget())
-    [warning] = [each.getMessage() for each in caplog.records]
-    assert warning.startswith("a producer was not stopped, and 2 records are not acknowledged")
-
-
 async def test_keys_decide_the_partition_as_in_java(cluster):
     cluster.add_topic("t", 1, 2, 3)
     async with producer_of(cluster) as producer:
         placed = await producer.send_and_wait("t", b"x", key=b"foobar")
     assert placed.partition == ((-790332482) & 0x7FFFFFFF) % 3
-
-
-async def test_leaving_by_an_exception_does_not_wait_for_the_cluster(cluster):
-    cluster.add_topic("t", -1)
-    futures = []
-
-    async def leave() -> None:
-        async with producer_of(cluster) as producer:
-            futures.append(producer.send("t", b"x"))
-            raise KeyError
-
-    with pytest.raises(KeyError):
-        await leave()
-    assert isinstance(futures[0].exception(), ApiError)
 
 
 def test_odd_settings_are_refused():

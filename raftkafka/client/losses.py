@@ -1,0 +1,119 @@
+"""Failed records whose error has not reached the program, and the commits that must wait for sent records. Layer 3.
+
+Invariant: a consumer commits an offset only after the records that its reader has sent before are acknowledged, or
+their failure has reached the program. So a committed input has its output, however the process ends.
+"""
+
+from __future__ import annotations
+
+from contextvars import ContextVar
+from typing import Final, Protocol
+
+from raftkafka.client.types import RecordsLostError
+from raftkafka.model.errors import ApiError, ErrorCode
+
+ENDING_TIMEOUT_S: Final = 10.0
+"""How long a client waits without progress if it stops after an exception, whose cause may be the cluster."""
+LOSSES_MAX: Final = 1_000
+
+
+class Loss:
+    """Records that have failed together. `count` leaves out those whose error a future has passed to the program.
+
+    `is_raised`: a RecordsLostError has reported them.
+    """
+
+    __slots__ = ("count", "error", "is_raised")
+
+    def __init__(self, error: Exception, count: int) -> None:
+        self.error = error
+        self.count = count
+        self.is_raised = False
+
+
+class Losses:
+    """The losses of a producer, or of a consumer's reader."""
+
+    def __init__(self) -> None:
+        self._losses: list[Loss] = []
+
+    def add(self, loss: Loss) -> None:
+        if len(self._losses) >= 2 * LOSSES_MAX:
+            self._shorten()
+        self._losses.append(loss)
+
+    def _shorten(self) -> None:
+        """Keep only the sum of old losses. The program is unlikely to examine their futures any more."""
+        old = [each for each in self._losses[:LOSSES_MAX] if each.count and not each.is_raised]
+        self._losses[:LOSSES_MAX] = [Loss(old[0].error, sum(each.count for each in old))] if old else []
+
+    def error(self) -> RecordsLostError | None:
+        """The error that covers all losses, whether they have been raised or not."""
+        return _error_of([each for each in self._losses if each.count])
+
+    def report(self) -> RecordsLostError | None:
+        """The error that covers the losses of which the program knows nothing yet. The caller raises it."""
+        losses = [each for each in self._losses if each.count and not each.is_raised]
+        for each in losses:
+            each.is_raised = True
+        return _error_of(losses)
+
+    def forget_raised(self) -> None:
+        count = len(self._losses)  # the thread of a producer may be adding one
+        self._losses[:count] = [each for each in self._losses[:count] if not each.is_raised]
+
+
+def _error_of(losses: list[Loss]) -> RecordsLostError | None:
+    if not losses:
+        return None
+    cause, count = losses[0].error, sum(each.count for each in losses)
+    code, text = (cause.code, cause.message) if isinstance(cause, ApiError) else (ErrorCode.INVALID_RECORD, repr(cause))
+    subject = "1 record was" if count == 1 else f"{count} records were"
+    error = RecordsLostError(code, f"{subject} not acknowledged: {text}", count)
+    error.__cause__ = cause
+    return error
+
+
+class Sends(Protocol):
+    """A producer, as a consumer sees it."""
+
+    @property
+    def _is_running(self) -> bool: ...
+
+    async def _flush_outputs(self, outputs: Outputs) -> None:
+        """Wait until the records that belong to `outputs` are acknowledged or have failed."""
+
+
+class Outputs:
+    """The records that the reader of one consumer has sent."""
+
+    def __init__(self) -> None:
+        self.losses = Losses()
+        self.is_closed = False
+        self._producers: dict[Sends, None] = {}
+
+    def watch_this_context(self) -> None:
+        """Count what the current task sends from now on, and what the tasks and threads that inherit its context send."""
+        if self not in (watching := WATCHING.get()):
+            WATCHING.set((*[each for each in watching if not each.is_closed], self))
+
+    def add(self, producer: Sends) -> None:
+        if producer not in self._producers and not self.is_closed:
+            for stopped in [each for each in list(self._producers) if not each._is_running]:
+                self._producers.pop(stopped, None)
+            self._producers[producer] = None
+
+    async def confirm(self) -> None:
+        """Wait for the records so far. Raises RecordsLostError."""
+        for producer in list(self._producers):
+            await producer._flush_outputs(self)
+        if (error := self.losses.error()) is not None:
+            raise error
+
+    def close(self) -> None:
+        self.is_closed = True
+        self._producers.clear()
+
+
+WATCHING: Final[ContextVar[tuple[Outputs, ...]]] = ContextVar("raftkafka.client.outputs", default=())
+"""The outputs to which a record belongs if it is sent in the current context."""
