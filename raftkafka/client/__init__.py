@@ -30,6 +30,7 @@ if TYPE_CHECKING:
         RebalanceInProgressError,
     )
     from raftkafka.client.consumer.group.listener import ConsumerRebalanceListener
+    from raftkafka.client.producer.blocking import BlockingProducer
     from raftkafka.client.producer.errors import (
         CommitUnknownError,
         FatalProducerError,
@@ -51,6 +52,7 @@ if TYPE_CHECKING:
         OffsetAndMetadata,
         OffsetAndTimestamp,
         RecordMetadata,
+        RecordsLostError,
         ShareRecord,
         TopicPartition,
         WrongThreadError,
@@ -93,6 +95,7 @@ _HOMES = {
     "AuthenticationFailedError": "raftkafka.client.types",
     "BackupSource": "raftkafka.model.api.backup",
     "BatchMetadata": "raftkafka.client.types",
+    "BlockingProducer": "raftkafka.client.producer.blocking",
     "BufferFullError": "raftkafka.client.types",
     "CommitFailedError": "raftkafka.client.consumer.group.errors",
     "CommitUnknownError": "raftkafka.client.producer.errors",
@@ -106,6 +109,7 @@ _HOMES = {
     "FencedInstanceIdError": "raftkafka.client.consumer.group.errors",
     "LinkSettings": "raftkafka.model.api.links",
     "PartialPromotionError": "raftkafka.client.admin.link_admin",
+    "RecordsLostError": "raftkafka.client.types",
     "SourceAccess": "raftkafka.model.api.links",
     "SourceTls": "raftkafka.model.api.links",
     "SourceTokens": "raftkafka.model.api.links",
@@ -167,6 +171,7 @@ __all__ = [
     "AuthenticationFailedError",
     "BackupSource",
     "BatchMetadata",
+    "BlockingProducer",
     "BufferFullError",
     "CommitFailedError",
     "CommitUnknownError",
@@ -198,6 +203,7 @@ __all__ = [
     "RaftKafkaError",
     "RebalanceInProgressError",
     "RecordMetadata",
+    "RecordsLostError",
     "RejectRecord",
     "ReplicasOf",
     "ResourceType",
