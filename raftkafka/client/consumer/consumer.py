@@ -1,8 +1,8 @@
 """The public consumer, with manually assigned partitions or as a member of a group. Layer 3.
 
 Invariant: a partition's position is the offset after the last record returned, unless a `seek` or a reset moved it.
-Leader changes are invisible to the application. Auto-commit covers only records returned before the current poll, which
-the application has finished processing.
+Leader changes are invisible to the application. Automatic commits cover only records that the application has
+finished (`last_read`, `dispatch`), and whose outputs are acknowledged (`client.losses`).
 """
 
 from __future__ import annotations
@@ -10,14 +10,18 @@ from __future__ import annotations
 import asyncio
 import logging
 import re
+from asyncio.tasks import sleep
 from collections.abc import AsyncIterator, Callable, Iterable, Iterator, Mapping, Sequence
+from concurrent.futures import Future
 from contextlib import suppress
 from functools import partial
+from math import inf
 from operator import index
 from random import Random
 from types import TracebackType
 from typing import TYPE_CHECKING, Final, Self, TypeVar, Unpack
 
+from raftkafka.client import losses
 from raftkafka.client.connection.address import parse_bootstrap, protocol_of
 from raftkafka.client.connection.backoff import Backoff
 from raftkafka.client.connection.busy_polling import BUSY_POLL_US, busy_poll, checked_busy_poll
@@ -25,10 +29,13 @@ from raftkafka.client.connection.first_contact import FirstContact
 from raftkafka.client.connection.pool import Connect
 from raftkafka.client.connection.router import Router
 from raftkafka.client.connection.security import SecurityOptions, client_security
+from raftkafka.client.consumer.callers import Callers, notes_caller
 from raftkafka.client.consumer.fetch_state import PartitionFetch
 from raftkafka.client.consumer.fetched import new_record
 from raftkafka.client.consumer.fetcher import Fetcher, FetchSettings
+from raftkafka.client.consumer.last_read import LastRead
 from raftkafka.client.consumer.positions import Positions
+from raftkafka.client.consumer.slices import Slices
 from raftkafka.client.types import (
     Batch,
     ConsumerRecord,
@@ -41,12 +48,13 @@ from raftkafka.client.types import (
 )
 from raftkafka.client.validation import checked_topic
 from raftkafka.model.api.offsets import EARLIEST, LATEST
-from raftkafka.model.errors import ApiError, ConfigurationError, CorruptionError, ErrorCode
+from raftkafka.model.errors import ApiError, ConfigurationError
 from raftkafka.model.ids import GroupId, TimestampMs
 from raftkafka.record.iterate import Record
 
 if TYPE_CHECKING:
     # Group support is imported only with a `group_id`: most consumers that commands start have none.
+    from raftkafka.client.consumer.dispatch import Dispatch, RecordHandler
     from raftkafka.client.consumer.group.assignment import Participation
     from raftkafka.client.consumer.group.assignors.values import Assignor
     from raftkafka.client.consumer.group.listener import ConsumerRebalanceListener
@@ -61,14 +69,14 @@ _ISOLATION_LEVELS: Final[Mapping[str, int]] = {"read_uncommitted": 0, "read_comm
 _NOTHING_TO_READ_S: Final = 1.0
 """How long a read waits for another task to subscribe or assign partitions."""
 _Taken = TypeVar("_Taken")
-_NO_RUN: Final[Iterator[ConsumerRecord]] = iter(())
+_NO_RECORDS: Final[Iterator[ConsumerRecord]] = iter(())
 
 
 class Consumer(Positions):
     """Use `async with Consumer(...)`, or `start` and `stop`, inside a running event loop; one task reads at a time.
 
     Names and defaults are Kafka's; times are in milliseconds and sizes in bytes. There are three ways to read: records
-    (`poll`, `async for`), values only (`poll_values`, several times faster), and undecoded record batches
+    (`run`, `poll`, `async for`), values only (`poll_values`, several times faster), and undecoded record batches
     (`poll_batches`).
 
     If `client_rack` matches a `broker.rack` and the brokers have a `replica.selector.class`, the consumer reads from
@@ -141,6 +149,7 @@ class Consumer(Positions):
         self._has_sockets = connect is None
         self._busy_poll_us = checked_busy_poll(busy_poll_us)
         self._random = random or Random()
+        self._overdue_s = max_poll_interval_ms / 1000
         self._max_poll_records = max_poll_records
         self._api_timeout_s = default_api_timeout_ms / 1000
         self._metadata_max_age_s = metadata_max_age_ms / 1000
@@ -186,14 +195,18 @@ class Consumer(Positions):
                 remote_assignor=group_remote_assignor,
             )
         self._group: Participation | None = None
-        self._run: Iterator[ConsumerRecord] = _NO_RUN
-        """The records that `async for` is currently iterating over; used only without a group."""
-        self._running = False
+        self._callers: Callers | None = None
+        """Only a consumer with a group commits, so only it needs to know its callers and its last read."""
+        self._last_read: LastRead | None = None
+        self._rest_of_batch: Iterator[ConsumerRecord] = _NO_RECORDS
+        """What `async for` returns next, from the partition `_current`."""
+        self._dispatch: Dispatch | None = None
+        self._handler_threads: dict[TopicPartition, Future[object]] = {}
+        self._has_run = self._is_drained_early = False
+        self._running = self._is_stopping = self._is_entered = False
         self._has_choice = False
         """The application has subscribed or assigned, even if to nothing."""
         self._without_choice_since: float | None = None
-        self._handed_out: list[tuple[PartitionFetch, int, int]] = []
-        """With a group: the partitions of the last read, with their previous positions and generations."""
 
     async def start(self) -> None:
         if self._running:
@@ -209,31 +222,46 @@ class Consumer(Positions):
             on_abandoned=self._abandoned,
         )
         self._fetcher = Fetcher(router=self._router, settings=self._settings, random=self._random)
+        self._slices = Slices()
         if self._group_settings is not None:
             from raftkafka.client.consumer.group.assignment import Participation
 
+            outputs = losses.Outputs()
+            self._callers = Callers(outputs)
+            self._last_read = LastRead(self._callers)
             self._group = Participation(
                 router=self._router,
                 fetcher=self._fetcher,
                 settings=self._group_settings,
                 random=self._random,
+                outputs=outputs,
                 client_rack=self._client_rack,
                 may_block=self._has_sockets,
             )
-        self._running = True
+        self._running, self._is_stopping = True, False
         await self._router.start()
 
+    @notes_caller
     async def stop(self) -> None:
-        """Commit the positions if auto-commit is on, then leave the group."""
-        await self._stop(processed=True)
+        """Commit the positions if auto-commit is on, then leave the group.
 
-    async def _stop(self, *, processed: bool) -> None:
-        """`processed` means that the application has finished with the records of the last read."""
+        The last read is left out unless its reader has ended in good order: without an exception or a cancellation, and
+        not in a task that is still at work.
+        """
+        await self._stop(has_failed=False)
+
+    async def _stop(self, *, has_failed: bool) -> None:
         if not self._running:
             return
+        self._router.thread.check()
+        self._end_last_read(has_failed=has_failed)
+        self._is_stopping, self._rest_of_batch = True, _NO_RECORDS
         try:
-            if self._group is not None:
-                await self._group.close(self._positions_at_end(self._group, processed=processed))
+            if self._dispatch is not None:
+                await self._dispatch.close()
+            if self._group is not None and self._running:
+                await self._router.start()
+                await self._group.close(losses.ENDING_TIMEOUT_S if has_failed else inf)
         finally:
             if self._running:
                 self._running = False
@@ -241,31 +269,30 @@ class Consumer(Positions):
                 await self._router.stop()
                 self._fetcher.arrived.set()  # wake waiting readers
 
+    def _end_last_read(self, *, has_failed: bool = False) -> None:
+        if self._callers is not None and self._last_read is not None:
+            self._last_read.end(self._callers.latest, has_failed=has_failed)
+
     def _abandoned(self) -> None:
-        if self._group is not None:
+        if self._group_settings is not None and not self._is_entered and not self._is_stopping:
             _log.warning(
                 "a consumer of group %r was not stopped: its last offsets are not committed, and its partitions stay idle until its "
                 "session ends. Use `async with`, or await stop()",
-                self._group_settings.group_id if self._group_settings is not None else "",
+                self._group_settings.group_id,
             )
-
-    def _positions_at_end(self, group: Participation, *, processed: bool) -> dict[TopicPartition, OffsetAndMetadata]:
-        positions = group.positions()
-        if not processed:
-            for state, before, generation in reversed(self._handed_out):
-                if state.generation == generation and state.topic_partition in positions:
-                    positions[state.topic_partition] = OffsetAndMetadata(before)
-        return positions
 
     async def __aenter__(self) -> Self:
         await self.start()
+        self._is_entered = True
         return self
 
+    @notes_caller
     async def __aexit__(
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
         """After an exception, the records of the last read count as unprocessed and are not committed."""
-        await self._stop(processed=error is None)
+        self._is_entered = False
+        await self._stop(has_failed=error is not None)
 
     # What to read
 
@@ -276,7 +303,6 @@ class Consumer(Positions):
         """
         self._check_running()
         wanted = [TopicPartition(checked_topic(topic), index(partition)) for topic, partition in partitions]
-        self._run = _NO_RUN
         self._has_choice = True
         if self._group is None:
             self._fetcher.assign(wanted)
@@ -309,13 +335,14 @@ class Consumer(Positions):
         self._has_choice = True
         group.subscribe(wanted if pattern is None else pattern_of(pattern), listener)
 
+    @notes_caller
     async def unsubscribe(self) -> None:
-        """Leave the group, after a final auto-commit if enabled, or drop the manual assignment."""
+        """Leave the group, after a final auto-commit as in `stop`, or drop the manual assignment."""
         self._check_running()
+        self._end_last_read()
         if self._group is not None and self._group.subscribed:
             await self._group.unsubscribe()
         else:
-            self._run = _NO_RUN
             self._fetcher.assign(())
 
     def subscription(self) -> list[str]:
@@ -328,14 +355,21 @@ class Consumer(Positions):
 
     def enforce_rebalance(self, reason: str = "enforced by the application") -> None:
         """Trigger a rebalance of the group at the next poll (KIP-568)."""
-        self._needed_group("enforce_rebalance").rejoin(reason)
+        group = self._needed_group("enforce_rebalance")
+        self._router.thread.check()
+        group.rejoin(reason)
 
     # Commits
 
+    @notes_caller
     async def commit(self, offsets: Mapping[TopicPartition, int | OffsetAndMetadata] | None = None) -> None:
         """Commit these offsets, by default the positions of all assigned partitions.
 
+        During a `run`, the positions are those of the finished records. While an exception is being handled, they leave
+        out the last read, which is committed when the consumer reads again.
+
         Raises:
+            RecordsLostError: records that the reader has sent have failed, and no future has passed that on.
             CommitFailedError: the group has rebalanced without this consumer.
             RebalanceInProgressError: poll, then commit again.
             FencedInstanceIdError: another consumer has this `group_instance_id`.
@@ -344,8 +378,22 @@ class Consumer(Positions):
         """
         self._check_running()
         group = self._needed_group("commit")
-        places = group.positions() if offsets is None else _places(offsets)
-        await group.commits.commit(places, timeout_s=self._api_timeout_s)
+        assert self._callers is not None
+        assert self._last_read is not None
+        caller, later = self._callers.latest, None
+        places = self._chosen(group, offsets)
+        if offsets is None and self._dispatch is None and self._last_read.is_interrupted(caller):
+            places, later = group.positions(), places
+        try:
+            await group.commit(places, timeout_s=self._api_timeout_s, later=later)
+        except ApiError as error:
+            self._last_read.commit_error = None if later else error
+            raise
+
+    def _chosen(
+        self, group: Participation, offsets: Mapping[TopicPartition, int | OffsetAndMetadata] | None
+    ) -> dict[TopicPartition, OffsetAndMetadata]:
+        return group.positions(with_unfinished=self._dispatch is None) if offsets is None else _places(offsets)
 
     async def _commit_in_transaction(
         self,
@@ -364,8 +412,8 @@ class Consumer(Positions):
             raise ConfigurationError(
                 "offsets in a transaction need a consumer with enable_auto_commit=False: otherwise they are also committed outside the transaction"
             )
-        places = group.positions() if offsets is None else _places(offsets)
-        await group.commits.commit(places, timeout_s=timeout_s, writer=writer)
+        places = self._chosen(group, offsets)
+        await group.commit(places, timeout_s=timeout_s, writer=writer)
         return bool(places)
 
     async def seek_to_committed(self, *partitions: TopicPartition) -> None:
@@ -374,7 +422,6 @@ class Consumer(Positions):
         A partition without a committed offset returns to where reading started. Raises ApiError.
         """
         places = await self.committed(partitions or self.assignment())
-        self._run = _NO_RUN
         for each, place in places.items():
             state = self._fetcher.states.get(each)
             if state is None:
@@ -397,12 +444,75 @@ class Consumer(Positions):
 
     # Reading
 
+    async def run(self, handler: RecordHandler, *, concurrency: int = 1) -> None:
+        """Call `handler` with each record, until `drain`, `stop`, a cancellation or an exception of the handler.
+
+        Up to `concurrency` partitions are handled at once, each in its order. A record is finished when its handler
+        returns, and only finished records are committed. A handler that is not a coroutine function runs in a thread.
+
+        Raises what a handler or `poll` raises, once the running handlers have finished. The next read begins with the
+        record that has failed.
+        """
+        from raftkafka.client.consumer.dispatch import Dispatch
+        from raftkafka.client.handlers import check_handler
+
+        self._check_readable()
+        check_handler(handler)
+        if index(concurrency) < 1:
+            raise ValueError(f"concurrency is {concurrency}, but it must be at least 1")
+        if self._callers is not None and self._last_read is not None:
+            self._last_read.begin(self._callers.now())
+        self._rest_of_batch = _NO_RECORDS
+        self._dispatch = dispatch = Dispatch(
+            self._fetcher, handler, concurrency=concurrency, overdue_s=self._overdue_s, threads=self._handler_threads
+        )
+        dispatch.is_draining, self._is_drained_early, self._has_run = self._is_drained_early, False, True
+        if self._group is not None:
+            self._group.release = dispatch.release
+        try:
+            await self._dispatch_until_drained(dispatch)
+        finally:
+            try:
+                await dispatch.close()
+            finally:
+                self._dispatch = None
+                if self._group is not None:
+                    self._group.release = None
+        if dispatch.error is not None:
+            raise dispatch.error
+
+    async def _dispatch_until_drained(self, dispatch: Dispatch) -> None:
+        while not dispatch.is_draining or dispatch.busy:
+            try:
+                if not dispatch.is_draining:
+                    await self._attend()
+                    dispatch.start_turns()
+                    self._fetcher.raise_error(dispatch.busy)
+                if not dispatch.is_draining or dispatch.busy:
+                    await self._wait()
+            except Exception as error:  # noqa: BLE001 - `run` raises it when the handlers have finished
+                dispatch.fail(error)
+                await dispatch.release(list(self._fetcher.states))
+
+    def drain(self) -> None:
+        """Make `run` take no more records, and return when its handlers have finished. Any thread may call this.
+
+        A call before the first `run` counts for that run, because a signal may arrive while the program starts.
+        """
+        if (dispatch := self._dispatch) is not None:
+            dispatch.is_draining = True
+            self._loop.call_soon_threadsafe(dispatch.drain)
+        elif not self._has_run:
+            self._is_drained_early = True
+
+    @notes_caller
     async def poll(self, timeout_ms: int = 0, max_records: int | None = None) -> dict[TopicPartition, list[Record]]:
         """Return up to `max_records` records (default `max_poll_records`), waiting up to `timeout_ms` for the first.
 
         Raises:
             ApiError: OFFSET_OUT_OF_RANGE with auto_offset_reset "none", CORRUPT_MESSAGE, or another broker error. All
                 earlier records have been returned, and the next poll retries.
+            RecordsLostError: an automatic commit was held back, because records that the reader has sent have failed.
         """
         limit = self._max_poll_records if max_records is None else max_records
 
@@ -414,13 +524,14 @@ class Consumer(Positions):
                 if records:
                     taken[state.topic_partition] = records
                     room -= len(records)
-                    self._last_in_turn(state)
+                    self._fetcher.last_in_turn(state)
                 if room <= 0:
                     break
             return taken
 
         return await self._poll(take, timeout_ms)
 
+    @notes_caller
     async def poll_values(self, timeout_ms: int = 0) -> list[Values]:
         """Return all buffered values, waiting up to `timeout_ms` for the first. Raises like `poll`."""
 
@@ -430,60 +541,75 @@ class Consumer(Positions):
 
         return await self._poll(take, timeout_ms)
 
+    @notes_caller
     async def poll_batches(self, timeout_ms: int = 0) -> list[Batch]:
         """Return all buffered record batches undecoded, waiting up to `timeout_ms` for the first. Raises like `poll`."""
 
         def take() -> list[Batch]:
-            return [batch for state in self._readable() for batch in self._read(state, state.buffered.take_batches)]
+            taken = [self._read(state, state.buffered.take_batches) for state in self._readable()]
+            return [batch for batches in taken for batch in batches or ()]
 
         return await self._poll(take, timeout_ms)
 
     def __aiter__(self) -> AsyncIterator[ConsumerRecord]:
         return self
 
+    @notes_caller
     async def __anext__(self) -> ConsumerRecord:
         """Return the next record of any assigned partition, waiting indefinitely. Raises like `poll`."""
-        for following in self._run:
-            # Most records are followed by another of the same batch: nothing else has changed then.
-            return following
-        group = self._group
-        while True:
-            if group is not None:
-                self._begin_read(group)
-                if group.attention:
-                    await group.attend()
-            for state in self._readable():
-                record = self._read(state, state.buffered.take_record)
-                if record is not None:
-                    if not state.buffered:
-                        self._last_in_turn(state)
-                    if group is None:
-                        self._run = state.buffered.run()
-                    self._fetcher.wake()
-                    return new_record(state.topic_partition + record)
-            self._raise_error()
-            if not self._running:
-                raise StopAsyncIteration
+        # Most records follow another of the same batch, and nothing else has changed.
+        callers, group = self._callers, self._group
+        if self._running and self._loop.time() < self._slices.ends_at:
+            if callers is None or group is None:
+                for following in self._rest_of_batch:
+                    return following
+            elif callers.latest is callers.reader and not group.attention:
+                for following in self._rest_of_batch:
+                    self._current.unfinished = following[2]
+                    return following
+        if not self._running:
+            raise StopAsyncIteration
+        await self._begin_read()
+        while self._running:
+            await self._attend()
+            while not self._is_stopping and (state := self._fetcher.next_readable()) is not None:
+                if (record := self._next_of(state)) is not None:
+                    return record
+            self._fetcher.raise_error()
             self._fetcher.wake()  # the buffers may have been full of markers
-            await self._wait()
+            if self._running:
+                await self._wait()
+        raise StopAsyncIteration
+
+    def _next_of(self, state: PartitionFetch) -> ConsumerRecord | None:
+        buffered = state.buffered
+        before_bytes = buffered.bytes
+        record = self._read(state, buffered.take_record)
+        if buffered.bytes != before_bytes:  # the records of one response are read
+            self._fetcher.last_in_turn(state)
+            self._fetcher.wake()
+        if record is None:
+            return None
+        self._current, self._rest_of_batch = state, buffered.run()
+        return new_record(state.topic_partition + record)
 
     async def _poll(self, take: Callable[[], _Taken], timeout_ms: int) -> _Taken:
         self._check_running()
         deadline = self._loop.time() + timeout_ms / 1000
-        group = self._group
+        await self._begin_read()
         while True:
-            if group is not None:
-                self._begin_read(group)
-                if group.attention:
-                    await group.attend()
+            await self._attend()
             taken = take()
             self._fetcher.wake()  # fetch the next while the application works on these
             if taken:
                 return taken
-            self._raise_error()
+            self._fetcher.raise_error()
             if not self._has_choice:
                 self._expect_choice()
-            if self._loop.time() >= deadline or not self._running:
+            if not self._running:
+                return taken
+            if self._loop.time() >= deadline:
+                await sleep(0)  # the application may poll in a loop, and nothing arrives unless the event loop runs
                 return taken
             try:
                 async with asyncio.timeout_at(deadline):
@@ -491,10 +617,22 @@ class Consumer(Positions):
             except TimeoutError:
                 return take()
 
-    def _begin_read(self, group: Participation) -> None:
-        """Mark the records of the previous read as processed."""
-        self._handed_out.clear()
-        group.last_poll = self._loop.time()
+    async def _begin_read(self) -> None:
+        """Mark the records of the previous read as processed, and give the event loop its turn."""
+        self._check_readable()
+        self._rest_of_batch = _NO_RECORDS
+        if self._callers is not None and self._last_read is not None:
+            self._last_read.begin(self._callers.latest)
+        if self._loop.time() >= self._slices.ends_at:
+            await self._slices.rest()
+
+    async def _attend(self) -> None:
+        if (group := self._group) is not None:
+            assert self._last_read is not None
+            self._last_read.finish()  # a read that has found only markers has nothing to process
+            group.last_poll = self._loop.time()
+            if group.attention and not self._is_stopping:
+                await group.attend()
 
     async def _wait(self) -> None:
         if not self._running:
@@ -529,35 +667,23 @@ class Consumer(Positions):
         return until
 
     def _readable(self) -> list[PartitionFetch]:
-        return [state for state in self._fetcher.states.values() if state.buffered and not state.paused]
+        """While another task stops the consumer, a read must not move the positions that are being committed."""
+        return [] if self._is_stopping else self._fetcher.readable()
 
-    def _read(self, state: PartitionFetch, take: Callable[[], _Taken]) -> _Taken:
-        """Call `take`. If decoding fails, the next poll fetches again from the position."""
-        if self._group is not None:
-            self._handed_out.append((state, state.buffered.position, state.generation))
-        try:
-            return take()
-        except CorruptionError as error:
-            state.seek(state.buffered.position)
-            raise ApiError(ErrorCode.CORRUPT_MESSAGE, f"{state.topic_partition}: {error}") from error
+    def _read(self, state: PartitionFetch, take: Callable[[], _Taken]) -> _Taken | None:
+        if self._last_read is not None:
+            self._last_read.add(state)
+        return state.take(take)
 
-    def _last_in_turn(self, state: PartitionFetch) -> None:
-        """Move the partition to the back, so that no partition starves."""
-        states = self._fetcher.states
-        states[state.topic_partition] = states.pop(state.topic_partition)
-
-    def _raise_error(self) -> None:
-        """Raise a partition's error once all records before it have been read."""
-        for state in self._fetcher.states.values():
-            if state.error is not None and not state.buffered and not state.paused:
-                error, state.error = state.error, None
-                if state.fetch_offset < 0 and state.reset_to is None:
-                    state.error = error  # without a reset policy, only `seek` clears this error
-                raise error
+    def _check_readable(self) -> None:
+        self._check_running()
+        if self._dispatch is not None:
+            raise ValueError("another task is in run() of this consumer")
 
     def _check_running(self) -> None:
         if not self._running:
             raise NotRunningError("the consumer is not running: use `async with`, or start() it")
+        self._router.thread.check()
 
     def _needed_group(self, what: str) -> Participation:
         if self._group is None:

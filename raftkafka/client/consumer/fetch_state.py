@@ -2,10 +2,15 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
+from typing import TypeVar
+
 from raftkafka.client.consumer.fetched import Buffered
 from raftkafka.client.types import TopicPartition
-from raftkafka.model.errors import ApiError
+from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode
 from raftkafka.model.ids import NO_NODE, NodeId, TimestampMs
+
+_Taken = TypeVar("_Taken")
 
 
 class PartitionFetch:
@@ -20,6 +25,7 @@ class PartitionFetch:
         "generation",
         "high_watermark",
         "in_flight",
+        "is_sought",
         "leader_only_until",
         "looking_up",
         "not_before",
@@ -29,6 +35,7 @@ class PartitionFetch:
         "reset_to",
         "topic_partition",
         "tried_epoch",
+        "unfinished",
     )
 
     def __init__(self, topic_partition: TopicPartition) -> None:
@@ -39,6 +46,10 @@ class PartitionFetch:
         """With `read_committed`, this is the last stable offset."""
         self.began_at = -1
         """The offset of the last seek or reset; -1 if reading resumed at a committed offset."""
+        self.unfinished = -1
+        """The position before the records that the application may still be working on; -1 if there are none."""
+        self.is_sought = False
+        """The application has set the position, and no fetch has confirmed it yet."""
         self.generation = 0
         """Counts seeks, so that responses to earlier requests can be discarded."""
         self.reset_to: TimestampMs | None = None
@@ -75,7 +86,28 @@ class PartitionFetch:
         self.reset_to = None
         self.error = None
         self.not_before = 0.0
+        self.unfinished = -1
+        self.is_sought = False
         self.buffered.clear(offset)
+
+    def rewind(self) -> None:
+        """Go back before the unfinished records, if there are any."""
+        if self.unfinished >= 0:
+            self.seek(self.unfinished)
+
+    def take(self, take: Callable[[], _Taken]) -> _Taken | None:
+        """Call a method of `buffered`. If decoding fails, set `error`; the read after it fetches again.
+
+        Raising here would drop the records that the same read has taken from other partitions.
+        """
+        try:
+            return take()
+        except (CorruptionError, ApiError) as error:
+            self.seek(self.buffered.position)
+            code = error.code if isinstance(error, ApiError) else ErrorCode.CORRUPT_MESSAGE
+            self.error = ApiError(code, f"{self.topic_partition}: {error}")
+            self.error.__cause__ = error
+            return None
 
     def reset(self, timestamp: TimestampMs) -> None:
         """Look the position up by timestamp (LATEST, EARLIEST) before anything is fetched."""

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from collections.abc import Iterable
+from collections.abc import Callable, Collection, Iterable
 from functools import partial
 from random import Random
 from typing import Final
@@ -24,9 +24,10 @@ from raftkafka.client.consumer.offset_lookup import Lookups
 from raftkafka.client.types import TopicPartition
 from raftkafka.model.api import Response
 from raftkafka.model.api.fetch import Fetch, FetchPartition, FetchPartitionResponse, FetchResponse
+from raftkafka.model.api.offsets import EARLIEST, LATEST
 from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode, ProtocolError, RaftKafkaError
 from raftkafka.model.frozen import frozen
-from raftkafka.model.ids import NO_NODE, NodeId, Offset, PartitionIndex, TimestampMs, TopicIdPartition
+from raftkafka.model.ids import NO_NODE, NodeId, Offset, PartitionIndex, TimestampMs, TopicId, TopicIdPartition
 from raftkafka.replica.fetch_session import AskingSession
 
 _log = logging.getLogger("raftkafka.client")
@@ -38,6 +39,11 @@ SHORT_WAIT_MS: Final = 20
 
 LEADER_ONLY_S: Final = 1.0
 """How long to fetch only from the leader after a preferred replica failed."""
+
+_RESETS: Final = {
+    LATEST: "reading starts at the end, and skips the records before it (auto_offset_reset is 'latest')",
+    EARLIEST: "reading starts at the first record that is left (auto_offset_reset is 'earliest')",
+}
 
 _ASK_WHOLE: Final = frozenset({ErrorCode.FETCH_SESSION_ID_NOT_FOUND, ErrorCode.INVALID_FETCH_SESSION_EPOCH})
 
@@ -83,6 +89,14 @@ class Fetcher:
         """Set when there is something to read or to raise."""
         self.also_track: frozenset[str] = frozenset()
         """Topics whose metadata is needed although this consumer does not read them."""
+        self.topic_ids: dict[str, TopicId] = {}
+        """The topics to which the positions belong."""
+        self.on_recreated: Callable[[list[TopicPartition]], None] = self._lose_positions
+        """Gets the partitions that need a new position, because their topic was deleted and created again."""
+        self._topics: tuple[str, ...] = ()
+        self._filled: dict[PartitionFetch, None] = {}
+        """The partitions that may have records to read, in the order of their turns."""
+        self._uncommitted: set[PartitionFetch] = set()
         self._router = router
         self._settings = settings
         self._random = random
@@ -102,7 +116,7 @@ class Fetcher:
             router=router,
             timeout_s=settings.lookup_timeout_s,
             isolation_level=settings.isolation_level,
-            on_found=self.found,
+            on_found=self._looked_up,
             on_error=self.fail,
         )
         self._timer: asyncio.TimerHandle | None = None
@@ -116,15 +130,58 @@ class Fetcher:
         """
         wanted = list(dict.fromkeys(partitions))
         for gone in self.states.keys() - set(wanted):
-            self.states.pop(gone).generation += 1
+            state = self.states.pop(gone)
+            state.seek(-1)
+            self._filled.pop(state, None)
+            self._uncommitted.discard(state)
         for tp in wanted:
             if tp not in self.states:
                 self.states[tp] = state = PartitionFetch(tp)
                 if positioned:
                     continue
                 self.lose_position(state, "no position is set and auto_offset_reset is 'none'")
-        self._router.track_only({tp.topic for tp in wanted} | self.also_track)
+        self._topics = tuple(dict.fromkeys(tp.topic for tp in wanted))
+        topics = self.also_track.union(self._topics)
+        self.topic_ids = {name: topic_id for name, topic_id in self.topic_ids.items() if name in topics}
+        self._router.track_only(topics)
         self.wake()
+
+    # Reading
+
+    def readable(self) -> list[PartitionFetch]:
+        """The partitions that have records to read, in the order of their turns."""
+        self._filled = {state: None for state in self._filled if state.buffered and not state.paused}
+        return list(self._filled)
+
+    def next_readable(self) -> PartitionFetch | None:
+        """The first of `readable`."""
+        filled = self._filled
+        while filled:
+            state = next(iter(filled))
+            if state.buffered and not state.paused:
+                return state
+            del filled[state]
+        return None
+
+    def last_in_turn(self, state: PartitionFetch) -> None:
+        """Move the partition behind the others, for reads and for fetches, so that no partition starves."""
+        self.states[state.topic_partition] = self.states.pop(state.topic_partition)
+        self._filled[state] = self._filled.pop(state, None)
+
+    def resume(self, state: PartitionFetch) -> None:
+        state.paused = False
+        self._filled[state] = None
+
+    def raise_error(self, busy: Collection[PartitionFetch] = ()) -> None:
+        """Raise a partition's error once all records before it have been read, and it is not `busy` with one."""
+        for state in self.states.values():
+            if state.error is not None and not state.buffered and not state.paused and state not in busy:
+                error, state.error = state.error, None
+                if state.fetch_offset < 0 and state.reset_to is None:
+                    state.error = error  # without a reset policy, only `seek` clears this error
+                raise error
+
+    # Fetching
 
     def wake(self) -> None:
         if not self._pumping and not self._stopped:
@@ -144,12 +201,11 @@ class Fetcher:
             if state.error is None:
                 self.fail(state, error)
 
-    # Requests
-
     def _pump(self) -> None:
         self._pumping = False
         if self._stopped:
             return
+        self._notice_recreated()
         now = self._loop.time()
         by_node: dict[NodeId, list[PartitionFetch]] = {}
         crowded: set[NodeId] = set()
@@ -369,7 +425,7 @@ class Fetcher:
             state.preferred = answer.preferred_read_replica
             state.preferred_until = self._loop.time() + self._settings.preferred_for_s
         elif code is ErrorCode.NONE:
-            state.failures = 0
+            state.failures, state.is_sought = 0, False
             # A follower's high watermark lags, so the leader may already have reported a higher one (I7).
             readable = answer.high_watermark
             if self._settings.isolation_level and answer.last_stable_offset >= 0:
@@ -382,7 +438,7 @@ class Fetcher:
             self._turn_away(state, node)  # the replica lags: ask the leader immediately
         elif code is ErrorCode.OFFSET_OUT_OF_RANGE:
             if not state.buffered:  # otherwise drain the buffer first; the next fetch repeats the error
-                self.lose_position(state, f"offset {state.fetch_offset} of {state.topic_partition} is out of range")
+                self._out_of_range(state)
             else:
                 self._hold_back(state)
         elif code.retriable:
@@ -407,6 +463,7 @@ class Fetcher:
             return
         state.buffered.add(received)
         state.fetch_offset = received.next_offset
+        self._filled[state] = None
         self.arrived.set()
 
     def fail(self, state: PartitionFetch, error: ApiError) -> None:
@@ -447,7 +504,49 @@ class Fetcher:
         else:
             state.reset(reset_to)
 
+    def start_without_commit(self, state: PartitionFetch) -> None:
+        """The group has no offset. It is new, or its offset has expired, which the client cannot tell apart."""
+        reason = f"the group has committed nothing in {state.topic_partition}, and auto_offset_reset is 'none'"
+        self.lose_position(state, reason)
+        if state.reset_to == LATEST:
+            self._uncommitted.add(state)
+
     def found(self) -> None:
         """Called after positions have been set."""
         self.arrived.set()
         self.wake()
+
+    def _looked_up(self, states: list[PartitionFetch]) -> None:
+        skipping = [str(each.topic_partition) for each in states if each in self._uncommitted and each.began_at > 0]
+        self._uncommitted.difference_update(states)
+        if skipping:
+            more = f" and {len(skipping) - 1} more" if len(skipping) > 1 else ""
+            _log.warning("the group has no committed offset in %s%s: %s", skipping[0], more, _RESETS[LATEST])
+        self.found()
+
+    def _out_of_range(self, state: PartitionFetch) -> None:
+        reason = f"offset {state.fetch_offset} of {state.topic_partition} is out of range"
+        if (reset_to := self._settings.auto_offset_reset) is not None:
+            _log.warning("%s: %s", reason, _RESETS[reset_to])
+        self.lose_position(state, reason)
+
+    def _notice_recreated(self) -> None:
+        """A position in a deleted topic means nothing in a new topic with its name."""
+        for name in self._topics:
+            topic = self._router.view.topic(name)
+            if topic is None or self.topic_ids.setdefault(name, topic.topic_id) == topic.topic_id:
+                continue
+            self.topic_ids[name] = topic.topic_id
+            text = "topic %r was deleted and created again: reading starts as if it had just been assigned"
+            _log.warning(text, name)
+            states = [each for each in self.states.values() if each.topic_partition.topic == name]
+            # An application that has just sought may know of the new topic.
+            outdated = [each for each in states if not each.is_sought and each.reset_to is None]
+            for state in outdated:
+                state.seek(-1)
+                state.began_at = state.high_watermark = state.tried_epoch = -1
+            self.on_recreated([each.topic_partition for each in outdated])
+
+    def _lose_positions(self, partitions: list[TopicPartition]) -> None:
+        for each in partitions:
+            self.lose_position(self.states[each], f"the topic of {each} was deleted and created again")

@@ -20,7 +20,7 @@ class Lookups:
         router: Router,
         timeout_s: float,
         isolation_level: int,
-        on_found: Callable[[], None],
+        on_found: Callable[[list[PartitionFetch]], None],
         on_error: Callable[[PartitionFetch, ApiError], None],
     ) -> None:
         self._router = router
@@ -63,9 +63,9 @@ class Lookups:
                     state.looking_up = False
                     self._on_error(state, error)
             return
-        for state, generation in asked:
-            if state.generation == generation:
-                state.began_at = found[state.topic_partition].offset
-                state.seek(state.began_at)
-                state.looking_up = False
-        self._on_found()
+        states = [state for state, generation in asked if state.generation == generation]
+        for state in states:
+            state.began_at = found[state.topic_partition].offset
+            state.seek(state.began_at)
+            state.looking_up = False
+        self._on_found(states)

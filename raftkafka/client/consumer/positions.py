@@ -36,6 +36,7 @@ class Positions(ABC):
         state = self._state(partition)
         state.began_at = offset
         state.seek(offset)
+        state.is_sought = True
         self._fetcher.wake()
 
     def seek_to_beginning(self, *partitions: TopicPartition) -> None:
@@ -47,6 +48,7 @@ class Positions(ABC):
         self._reset(partitions, LATEST)
 
     def _reset(self, partitions: Sequence[TopicPartition], timestamp: TimestampMs) -> None:
+        self._router.thread.check()
         for state in [self._state(partition) for partition in partitions] or self._fetcher.states.values():
             state.began_at = -1
             state.reset(timestamp)
@@ -83,9 +85,8 @@ class Positions(ABC):
 
     def resume(self, *partitions: TopicPartition) -> None:
         for partition in partitions:
-            self._state(partition).paused = False
-        self._fetcher.arrived.set()
-        self._fetcher.wake()
+            self._fetcher.resume(self._state(partition))
+        self._fetcher.found()
 
     def paused(self) -> list[TopicPartition]:
         return [tp for tp, state in self._fetcher.states.items() if state.paused]
@@ -116,6 +117,7 @@ class Positions(ABC):
         }
 
     async def _list(self, targets: Mapping[TopicPartition, TimestampMs]) -> Found:
+        self._router.thread.check()
         return await list_offsets(
             self._router, targets, timeout_s=self._api_timeout_s, isolation_level=self._isolation_level
         )
@@ -126,6 +128,7 @@ class Positions(ABC):
         Raises:
             ApiError: the topic is not available within `default_api_timeout_ms`.
         """
+        self._router.thread.check()
         self._router.track((checked_topic(topic),))
         view = self._router.view
 
@@ -146,6 +149,7 @@ class Positions(ABC):
         return [TopicPartition(topic, number) for number in range(len(known.partitions))]
 
     def _state(self, partition: TopicPartition) -> PartitionFetch:
+        self._router.thread.check()
         state = self._fetcher.states.get(TopicPartition(*partition))
         if state is None:
             raise ValueError(f"{partition} is not assigned")

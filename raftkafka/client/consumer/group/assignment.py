@@ -1,8 +1,8 @@
 """A group member's assigned partitions and how they change. Layer 3.
 
-The join runs in the background, but the assignment changes only inside a poll. At that point the application has
-processed all earlier records, so it is safe to commit offsets, revoke partitions and call listeners. `attention` is set
-when the next poll has such work to do.
+The join runs in the background, but the assignment changes only inside a poll or a `run`. At that point the application
+has processed all earlier records of the partitions that go, so it is safe to commit offsets, revoke partitions and call
+listeners. `attention` is set when the next poll has such work to do.
 
 Invariant: the consumer returns records only from partitions that it owns, as far as it knows. An eager member owns no
 partitions while it joins; a cooperative member keeps reading its own (KIP-429). With the consumer protocol, a
@@ -14,8 +14,9 @@ from __future__ import annotations
 import asyncio
 import logging
 import re
-from collections.abc import AsyncIterator, Iterable, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Sequence
 from contextlib import asynccontextmanager
+from math import inf
 from random import Random
 from uuid import UUID
 
@@ -32,7 +33,8 @@ from raftkafka.client.consumer.group.settings import GroupSettings
 from raftkafka.client.consumer.group.stand_in import Post, StandIn, has_sockets
 from raftkafka.client.consumer.group.start_offsets import Starts
 from raftkafka.client.consumer.group.topics import Interest
-from raftkafka.client.types import OffsetAndMetadata, TopicPartition
+from raftkafka.client.losses import Outputs
+from raftkafka.client.types import OffsetAndMetadata, RecordsLostError, TopicPartition, TransactionalWriter
 from raftkafka.group.consumer_protocol import Subscription, decode_assignment, encode_subscription
 from raftkafka.model.api.group_members import JoinGroupProtocol
 from raftkafka.model.errors import ProtocolError
@@ -49,6 +51,7 @@ class Participation:
         fetcher: Fetcher,
         settings: GroupSettings,
         random: Random,
+        outputs: Outputs,
         client_rack: str = "",
         may_block: bool = False,
     ) -> None:
@@ -57,6 +60,11 @@ class Participation:
         self.last_poll = 0.0
         self.waiting = False
         """The application waits in a poll."""
+        self.release: Callable[[Sequence[TopicPartition]], Awaitable[None]] | None = None
+        """During a `run`: waits until no handler works on these partitions."""
+        self._outputs = outputs
+        self._postponed: Offsets = {}
+        self._has_raised_loss = False
         self._router = router
         self._fetcher = fetcher
         self._settings = settings
@@ -76,9 +84,12 @@ class Participation:
         self._interest = Interest(
             router=router, fetcher=fetcher, settings=settings, random=random, changed=self._membership.ask_to_rejoin
         )
-        self.commits = Commits(coordinator=self._coordinator, group_id=settings.group_id, membership=self._membership)
-        self._auto = AutoCommit(commits=self.commits, settings=settings, on_due=self._call)
+        self.commits = Commits(
+            coordinator=self._coordinator, group_id=settings.group_id, membership=self._membership, outputs=outputs
+        )
+        self._auto = AutoCommit(commits=self.commits, fetcher=fetcher, settings=settings, on_due=self._call)
         self._starts = Starts(fetcher=fetcher, commits=self.commits, timeout_s=settings.api_timeout_s)
+        fetcher.on_recreated = self._start_again
         self._listener = ConsumerRebalanceListener()
         self._subscribed = False
         self._held: list[TopicPartition] = []
@@ -120,6 +131,30 @@ class Participation:
     def rejoin(self, reason: str) -> None:
         self._membership.ask_to_rejoin(reason)
 
+    async def commit(
+        self,
+        offsets: Offsets,
+        *,
+        timeout_s: float,
+        writer: TransactionalWriter | None = None,
+        later: Offsets | None = None,
+    ) -> None:
+        """Raises as `Commits.commit`. The offsets in `later` are committed if the application reads again."""
+        self._postponed = later or {}
+        self.attention = self.attention or bool(later)
+        try:
+            await self.commits.commit(offsets, topic_ids=self._fetcher.topic_ids, timeout_s=timeout_s, writer=writer)
+        except RecordsLostError:
+            self._outputs.losses.report()
+            self._has_raised_loss = self.attention = True
+            raise
+
+    def _start_again(self, partitions: list[TopicPartition]) -> None:
+        """A restore may have brought committed offsets along with the new topic."""
+        self._auto.forget()
+        self._postponed = {}
+        self._starts.begin(partitions)
+
     # Within a poll
 
     async def attend(self) -> None:
@@ -135,6 +170,9 @@ class Participation:
 
     async def _step(self) -> None:
         membership = self._membership
+        self._raise_loss()
+        postponed, self._postponed = self._postponed, {}
+        await self._auto.quietly(postponed)
         if membership.lost:
             await self._give_up(self._held, lost=True)
             membership.lost = False
@@ -157,6 +195,18 @@ class Participation:
             await self._take_share(self._joined)
         if membership.rejoin_reason is not None and self._joining is None and self._interest.topics is not None:
             await self._begin_to_join(membership.rejoin_reason)
+
+    def _raise_loss(self) -> None:
+        """A program that reads again after a RecordsLostError has accepted the loss, so commits go on."""
+        losses = self._outputs.losses
+        has_met_loss, self._auto.has_met_loss = self._auto.has_met_loss, False
+        if self._has_raised_loss:
+            self._has_raised_loss = False
+            losses.forget_raised()
+        elif has_met_loss and (error := losses.error()) is not None:
+            losses.report()
+            self._has_raised_loss = True
+            raise error
 
     async def _follow(self, heartbeats: ConsumerHeartbeats) -> None:
         """With the consumer protocol: send a new subscription, and take what the coordinator has assigned."""
@@ -258,6 +308,8 @@ class Participation:
         """Release partitions only after the listener returns, so that it can still commit their offsets."""
         if not partitions:
             return
+        if self.release is not None:
+            await self.release(partitions)
         if not lost:
             await self._auto.now(self.positions(partitions))
         listener = self._listener
@@ -274,39 +326,44 @@ class Participation:
     def _may_commit(self) -> bool:
         return not self._subscribed or self._membership.identity.generation >= 0
 
-    def positions(self, partitions: Iterable[TopicPartition] | None = None) -> dict[TopicPartition, OffsetAndMetadata]:
-        """The positions of these partitions, or of all. Partitions without a position are omitted."""
+    def positions(
+        self, partitions: Iterable[TopicPartition] | None = None, *, with_unfinished: bool = False
+    ) -> dict[TopicPartition, OffsetAndMetadata]:
+        """How far these partitions, or all, have been processed. Partitions without a position are omitted."""
         states = self._fetcher.states
-        chosen = states if partitions is None else [each for each in partitions if each in states]
-        return {
-            each: OffsetAndMetadata(buffered.position, "", buffered.epoch)
-            for each in chosen
-            for buffered in (states[each].buffered,)
-            if buffered.position >= 0
-        }
+        positions = {}
+        for each in states if partitions is None else [each for each in partitions if each in states]:
+            state = states[each]
+            if state.unfinished >= 0 and not with_unfinished:
+                positions[each] = OffsetAndMetadata(state.unfinished)
+            elif state.buffered.position >= 0:
+                positions[each] = OffsetAndMetadata(state.buffered.position, "", state.buffered.epoch)
+        return positions
 
     # Shutdown
 
     async def unsubscribe(self) -> None:
         """Auto-commit if enabled, call the listener, and leave the group."""
         async with self._in_turn():
-            await self._leave(self.positions(), "unsubscribed")
+            await self._leave("unsubscribed")
             self._subscribed = self.commits.members_only = False
             self._fetcher.assign(())
 
-    async def close(self, positions: Offsets) -> None:
-        """With auto-commit on, `positions` are committed."""
+    async def close(self, commit_limit_s: float) -> None:
+        """Like `unsubscribe`, for good."""
         async with self._in_turn():
             if self._closed:
                 return
             try:
-                await self._leave(positions, "the consumer is closed")
+                await self._leave("the consumer is closed", commit_limit_s)
             finally:
                 self._closed = True
+                self._outputs.close()
                 await self._interest.stop()
                 await self._starts.stop()
 
-    async def _leave(self, positions: Offsets, reason: str) -> None:
+    async def _leave(self, reason: str, commit_limit_s: float = inf) -> None:
+        self._postponed = {}
         await self._interest.drop()
         if self._joining is not None:
             self._joining.cancel()
@@ -316,7 +373,7 @@ class Participation:
         self._membership.joining = False
         lost = self._membership.lost or self._membership.fatal is not None
         if not lost:
-            await self._auto.now(positions)
+            await self._auto.now(self.positions(), commit_limit_s)
         try:
             if self._held:
                 listener, held = self._listener, list(self._held)

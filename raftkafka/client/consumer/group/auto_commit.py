@@ -1,6 +1,6 @@
 """Commits offsets every `auto_commit_interval_ms` and before partitions are revoked. Layer 3.
 
-It runs only inside a poll, when the application has processed all earlier records, so delivery is at least once.
+It is given only the positions of finished records, so delivery is at least once.
 """
 
 from __future__ import annotations
@@ -8,11 +8,14 @@ from __future__ import annotations
 import asyncio
 import logging
 from collections.abc import Callable, Mapping
+from math import inf
 
+from raftkafka.client.consumer.fetcher import Fetcher
 from raftkafka.client.consumer.group.commits import Commits
 from raftkafka.client.consumer.group.settings import GroupSettings
-from raftkafka.client.types import OffsetAndMetadata, TopicPartition
+from raftkafka.client.types import OffsetAndMetadata, RecordsLostError, TopicPartition
 from raftkafka.model.errors import RaftKafkaError
+from raftkafka.model.ids import TopicId
 
 _log = logging.getLogger("raftkafka.client")
 
@@ -22,8 +25,13 @@ Offsets = Mapping[TopicPartition, OffsetAndMetadata]
 class AutoCommit:
     """Sets `due` and calls `on_due` after each interval. Does nothing if `enable_auto_commit` is off."""
 
-    def __init__(self, *, commits: Commits, settings: GroupSettings, on_due: Callable[[], None]) -> None:
+    def __init__(
+        self, *, commits: Commits, fetcher: Fetcher, settings: GroupSettings, on_due: Callable[[], None]
+    ) -> None:
         self.due = False
+        self.has_met_loss = False
+        """A commit was held back because records of the reader have failed. The next read must raise that."""
+        self._fetcher = fetcher
         self._commits = commits
         self._settings = settings
         self._on_due = on_due
@@ -48,13 +56,19 @@ class AutoCommit:
         if self._task is None or self._task.done():
             moved = {each: place for each, place in positions.items() if self._known.get(each) != place.offset}
             if moved:
-                self._task = self._loop.create_task(self._commit(moved, self._settings.api_timeout_s))
+                commit = self._commit(moved, dict(self._fetcher.topic_ids), self._settings.api_timeout_s)
+                self._task = self._loop.create_task(commit)
 
-    async def now(self, positions: Offsets) -> None:
+    async def now(self, positions: Offsets, limit_s: float = inf) -> None:
         """Commit before partitions are revoked. If this fails, their next owner reads the records again."""
-        if self._settings.enable_auto_commit and positions:
-            limit_s = min(self._settings.api_timeout_s, self._settings.session_timeout_ms / 1000)
-            await self._commit(positions, limit_s)
+        if self._settings.enable_auto_commit:
+            await self.quietly(positions, limit_s)
+
+    async def quietly(self, positions: Offsets, limit_s: float = inf) -> None:
+        """Commit even if auto-commit is off. A failure is logged."""
+        if positions:
+            limit_s = min(limit_s, self._settings.api_timeout_s, self._settings.session_timeout_ms / 1000)
+            await self._commit(positions, self._fetcher.topic_ids, limit_s)
 
     async def stop(self) -> None:
         """Stop until the timer is armed again."""
@@ -66,12 +80,15 @@ class AutoCommit:
             self._task.cancel()
             await asyncio.gather(self._task, return_exceptions=True)
 
-    async def _commit(self, offsets: Offsets, timeout_s: float) -> None:
+    async def _commit(self, offsets: Offsets, topic_ids: Mapping[str, TopicId], timeout_s: float) -> None:
         known = self._known
         try:
-            await self._commits.commit(offsets, timeout_s=timeout_s)
+            await self._commits.commit(offsets, topic_ids=topic_ids, timeout_s=timeout_s)
         except RaftKafkaError as error:
             _log.warning("group %s: offsets were not committed: %s", self._settings.group_id, error)
+            if isinstance(error, RecordsLostError):
+                self.has_met_loss = True
+                self._on_due()
         else:
             known.update((each, place.offset) for each, place in offsets.items())
 

@@ -13,19 +13,23 @@ from typing import Final
 from raftkafka.client.consumer.group.coordinator import LATER, Coordinator
 from raftkafka.client.consumer.group.errors import CommitFailedError, RebalanceInProgressError
 from raftkafka.client.consumer.group.member import OUT, Identity, Membership
+from raftkafka.client.losses import Outputs
 from raftkafka.client.offsets import ROWS_MAX
 from raftkafka.client.types import OffsetAndMetadata, TopicPartition, TransactionalWriter
 from raftkafka.model.api import committed_offsets as api
 from raftkafka.model.api.transactions import TxnOffsetCommit, TxnOffsetCommitResponse
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.features import EPOCH_PER_TRANSACTION
-from raftkafka.model.ids import GroupId, LeaderEpoch, Offset, PartitionIndex
+from raftkafka.model.ids import NO_TOPIC_ID, GroupId, LeaderEpoch, Offset, PartitionIndex, TopicId
 
 _LATER_IN_TRANSACTION: Final = LATER | {ErrorCode.CONCURRENT_TRANSACTIONS}
 
 
 class Commits:
-    def __init__(self, *, coordinator: Coordinator, group_id: GroupId, membership: Membership) -> None:
+    def __init__(
+        self, *, coordinator: Coordinator, group_id: GroupId, membership: Membership, outputs: Outputs
+    ) -> None:
+        self._outputs = outputs
         self._coordinator = coordinator
         self._group_id = group_id
         self._membership = membership
@@ -37,15 +41,18 @@ class Commits:
         self,
         offsets: Mapping[TopicPartition, OffsetAndMetadata],
         *,
+        topic_ids: Mapping[str, TopicId],
         timeout_s: float,
         writer: TransactionalWriter | None = None,
     ) -> None:
         """Commit offsets; return once they are as durable as records written with acks=all.
 
-        With `writer`, they take effect when its transaction commits (KIP-447).
+        With `writer`, they take effect when its transaction commits (KIP-447). Without it, the commit first waits for
+        the records that the reader has sent. `topic_ids` keep the offsets out of a topic that was created again.
 
         Raises:
             CommitFailedError, RebalanceInProgressError, FencedInstanceIdError: the membership has changed.
+            RecordsLostError: records that the reader has sent have failed.
             ApiError: the commit is refused (OFFSET_METADATA_TOO_LARGE, ...), or its outcome is unknown
                 (REQUEST_TIMED_OUT).
         """
@@ -58,20 +65,22 @@ class Commits:
                 text = f"not a member of group {self._group_id!r} now: nothing was committed; the next poll joins"
                 raise CommitFailedError(ErrorCode.UNKNOWN_MEMBER_ID, text)
             response: api.OffsetCommitResponse | TxnOffsetCommitResponse
+            topics = offset_topics(offsets, topic_ids)
             if writer is None:
+                await self._confirm_outputs(timeout_s)
                 request = api.OffsetCommit(
                     group_id=self._group_id,
                     generation_id=sent_as.generation,
                     member_id=sent_as.member_id,
                     group_instance_id=sent_as.group_instance_id,
-                    topics=offset_topics(offsets),
+                    topics=topics,
                 )
                 response = await self._coordinator.ask_until(
                     request, api.OffsetCommitResponse, _commit_code, timeout_s=timeout_s
                 )
             else:
                 response = await self._coordinator.ask_until(
-                    self._in_transaction(writer, sent_as, offsets),
+                    self._in_transaction(writer, sent_as, topics),
                     TxnOffsetCommitResponse,
                     _commit_code,
                     timeout_s=timeout_s,
@@ -81,8 +90,16 @@ class Commits:
         if code is not ErrorCode.NONE:
             raise self._refusal(sent_as, code, response)
 
+    async def _confirm_outputs(self, timeout_s: float) -> None:
+        try:
+            async with asyncio.timeout(timeout_s):
+                await self._outputs.confirm()
+        except TimeoutError:
+            text = "not committed: records that were sent before the commit are not acknowledged yet"
+            raise ApiError(ErrorCode.REQUEST_TIMED_OUT, text) from None
+
     def _in_transaction(
-        self, writer: TransactionalWriter, sent_as: Identity, offsets: Mapping[TopicPartition, OffsetAndMetadata]
+        self, writer: TransactionalWriter, sent_as: Identity, topics: tuple[api.OffsetCommitTopic, ...]
     ) -> TxnOffsetCommit:
         return TxnOffsetCommit(
             transactional_id=writer.transactional_id,
@@ -92,7 +109,7 @@ class Commits:
             generation_id=sent_as.generation,
             member_id=sent_as.member_id,
             group_instance_id=sent_as.group_instance_id,
-            topics=offset_topics(offsets),
+            topics=topics,
             transaction_version=EPOCH_PER_TRANSACTION,
         )
 
@@ -169,10 +186,13 @@ def fetched_topics(partitions: Iterable[TopicPartition]) -> tuple[api.OffsetFetc
     )
 
 
-def offset_topics(offsets: Mapping[TopicPartition, OffsetAndMetadata]) -> tuple[api.OffsetCommitTopic, ...]:
+def offset_topics(
+    offsets: Mapping[TopicPartition, OffsetAndMetadata], topic_ids: Mapping[str, TopicId] | None = None
+) -> tuple[api.OffsetCommitTopic, ...]:
     return tuple(
         api.OffsetCommitTopic(
             name=name,
+            topic_id=(topic_ids or {}).get(name, NO_TOPIC_ID),
             partitions=tuple(
                 api.OffsetCommitPartition(
                     partition=PartitionIndex(number),

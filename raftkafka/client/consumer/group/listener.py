@@ -12,8 +12,8 @@ from raftkafka.client.types import TopicPartition
 class ConsumerRebalanceListener:
     """Subclass this; the methods may be coroutines.
 
-    They run only inside a poll or `stop`, when the application has processed all earlier records. Their exceptions
-    propagate from that poll. They may call the consumer's `commit`, `seek`, `pause` and `position`.
+    They run only inside a poll, `run` or `stop`, when the positions cover only processed records. Their exceptions
+    propagate from that call. They may call the consumer's `commit`, `seek`, `pause` and `position`.
     """
 
     def on_partitions_revoked(self, partitions: Sequence[TopicPartition]) -> Any:

@@ -57,10 +57,7 @@ class Starts:
                     continue
                 place = found[state.topic_partition]
                 if place is None:
-                    self._fetcher.lose_position(
-                        state,
-                        f"the group has committed nothing in {state.topic_partition}, and auto_offset_reset is 'none'",
-                    )
+                    self._fetcher.start_without_commit(state)
                 else:
                     state.seek(place.offset)
                     state.buffered.epoch = place.leader_epoch

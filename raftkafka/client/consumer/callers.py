@@ -1,0 +1,84 @@
+"""Tells a consumer which code has called it. Layer 3.
+
+`asyncio.wait_for`, `shield` and `gather` run a coroutine in a task of their own. That task shows neither the exception
+nor the cancellation of the task that waits for it. So the caller is noted at the call, before the coroutine runs.
+"""
+
+from __future__ import annotations
+
+import inspect
+import sys
+from asyncio import Task, _get_running_loop, current_task
+from collections.abc import Callable, Coroutine
+from functools import wraps
+from typing import Any, NamedTuple, Protocol, TypeVar, cast
+
+from raftkafka.client.losses import Outputs
+
+_Method = TypeVar("_Method", bound=Callable[..., Coroutine[Any, Any, Any]])
+
+
+class Caller(NamedTuple):
+    """A task, the exception that it is handling, and how often it is being cancelled. Code outside a loop has no task."""
+
+    task: Task[Any] | None
+    exception: BaseException | None
+    cancellations: int
+
+    @property
+    def has_failed(self) -> bool:
+        """Whether the task has since been cancelled, even if it has caught that, or has ended with an exception."""
+        task = self.task
+        if task is None:
+            return False
+        if task.cancelling() > self.cancellations or task.cancelled():
+            return True
+        return task.done() and task.exception() is not None
+
+
+class Callers:
+    """`reader` has made the last read. `latest` has called the method that is beginning, which must look at once."""
+
+    __slots__ = ("_outputs", "latest", "reader")
+
+    def __init__(self, outputs: Outputs) -> None:
+        self._outputs = outputs
+        self.reader = self.latest = Caller(None, None, 0)
+
+    def now(self) -> Caller:
+        loop = _get_running_loop()
+        task = None if loop is None else current_task(loop)
+        exception, reader = sys.exception(), self.reader
+        cancellations = 0 if task is None else task.cancelling()
+        if task is reader[0] and exception is reader[1] and cancellations == reader[2] and task is not None:
+            return reader
+        self._outputs.watch_this_context()
+        return Caller(task, exception, cancellations)
+
+
+class _HasCallers(Protocol):
+    _callers: Callers | None
+
+
+def notes_caller(method: _Method) -> _Method:
+    """For a coroutine method, which finds its caller in `self._callers.latest` until it first waits."""
+
+    async def on_behalf_of(caller: Caller, self: _HasCallers, arguments: Any, options: Any) -> Any:
+        assert self._callers is not None
+        self._callers.latest = caller
+        return await method(self, *arguments, **options)
+
+    def call(self: _HasCallers, /, *arguments: Any, **options: Any) -> Coroutine[Any, Any, Any]:
+        callers = self._callers
+        if callers is not None:
+            if (caller := callers.now()) is not callers.reader:
+                return on_behalf_of(caller, self, arguments, options)
+            callers.latest = caller
+        return method(self, *arguments, **options)
+
+    # Frameworks and mocks ask whether to await the result.
+    if sys.version_info >= (3, 12):
+        inspect.markcoroutinefunction(call)
+    else:
+        call.__code__ = call.__code__.replace(co_flags=call.__code__.co_flags | inspect.CO_COROUTINE)
+    return cast(_Method, wraps(method)(call))

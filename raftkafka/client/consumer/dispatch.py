@@ -1,0 +1,157 @@
+"""Calls a handler for each record of a consumer, for several partitions at once. Layer 3.
+
+Invariants: a partition has at most one running handler, so its order holds. The handler's record is `unfinished` until
+the handler returns, and no commit covers it. A partition is not given up while its handler runs.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+from collections.abc import Callable, Collection
+from concurrent.futures import Future
+from functools import partial
+from typing import Final
+
+from raftkafka.client.consumer.fetch_state import PartitionFetch
+from raftkafka.client.consumer.fetched import new_record
+from raftkafka.client.consumer.fetcher import Fetcher
+from raftkafka.client.consumer.slices import Slices
+from raftkafka.client.handlers import HandlerThreads, complete, in_own_context, is_async
+from raftkafka.client.types import ConsumerRecord, TopicPartition
+
+_log = logging.getLogger("raftkafka.client")
+
+TURN_S: Final = 0.02
+"""After this time, a partition gives its place among the `concurrency` handlers to the next one."""
+
+RecordHandler = Callable[[ConsumerRecord], object]
+
+
+class Dispatch:
+    """It is used for one `run`. Call `start_turns` whenever the fetcher's `arrived` is set, and `close` at the end.
+
+    `threads` has the last call in a thread for each partition. Such a call cannot be cancelled, so it may outlive a run.
+    """
+
+    def __init__(
+        self,
+        fetcher: Fetcher,
+        handler: RecordHandler,
+        *,
+        concurrency: int,
+        overdue_s: float,
+        threads: dict[TopicPartition, Future[object]],
+    ) -> None:
+        self.is_draining = False
+        self.error: BaseException | None = None
+        """The first exception of a handler. It drains the run."""
+        self._fetcher = fetcher
+        self._handler = handler
+        self._concurrency = concurrency
+        self._overdue_s = overdue_s
+        self._calls = threads
+        self._threads = None if is_async(handler) else HandlerThreads()
+        self._loop = asyncio.get_running_loop()
+        self._slices = Slices()
+        self._turns: dict[PartitionFetch, asyncio.Task[None]] = {}
+        self._turn_ended = asyncio.Event()
+        self._leaving: Collection[TopicPartition] = ()
+
+    @property
+    def busy(self) -> Collection[PartitionFetch]:
+        return self._turns
+
+    def start_turns(self) -> None:
+        for state in self._fetcher.readable():
+            if self.is_draining or len(self._turns) >= self._concurrency:
+                return
+            if state not in self._turns:
+                self._fetcher.last_in_turn(state)
+                self._turns[state] = task = self._loop.create_task(self._take_turn(state))
+                task.add_done_callback(partial(self._end_turn, state))
+
+    def drain(self) -> None:
+        self.is_draining = True
+        self._fetcher.arrived.set()
+
+    async def release(self, partitions: Collection[TopicPartition]) -> None:
+        """Wait until no handler works on these partitions."""
+        self._leaving = set(partitions)
+        try:
+            while any(state.topic_partition in self._leaving for state in self._turns):
+                self._turn_ended.clear()
+                await self._turn_ended.wait()
+        finally:
+            self._leaving = ()
+
+    async def close(self) -> None:
+        """Cancel the running handlers. One that stops the consumer itself goes on, but its record is repeated."""
+        self.drain()
+        others = []
+        for state, task in list(self._turns.items()):
+            state.rewind()
+            if task is asyncio.current_task():
+                self._end_turn(state)
+            else:
+                others.append(task)
+                if not task.cancelling():
+                    task.cancel()
+        if self._threads is not None:
+            self._threads.close()
+        if others:
+            await asyncio.wait(others)
+
+    async def _take_turn(self, state: PartitionFetch) -> None:
+        time, task = self._loop.time, self._turns[state]
+        ends_at = time() + TURN_S
+        watchdog = self._loop.call_later(TURN_S + self._overdue_s, self._report_overdue, state)
+        try:
+            if (call := self._calls.get(state.topic_partition)) is not None and not call.done():
+                await asyncio.wait([asyncio.wrap_future(call)])
+            while not (self.is_draining or state.paused or state.topic_partition in self._leaving):
+                state.unfinished = state.buffered.position
+                if (record := state.take(state.buffered.take_record)) is not None:
+                    await self._handle(state, new_record(state.topic_partition + record))
+                if task.cancelling():
+                    break  # the handler has swallowed the cancellation, and may not have finished
+                state.unfinished = -1
+                if (now := time()) >= self._slices.ends_at:
+                    await self._slices.rest()
+                if record is None or now >= ends_at:
+                    break
+        except asyncio.CancelledError as error:
+            if not self.is_draining:  # the handler has awaited something that was cancelled
+                self.fail(RuntimeError(f"the handler of {state.topic_partition} was cancelled"), error)
+        except BaseException as error:  # noqa: BLE001 - `run` raises it, also SystemExit
+            self.fail(error)
+        finally:
+            watchdog.cancel()
+            state.rewind()
+
+    async def _handle(self, state: PartitionFetch, record: ConsumerRecord) -> None:
+        if self._threads is None:
+            await in_own_context(complete(self._handler(record)))
+        else:
+            call = self._calls[state.topic_partition] = self._threads.submit(self._handler, record)
+            await in_own_context(complete(asyncio.wrap_future(call)))
+
+    def fail(self, error: BaseException, cause: BaseException | None = None) -> None:
+        if cause is not None:
+            error.__cause__ = cause
+        if self.error is None:
+            self.error = error
+        else:
+            _log.warning("a further error has followed the one that ends the run", exc_info=error)
+        self.drain()
+
+    def _end_turn(self, state: PartitionFetch, _: object = None) -> None:
+        self._turns.pop(state, None)
+        self._turn_ended.set()
+        self._fetcher.found()
+
+    def _report_overdue(self, state: PartitionFetch) -> None:
+        text = (
+            "%s: the handler of offset %d has run for more than %g s (max_poll_interval_ms), and holds up its partition"
+        )
+        _log.warning(text, state.topic_partition, state.unfinished, self._overdue_s)
