@@ -70,7 +70,7 @@ class Outcome(Pending):
             if future.outcome.outputs:
                 self.belongs_to(future.outcome.outputs)
             future.outcome, future.index = self, index
-            if not future.is_set_up:
+            if isinstance(future, LazyDelivery):
                 return
         self.futures[index] = future
 
@@ -144,21 +144,24 @@ class Outcome(Pending):
         base = self._base_offset
         time_ms = self._log_append_time_ms
         topic, partition = self._topic_partition
-        return RecordMetadata(
-            topic,
-            partition,
-            UNKNOWN_OFFSET if base == UNKNOWN_OFFSET else base + index,
-            self._times[index] if time_ms < 0 else time_ms,
-        )
+        offset = UNKNOWN_OFFSET if base == UNKNOWN_OFFSET else base + index
+        # The constructor of a named tuple is a Python function.
+        return tuple.__new__(RecordMetadata, (topic, partition, offset, self._times[index] if time_ms < 0 else time_ms))
 
 
 class Delivery(asyncio.Future[_Metadata]):
-    """The future of a `send` or a `send_batch`. It is made without `__init__`, by `of` or by an `Appender`."""
+    """The future of a `send` or a `send_batch`. It begins as a `LazyDelivery`."""
 
-    __slots__ = ("_is_set_up", "index", "outcome")
+    __slots__ = ("index", "outcome")
 
     index: int
     outcome: Pending
+
+
+class LazyDelivery(Delivery[_Metadata]):
+    """Made without `__init__`, by `of` or by an `Appender`. Its first use changes its class, to shed these methods."""
+
+    __slots__ = ()
 
     @classmethod
     def of(cls, outcome: Pending) -> Self:
@@ -166,62 +169,59 @@ class Delivery(asyncio.Future[_Metadata]):
         made.outcome, made.index = outcome, 0
         return made
 
-    @property
-    def is_set_up(self) -> bool:
-        return hasattr(self, "_is_set_up")
-
-    def _set_up(self) -> None:
-        if not hasattr(self, "_is_set_up"):
-            self._is_set_up = True
-            super().__init__(loop=self.outcome.loop)
-            self.outcome.join(self.index, self)
-
     def __await__(self) -> Generator[Any, None, _Metadata]:
-        self._set_up()
-        return super().__await__()
+        _set_up(self)
+        return self.__await__()
 
     __iter__ = __await__
 
     def __repr__(self) -> str:
-        self._set_up()
-        return super().__repr__()
+        _set_up(self)
+        return repr(self)
 
     def done(self) -> bool:
-        self._set_up()
-        return super().done()
+        _set_up(self)
+        return self.done()
 
     def result(self) -> _Metadata:
-        self._set_up()
-        return super().result()
+        _set_up(self)
+        return self.result()
 
     def exception(self) -> BaseException | None:
-        self._set_up()
-        return super().exception()
+        _set_up(self)
+        return self.exception()
 
     def cancel(self, msg: Any | None = None) -> bool:
-        self._set_up()
-        return super().cancel(msg)
+        _set_up(self)
+        return self.cancel(msg)
 
     def cancelled(self) -> bool:
-        self._set_up()
-        return super().cancelled()
+        _set_up(self)
+        return self.cancelled()
 
     def add_done_callback(self, fn: Callable[[Any], object], /, *, context: Context | None = None) -> None:
-        self._set_up()
-        super().add_done_callback(fn, context=context)
+        _set_up(self)
+        self.add_done_callback(fn, context=context)
 
     def remove_done_callback(self, fn: Callable[[Any], object], /) -> int:
-        self._set_up()
-        return super().remove_done_callback(fn)
+        _set_up(self)
+        return self.remove_done_callback(fn)
 
     def set_result(self, result: _Metadata, /) -> None:
-        self._set_up()
-        super().set_result(result)
+        _set_up(self)
+        self.set_result(result)
 
     def set_exception(self, exception: type[BaseException] | BaseException, /) -> None:
-        self._set_up()
-        super().set_exception(exception)
+        _set_up(self)
+        self.set_exception(exception)
 
     def get_loop(self) -> asyncio.AbstractEventLoop:
-        self._set_up()
-        return super().get_loop()
+        _set_up(self)
+        return self.get_loop()
+
+
+def _set_up(future: Delivery[Any]) -> None:
+    if future.__class__ is not Delivery:  # the program may have kept a method of the lazy future
+        future.__class__ = Delivery
+        asyncio.Future.__init__(future, loop=future.outcome.loop)
+        future.outcome.join(future.index, future)

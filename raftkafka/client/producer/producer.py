@@ -28,7 +28,7 @@ from raftkafka.client.producer.accumulator import Accumulator
 from raftkafka.client.producer.awaiting_metadata import AwaitingMetadata
 from raftkafka.client.producer.bulk import BulkDelivery, encode_chunk, records_per_chunk
 from raftkafka.client.producer.ending import flush_to_end
-from raftkafka.client.producer.futures import Delivery, Pending
+from raftkafka.client.producer.futures import Delivery, LazyDelivery, Pending
 from raftkafka.client.producer.partitioner import Partitioner, StickyChoice, partition_by_key
 from raftkafka.client.producer.producer_id import Identity
 from raftkafka.client.producer.sender import Sender, SenderSettings
@@ -369,7 +369,7 @@ class Producer(Transactional):
         size_bytes = estimated_size(record[0], record[1], record[3])
         self._check(topic, partition, size_bytes)
         self._accumulator.reserve(size_bytes)
-        delivery: Delivery[RecordMetadata] = Delivery.of(Pending(self._loop))
+        delivery: Delivery[RecordMetadata] = LazyDelivery.of(Pending(self._loop))
         self._take(topic, partition, record, size_bytes, delivery)
         return delivery
 
@@ -454,7 +454,7 @@ class Producer(Transactional):
                 self._sender.wake(queue)
             await sleep(0)  # let the sender run before encoding the next chunk
         bulk.seal()
-        return Delivery.of(bulk)
+        return LazyDelivery.of(bulk)
 
     async def ready(self) -> None:
         """Wait until half of `buffer_memory` is free. No timeout is needed, because buffered records expire."""

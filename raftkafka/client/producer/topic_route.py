@@ -9,7 +9,7 @@ from raftkafka.client.connection.cluster_view import TopicView
 from raftkafka.client.producer.accumulator import Accumulator
 from raftkafka.client.producer.batch import PartitionQueue, ProducerBatch
 from raftkafka.client.producer.compiled import Appender
-from raftkafka.client.producer.futures import Delivery
+from raftkafka.client.producer.futures import LazyDelivery
 from raftkafka.client.producer.partitioner import Partitioner, StickyChoice, partition_by_key
 from raftkafka.client.types import TopicPartition
 
@@ -44,7 +44,9 @@ class Route:
         self._queues: dict[int, PartitionQueue] = {}
         self._waiting: list[deque[ProducerBatch] | None] = [None] * self.partitions
         hashes_keys = partitioner is partition_by_key
-        appender = Appender(self._waiting, accumulator, sticky, hashes_keys, accumulator.batch_size, Delivery, now_ms)
+        appender = Appender(
+            self._waiting, accumulator, sticky, hashes_keys, accumulator.batch_size, LazyDelivery, now_ms
+        )
         self.append = appender.append
         """The fast path."""
 

@@ -10,7 +10,7 @@ import weakref
 import pytest
 
 from raftkafka.client.losses import Losses
-from raftkafka.client.producer.futures import Delivery, Outcome
+from raftkafka.client.producer.futures import Delivery, LazyDelivery, Outcome
 from raftkafka.client.types import UNKNOWN_OFFSET, RecordMetadata, TopicPartition
 from raftkafka.model.errors import ApiError, ErrorCode
 
@@ -23,7 +23,7 @@ def outcome_of(count: int = 4) -> tuple[Outcome, list[Delivery]]:
     outcome = Outcome(asyncio.get_running_loop())
     futures = []
     for index in range(count):
-        future = Delivery.__new__(Delivery)
+        future = LazyDelivery.__new__(LazyDelivery)
         future.outcome, future.index = outcome, index
         futures.append(future)
     return outcome, futures
