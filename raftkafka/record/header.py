@@ -13,7 +13,7 @@ shape is wrong never pass as a batch.
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from struct import Struct
 from typing import Final, NamedTuple
 
@@ -140,6 +140,14 @@ def crc_ok(buffer: Buffer, position: int, size: int) -> bool:
         return False
     stored: int = _CRC.unpack_from(buffer, position + 17)[0]
     return crc32c(memoryview(buffer)[position + CRC_START : end]) == stored
+
+
+def first_damaged(buffer: memoryview, batches: Iterable[tuple[int, BatchHeader]]) -> BatchHeader | None:
+    """The first of these results of `iter_headers` whose checksum is wrong. It is faster than `crc_ok` for each."""
+    for position, header in batches:
+        if crc32c(buffer[position + CRC_START : position + LENGTH_OVERHEAD + header.batch_length]) != header.crc:
+            return header
+    return None
 
 
 def iter_headers(buffer: Buffer, position: int = 0) -> Iterator[tuple[int, BatchHeader]]:

@@ -1,8 +1,7 @@
 """Decodes a whole batch into records.
 
-Layer 1, pure. `fixed_size` decodes batches of equal-sized records, and `walk` decodes all others. The three public
-functions build their results from the columns. Each reads one batch. Use `header.iter_headers` to find the positions of
-several.
+Layer 1, pure. `fixed_size` decodes batches of equal-sized records, and `walk` decodes all others. The public
+functions build their results from the columns. Use `header.iter_headers` to find the positions of several batches.
 
 Invariant (I15): malformed records raise `CorruptionError`. They never raise `IndexError` or yield a wrong record. The
 decompressed size of a batch is bounded.
@@ -10,7 +9,7 @@ decompressed size of a batch is bounded.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from functools import partial
 from itertools import repeat
 from typing import NamedTuple, cast
@@ -22,8 +21,10 @@ from raftkafka.record.compression import UNFOLDED_BYTES_MAX, decompress
 from raftkafka.record.fixed_size import read_equal
 from raftkafka.record.header import (
     HEADER_BYTES,
+    LENGTH_OVERHEAD,
     LOG_APPEND_TIME,
     NO_COMPRESSION,
+    TRANSACTIONAL,
     BatchHeader,
     Buffer,
     crc_ok,
@@ -92,6 +93,28 @@ def decode_records(
     keys = repeat(None) if columns.keys is None else columns.keys
     headers = repeat(()) if columns.headers is None else columns.headers
     return list(map(_new_record, zip(columns.offsets, times, keys, columns.values, headers, strict=False)))
+
+
+def decode_following(
+    buffer: memoryview, last: BatchHeader, batches: Iterable[tuple[int, BatchHeader]], records: list[Record], limit: int
+) -> int:
+    """Add the records of verified `batches` to `records`, while they fit `limit`. Return the number of batches.
+
+    It takes only those that continue the batch `last` without a gap and in its leader epoch, and that need no more than
+    the compiled code. `decode_records` decodes the others, or raises their errors.
+    """
+    offset, taken = last.next_offset, 0
+    for position, (base, length, epoch, _, _, attributes, delta, time_ms, _, _, _, _, count) in batches:
+        if base != offset or count != delta + 1 or epoch != last.partition_leader_epoch:
+            break
+        if attributes & ~TRANSACTIONAL or len(records) + count > limit:
+            break
+        start, end = position + HEADER_BYTES, position + LENGTH_OVERHEAD + length
+        if (more := read_records(buffer, start, end, count, delta, base, time_ms, None, Record)) is None:
+            break
+        records += more
+        offset, taken = offset + count, taken + 1
+    return taken
 
 
 # namedtuple's own `_make` is a Python function; this is its C core.

@@ -8,9 +8,9 @@ from __future__ import annotations
 
 import inspect
 import sys
-from asyncio import Task, _get_running_loop, current_task
+from asyncio import Task, _get_running_loop, current_task, get_running_loop
 from collections.abc import Callable, Coroutine
-from functools import wraps
+from functools import partial, wraps
 from typing import Any, NamedTuple, Protocol, TypeVar, cast
 
 from raftkafka.client.losses import Outputs
@@ -39,21 +39,18 @@ class Caller(NamedTuple):
 class Callers:
     """`reader` has made the last read. `latest` has called the method that is beginning, which must look at once."""
 
-    __slots__ = ("_outputs", "latest", "reader")
+    __slots__ = ("_outputs", "latest", "loop", "reader")
 
     def __init__(self, outputs: Outputs) -> None:
         self._outputs = outputs
+        self.loop = get_running_loop()
         self.reader = self.latest = Caller(None, None, 0)
 
     def now(self) -> Caller:
         loop = _get_running_loop()
         task = None if loop is None else current_task(loop)
-        exception, reader = sys.exception(), self.reader
-        cancellations = 0 if task is None else task.cancelling()
-        if task is reader[0] and exception is reader[1] and cancellations == reader[2] and task is not None:
-            return reader
         self._outputs.watch_this_context()
-        return Caller(task, exception, cancellations)
+        return Caller(task, sys.exception(), 0 if task is None else task.cancelling())
 
 
 class _HasCallers(Protocol):
@@ -63,20 +60,36 @@ class _HasCallers(Protocol):
 def notes_caller(method: _Method) -> _Method:
     """For a coroutine method, which finds its caller in `self._callers.latest` until it first waits."""
 
-    async def on_behalf_of(caller: Caller, self: _HasCallers, arguments: Any, options: Any) -> Any:
-        assert self._callers is not None
-        self._callers.latest = caller
-        return await method(self, *arguments, **options)
-
     def call(self: _HasCallers, /, *arguments: Any, **options: Any) -> Coroutine[Any, Any, Any]:
         callers = self._callers
-        if callers is not None:
-            if (caller := callers.now()) is not callers.reader:
-                return on_behalf_of(caller, self, arguments, options)
-            callers.latest = caller
-        return method(self, *arguments, **options)
+        if callers is None:
+            return method(self, *arguments, **options)
+        return _on_behalf_of(callers.now(), callers, partial(method, self, *arguments, **options))
 
-    # Frameworks and mocks ask whether to await the result.
+    return _in_place_of(method, call)
+
+
+def notes_reader(method: _Method) -> _Method:
+    """Like `notes_caller`, for `__anext__`. As long as the same task reads, it costs a third."""
+
+    def call(self: _HasCallers) -> Coroutine[Any, Any, Any]:
+        callers = self._callers
+        if callers is not None:
+            if (task := current_task(callers.loop)) is not callers.reader[0] or task is None:
+                return _on_behalf_of(callers.now(), callers, partial(method, self))
+            callers.latest = callers.reader
+        return method(self)
+
+    return _in_place_of(method, call)
+
+
+async def _on_behalf_of(caller: Caller, callers: Callers, call: Callable[[], Coroutine[Any, Any, Any]]) -> Any:
+    callers.latest = caller
+    return await call()
+
+
+def _in_place_of(method: _Method, call: Callable[..., Coroutine[Any, Any, Any]]) -> _Method:
+    """Make `call` pass for a coroutine function, because frameworks and mocks ask whether to await the result."""
     if sys.version_info >= (3, 12):
         inspect.markcoroutinefunction(call)
     else:

@@ -29,7 +29,7 @@ from raftkafka.client.connection.first_contact import FirstContact
 from raftkafka.client.connection.pool import Connect
 from raftkafka.client.connection.router import Router
 from raftkafka.client.connection.security import SecurityOptions, client_security
-from raftkafka.client.consumer.callers import Callers, notes_caller
+from raftkafka.client.consumer.callers import Callers, notes_caller, notes_reader
 from raftkafka.client.consumer.fetch_state import PartitionFetch
 from raftkafka.client.consumer.fetched import new_record
 from raftkafka.client.consumer.fetcher import Fetcher, FetchSettings
@@ -554,7 +554,7 @@ class Consumer(Positions):
     def __aiter__(self) -> AsyncIterator[ConsumerRecord]:
         return self
 
-    @notes_caller
+    @notes_reader
     async def __anext__(self) -> ConsumerRecord:
         """Return the next record of any assigned partition, waiting indefinitely. Raises like `poll`."""
         # Most records follow another of the same batch, and nothing else has changed.

@@ -6,17 +6,21 @@ transaction markers and aborted batches as soon as the record before them is rea
 
 from __future__ import annotations
 
+from bisect import bisect_left
 from collections import deque
 from collections.abc import Callable, Iterator
 from functools import partial
 from itertools import repeat
 from operator import add, length_hint
-from typing import Any, NamedTuple, cast
+from typing import Any, Final, NamedTuple, cast
 
 from raftkafka.client.types import Batch, ConsumerRecord, TopicPartition, Values
 from raftkafka.model.errors import ApiError, CorruptionError
-from raftkafka.record.header import BatchHeader, crc_ok, iter_headers
-from raftkafka.record.iterate import Record, decode_records, decode_values
+from raftkafka.record.header import BatchHeader, first_damaged, iter_headers
+from raftkafka.record.iterate import Record, decode_following, decode_records, decode_values
+
+DECODED_MAX: Final = 256
+"""Small batches are decoded together up to this many records, so that they share the cost of a batch."""
 
 # namedtuple's own `_make` is a Python function; this is its C core.
 new_record = cast(Callable[[tuple[object, ...]], ConsumerRecord], partial(tuple.__new__, ConsumerRecord))
@@ -47,11 +51,11 @@ def receive(records: memoryview | bytes, fetch_offset: int, *, check_crcs: bool)
         CorruptionError: a batch is malformed, or its checksum is wrong (I15).
     """
     view = memoryview(records)
-    batches = [(at, header) for at, header in iter_headers(view) if header.next_offset > fetch_offset]
-    if check_crcs:
-        for at, header in batches:
-            if not crc_ok(view, at, header.batch_size):
-                raise CorruptionError(f"the checksum of the batch at offset {header.base_offset} is wrong")
+    batches = list(iter_headers(view))
+    if batches and batches[0][1].next_offset <= fetch_offset:
+        batches = [(at, header) for at, header in batches if header.next_offset > fetch_offset]
+    if check_crcs and (damaged := first_damaged(view, batches)) is not None:
+        raise CorruptionError(f"the checksum of the batch at offset {damaged.base_offset} is wrong")
     return Received(Chunk(view, batches), batches[-1][1].next_offset) if batches else None
 
 
@@ -68,7 +72,7 @@ class Buffered:
         self.bytes = 0
         self._chunks: deque[Chunk] = deque()
         self._decoded: list[Record] = []
-        """Records of the batch before the first chunk's `next_batch`; those from `_decoded_at` on are not read yet."""
+        """Records of the last batches before the first chunk's `next_batch`; those from `_decoded_at` on are not read yet."""
         self._decoded_at = 0
         self._run: Iterator[Record] | None = None
         """The iterator over `_decoded` that tracks the progress of the current `run`."""
@@ -113,7 +117,7 @@ class Buffered:
         return None
 
     def run(self) -> Iterator[ConsumerRecord]:
-        """Iterate over the rest of the current batch, except its last record: `take_record` must finish the batch.
+        """Iterate over the rest of the decoded records, except the last: `take_record` must finish its batch.
 
         Iteration runs no Python code per record; the position is computed on demand. It ends early if another method
         takes records or the position moves.
@@ -214,8 +218,12 @@ class Buffered:
         while self._chunks:
             chunk = self._chunks.popleft()
             self.bytes -= len(chunk.records)
-            partly_read = self._decoded_at < len(self._decoded)
-            at = chunk.batches[chunk.next_batch - partly_read][0]
+            first = chunk.next_batch
+            if self._decoded_at < len(self._decoded):  # go back to the batch of the next record
+                first = bisect_left(
+                    chunk.batches, self._decoded[self._decoded_at].offset, key=lambda each: each[1].last_offset
+                )
+            at = chunk.batches[first][0]
             last = chunk.batches[-1][1]
             next_offset, self.epoch = last.next_offset, last.partition_leader_epoch
             self._decoded, self._decoded_at = [], 0
@@ -240,6 +248,9 @@ class Buffered:
         self._decoded, self._decoded_at = records, 0
         self.epoch = header.partition_leader_epoch
         chunk.next_batch += 1
+        if records and records[-1].offset == header.last_offset:
+            following = chunk.batches[chunk.next_batch : chunk.next_batch + DECODED_MAX // len(records)]
+            chunk.next_batch += decode_following(chunk.records, header, following, records, DECODED_MAX)
         self._end_batch_if_read()
 
     def _end_batch_if_read(self) -> None:

@@ -27,10 +27,9 @@ class LastRead:
     def begin(self, reader: Caller) -> None:
         """A read begins. A task that takes over from a failed one gets its records again."""
         callers = self._callers
-        if reader is not callers.reader:
-            if reader.task is not callers.reader.task and self._has_reader_failed():
-                self.rewind()
-            callers.reader = callers.latest = reader
+        if reader.task is not callers.reader.task and self._has_reader_failed():
+            self.rewind()
+        callers.reader = callers.latest = reader
         self.finish()
 
     def add(self, state: PartitionFetch) -> None:
