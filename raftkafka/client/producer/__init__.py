@@ -1,5 +1,6 @@
 """The producer. Layer 3."""
 
-from raftkafka.client.producer.producer import IN_FLIGHT_MAX, Producer
+from raftkafka.client.producer.producer import Producer
+from raftkafka.client.producer.settings import IN_FLIGHT_MAX
 
 __all__ = ["IN_FLIGHT_MAX", "Producer"]

@@ -63,7 +63,7 @@ class BlockingProducer:
         thread = self._thread or self._start()
         future = thread.send(topic, partition, (key, value, timestamp_ms, headers), WATCHING.get())
         if _PROCESS.is_exiting:
-            future.result()  # no flush follows
+            thread.flush(is_orderly=False)  # no other flush follows
         return future
 
     def send_and_wait(
@@ -115,12 +115,15 @@ class BlockingProducer:
             return self._thread
 
     def _stop(self, *, is_orderly: bool) -> None:
-        if self._thread is not None:
-            self._thread.check_caller()
         with self._lock:
-            self._is_stopped, thread, self._thread = True, self._thread, None
+            if (thread := self._thread) is not None:
+                thread.check_caller()
+            self._is_stopped = True
         if thread is not None:
-            thread.stop(is_orderly=is_orderly)
+            try:
+                thread.stop(is_orderly=is_orderly)
+            finally:
+                self._thread = None
 
     def _forget_parent(self) -> None:
         self._lock, self._thread = threading.RLock(), None

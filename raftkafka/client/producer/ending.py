@@ -9,26 +9,33 @@ from contextlib import suppress
 from raftkafka.client import losses
 
 
-async def flush_to_end(flush: Callable[[], Awaitable[None]], pending: Callable[[], int], *, is_orderly: bool) -> None:
+async def flush_to_end(
+    flush: Callable[[], Awaitable[None]], pending: Callable[[], int], *, is_orderly: bool, limit_s: float
+) -> None:
     """Wait until no record is pending. A program that does not end in good order waits only while there is progress.
 
-    A cancellation may be a signal that has arrived by chance, so the first one only shortens the wait.
+    A cancellation may be a signal that has arrived by chance, so the first one only shortens the wait. Records expire
+    within `limit_s` by themselves, unless the exception of a signal handler has interrupted the sender.
     """
     if not is_orderly:
         await _while_progressing(flush, pending)
         return
     try:
-        await flush()
+        with suppress(TimeoutError):
+            async with asyncio.timeout(limit_s):
+                await flush()
     except asyncio.CancelledError:
         await _while_progressing(flush, pending)
         raise
 
 
 async def _while_progressing(flush: Callable[[], Awaitable[None]], pending: Callable[[], int]) -> None:
-    while before := pending():
-        with suppress(TimeoutError):
-            async with asyncio.timeout(losses.ENDING_TIMEOUT_S):
-                await flush()
-                return
-        if pending() >= before:
-            return
+    if not (left := pending()):
+        return
+    # Before Python 3.11.3, `asyncio.timeout` does not work in a task that is being cancelled.
+    flushing = asyncio.ensure_future(flush())
+    try:
+        while not (await asyncio.wait([flushing], timeout=losses.ENDING_TIMEOUT_S))[0] and pending() < left:
+            left = pending()
+    finally:
+        flushing.cancel()

@@ -31,7 +31,8 @@ from raftkafka.client.producer.ending import flush_to_end
 from raftkafka.client.producer.futures import Delivery, LazyDelivery, Pending
 from raftkafka.client.producer.partitioner import Partitioner, StickyChoice, partition_by_key
 from raftkafka.client.producer.producer_id import Identity
-from raftkafka.client.producer.sender import Sender, SenderSettings
+from raftkafka.client.producer.sender import ANSWER_GRACE_S, Sender, SenderSettings
+from raftkafka.client.producer.settings import ACKS, check_batching, check_transactional, checked_idempotence
 from raftkafka.client.producer.topic_route import Route
 from raftkafka.client.producer.transaction import Transactional
 from raftkafka.client.types import (
@@ -45,10 +46,10 @@ from raftkafka.client.types import (
 )
 from raftkafka.client.validation import checked_record, checked_topic
 from raftkafka.model.api.groups import KEY_TYPE_TRANSACTION
-from raftkafka.model.errors import ApiError, ConfigurationError, ErrorCode, RaftKafkaError
+from raftkafka.model.errors import ApiError, ErrorCode, RaftKafkaError
 from raftkafka.ports.clock import Clock
 from raftkafka.record.build import estimated_size
-from raftkafka.record.compression import CODECS, codec_of
+from raftkafka.record.compression import codec_of
 from raftkafka.record.header import HEADER_BYTES
 from raftkafka.record.layout import RecordFields
 
@@ -58,10 +59,7 @@ if TYPE_CHECKING:
 
 _log = logging.getLogger("raftkafka.client")
 
-IN_FLIGHT_MAX: Final = 5
-"""Kafka's limit with idempotence: brokers remember this many batches per producer."""
-
-_ACKS: Final = {"all": -1, -1: -1, 0: 0, 1: 1, "0": 0, "1": 1, "-1": -1}
+_GRACE_S: Final = 2 * ANSWER_GRACE_S
 _watching: Final = WATCHING.get
 
 
@@ -116,26 +114,10 @@ class Producer(Transactional):
         clock: Clock | None = None,
         **options: Unpack[SecurityOptions],
     ) -> None:
-        if acks not in _ACKS:
-            raise ConfigurationError(f"acks must be 0, 1, -1 or 'all', not {acks!r}")
-        if compression_type not in CODECS:
-            raise ConfigurationError(f"compression_type must be one of {', '.join(CODECS)}, not {compression_type!r}")
-        for name, given, least in (
-            ("max_in_flight_requests_per_connection", max_in_flight_requests_per_connection, 1),
-            ("batch_size", batch_size, 0),
-            ("max_request_size", max_request_size, HEADER_BYTES + 1),
-        ):
-            if given < least:
-                raise ConfigurationError(f"{name} must be at least {least}, not {given}")
-        fits = _ACKS[acks] == -1 and max_in_flight_requests_per_connection <= IN_FLIGHT_MAX
-        if enable_idempotence and not fits:
-            raise ConfigurationError(
-                f"enable_idempotence needs acks='all' and max_in_flight_requests_per_connection of at most {IN_FLIGHT_MAX}; "
-                f"they are {acks!r} and {max_in_flight_requests_per_connection}"
-            )
-        self._idempotent = fits if enable_idempotence is None else enable_idempotence
+        check_batching(compression_type, batch_size, max_request_size, max_in_flight_requests_per_connection)
+        self._idempotent = checked_idempotence(enable_idempotence, acks, max_in_flight_requests_per_connection)
         if transactional_id is not None:
-            _check_transactional(transactional_id, transaction_timeout_ms, idempotent=self._idempotent)
+            check_transactional(transactional_id, transaction_timeout_ms, idempotent=self._idempotent)
         self._transactional_id = transactional_id
         self._transaction_timeout_ms = transaction_timeout_ms
 
@@ -158,7 +140,7 @@ class Producer(Transactional):
         self._allow_auto_create_topics = allow_auto_create_topics
         self._partitioner = partitioner
         self._sender_settings = SenderSettings(
-            acks=_ACKS[acks],
+            acks=ACKS[acks],
             linger_s=linger_ms / 1000,
             max_request_size=max_request_size,
             max_in_flight=max_in_flight_requests_per_connection,
@@ -246,7 +228,7 @@ class Producer(Transactional):
                 if self._transactions is not None:
                     await self._transactions.stop()
                 if flush:
-                    await flush_to_end(self.flush, self._pending, is_orderly=is_orderly)
+                    await self._flush_to_end(is_orderly=is_orderly)
         finally:
             await self._close()
             if (error := self._losses.report()) is not None and flush:
@@ -280,12 +262,17 @@ class Producer(Transactional):
         """The event loop is ending. The program may still call `stop`, or may have forgotten it."""
         if self._pending() and self._transactions is None:
             await self._router.start()
-            await flush_to_end(self.flush, self._pending, is_orderly=False)
+            await self._flush_to_end(is_orderly=False)
             if self._is_stopping or not self._running:
                 return
             await (self._close() if self._pending() else self._router.rest())
         if not self._is_stopping and (error := self._losses.error()) is not None:
             _log.warning("a producer was not stopped, and %s. Use `async with`, or await stop()", error.message)
+
+    async def _flush_to_end(self, *, is_orderly: bool) -> None:
+        # A record may first wait for its topic's metadata.
+        limit_s = self._delivery_timeout_s + (self._max_block_s if len(self._awaiting_metadata) else 0) + _GRACE_S
+        await flush_to_end(self.flush, self._pending, is_orderly=is_orderly, limit_s=limit_s)
 
     def _pending(self) -> int:
         """The number of records that are neither acknowledged nor failed."""
@@ -615,14 +602,3 @@ class Producer(Transactional):
         if code is ErrorCode.NONE:
             code = ErrorCode.REQUEST_TIMED_OUT
         return ApiError(code, f"topic {topic!r} cannot be used" + (f": {cause}" if cause else ""))
-
-
-def _check_transactional(transactional_id: str, timeout_ms: int, *, idempotent: bool) -> None:
-    if not isinstance(transactional_id, str) or not transactional_id:
-        raise ConfigurationError(f"transactional_id must be a non-empty str, not {transactional_id!r}")
-    if timeout_ms <= 0:
-        raise ConfigurationError(f"transaction_timeout_ms is {timeout_ms}, but it must be positive")
-    if not idempotent:
-        raise ConfigurationError(
-            f"a transactional_id needs enable_idempotence, acks='all' and max_in_flight_requests_per_connection of at most {IN_FLIGHT_MAX}"
-        )

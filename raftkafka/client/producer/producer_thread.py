@@ -18,7 +18,6 @@ from functools import partial
 from typing import Any, NamedTuple
 
 from raftkafka.client.losses import Loss, Losses, Outputs
-from raftkafka.client.producer.ending import flush_to_end
 from raftkafka.client.producer.producer import Producer
 from raftkafka.client.types import BufferFullError, Headers, NotRunningError, RecordMetadata, WrongThreadError
 from raftkafka.client.validation import checked_record
@@ -257,7 +256,7 @@ class ProducerThread:
             _log.warning("records for topic %r were not acknowledged: %s", record.topic, outcome)
 
     async def _flush(self, *, is_orderly: bool) -> None:
-        await flush_to_end(self._producer.flush, self._producer._pending, is_orderly=is_orderly)
+        await self._producer._flush_to_end(is_orderly=is_orderly)
         if not is_orderly:
             error = ApiError(
                 ErrorCode.REQUEST_TIMED_OUT, "the program has ended before the answer; the outcome is unknown"

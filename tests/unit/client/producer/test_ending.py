@@ -1,0 +1,223 @@
+"""A producer that ends flushes its records, or raises their loss."""
+
+from __future__ import annotations
+
+import asyncio
+import sys
+from contextlib import suppress
+from random import Random
+
+import pytest
+
+from raftkafka.client import ApiError, ErrorCode, Producer, RecordsLostError, WrongThreadError, losses
+from raftkafka.model.api.produce import Produce, ProduceResponse
+
+
+def producer_of(cluster, **settings) -> Producer:
+    return Producer("b1:9092", connect=cluster.connect, random=Random(1), **settings)
+
+
+def refuse_all(cluster) -> None:
+    def script(_, request):
+        if not isinstance(request, Produce):
+            return NotImplemented
+        refusals = [cluster.refuse(each, ErrorCode.TOPIC_AUTHORIZATION_FAILED) for each in request.partitions]
+        return ProduceResponse(partitions=tuple(refusals))
+
+    cluster.script = script
+
+
+@pytest.fixture
+def impatient(monkeypatch):
+    monkeypatch.setattr(losses, "ENDING_TIMEOUT_S", 0.01)
+
+
+@pytest.mark.parametrize("kind", [KeyError, asyncio.CancelledError, SystemExit, KeyboardInterrupt])
+async def test_an_exception_flushes_and_goes_on(cluster, kind):
+    [partition] = cluster.add_topic("t", 1)
+
+    async def fail() -> None:
+        async with producer_of(cluster, linger_ms=60_000) as producer:
+            producer.send("t", b"x")
+            raise kind
+
+    with pytest.raises(kind):
+        await fail()
+    assert partition.values() == [b"x"]
+
+
+@pytest.mark.usefixtures("impatient")
+@pytest.mark.parametrize("topic", ["leaderless", "unknown"])
+async def test_after_an_exception_the_flush_is_short_and_its_loss_is_raised(cluster, topic):
+    cluster.add_topic("leaderless", -1)
+
+    async def fail() -> None:
+        async with producer_of(cluster) as producer:
+            futures.extend(producer.send(topic, b"x") for _ in range(3))
+            raise KeyError
+
+    futures = []
+    with pytest.raises(RecordsLostError, match="3 records were not acknowledged") as raised:
+        await fail()
+    assert (raised.value.count, raised.value.code) == (3, ErrorCode.REQUEST_TIMED_OUT)
+    assert isinstance(raised.value.__context__, KeyError)
+    assert futures[0].exception() is raised.value.__cause__
+
+
+async def test_a_cancellation_during_the_last_flush_loses_nothing(cluster):
+    [partition] = cluster.add_topic("t", 1)
+    producer = producer_of(cluster)
+    await producer.start()
+    producer.send("t", b"x")
+    stopping = asyncio.create_task(producer.stop())
+    await asyncio.sleep(0)
+    stopping.cancel()
+    with pytest.raises(asyncio.CancelledError):
+        await stopping
+    assert partition.values() == [b"x"]
+
+
+async def send(producer, how):
+    return await producer.send_batch("t", [b"x", b"y"]) if how == "batch" else producer.send("t", b"x", key=b"k")
+
+
+@pytest.mark.parametrize("how", ["single", "batch"])
+@pytest.mark.parametrize("use", ["none", "cancelled", "awaited", "callback", "read later"])
+async def test_stop_raises_the_failures_that_no_future_has_passed_on(cluster, how, use):
+    cluster.add_topic("t", 1)
+    refuse_all(cluster)
+    producer = producer_of(cluster, linger_ms=60_000 if use == "cancelled" else 0)
+    await producer.start()
+    future = await send(producer, how)
+    if use == "cancelled":
+        future.cancel()
+    elif use == "callback":
+        future.add_done_callback(lambda done: done.exception())
+    elif use == "awaited":
+        with pytest.raises(ApiError):
+            await future
+    await producer.flush()
+    if use == "read later":
+        assert future.exception().code is ErrorCode.TOPIC_AUTHORIZATION_FAILED
+    if use in ("none", "cancelled"):
+        with pytest.raises(RecordsLostError) as raised:
+            await producer.stop()
+        assert (raised.value.code, raised.value.count) == (ErrorCode.TOPIC_AUTHORIZATION_FAILED, 1 + (how == "batch"))
+    await producer.stop()
+    assert future.cancelled() or future.exception()
+
+
+async def test_a_record_that_is_awaited_does_not_excuse_its_neighbor(cluster):
+    cluster.add_topic("t", 1)
+    refuse_all(cluster)
+    producer = producer_of(cluster)
+    await producer.start()
+    ignored = producer.send("t", b"ignored")
+    with pytest.raises(ApiError):
+        await producer.send_and_wait("t", b"awaited")
+    with pytest.raises(RecordsLostError, match="1 record was"):
+        await producer.stop()
+    assert ignored.exception()
+
+
+@pytest.mark.usefixtures("impatient")
+async def test_a_timeout_around_send_and_wait_stays_a_timeout(cluster):
+    with pytest.raises(TimeoutError):
+        async with asyncio.timeout(0.01), producer_of(cluster) as producer:
+            await producer.send_and_wait("unknown", b"x")
+
+
+async def test_stop_without_a_flush_reports_nothing(cluster):
+    async with producer_of(cluster) as producer:
+        future = producer.send("unknown", b"x")
+        await producer.stop(flush=False)
+    assert isinstance(future.exception(), ApiError)
+
+
+def test_many_losses_keep_their_sum():
+    kept = losses.Losses()
+    for _ in range(5 * losses.LOSSES_MAX):
+        kept.add(losses.Loss(ApiError(ErrorCode.INVALID_RECORD), 2))
+    assert len(kept._losses) <= 2 * losses.LOSSES_MAX
+    assert kept.report().count == 10 * losses.LOSSES_MAX
+    assert kept.report() is None
+
+
+@pytest.mark.parametrize("turns", range(12))
+@pytest.mark.parametrize("is_stopped", [True, False])
+def test_the_end_of_the_event_loop_flushes_at_any_step_of_connecting(cluster, caplog, turns, is_stopped):
+    """`asyncio.run` cancels the producer's own tasks before the program's cleanup runs."""
+    [partition] = cluster.add_topic("t", 1)
+    cluster.tasks = Uncancelled()
+
+    async def main() -> None:
+        producer = producer_of(cluster, request_timeout_ms=100)
+        await producer.start()
+        try:
+            producer.send("t", b"x")
+            for _ in range(turns):
+                await asyncio.sleep(0)
+            asyncio.get_running_loop().call_soon(sys.exit)
+            await asyncio.sleep(100)
+        finally:
+            if is_stopped:
+                await producer.stop()
+
+    with suppress(SystemExit):
+        asyncio.run(main())
+    assert partition.values() == [b"x"]
+    assert not caplog.records
+
+
+class Uncancelled(set):
+    """A real broker does not end with the client's event loop."""
+
+    def add(self, task) -> None:
+        asyncio.tasks._unregister_task(task)
+        super().add(task)
+
+
+@pytest.mark.usefixtures("impatient")
+def test_a_producer_that_is_not_stopped_says_what_is_lost(cluster, caplog):
+    async def forget() -> None:
+        producer = producer_of(cluster)
+        await producer.start()
+        futures.extend([producer.send("unknown", b"one"), producer.send("unknown", b"two")])
+
+    futures = []
+    asyncio.run(forget())
+    [warning] = [each.getMessage() for each in caplog.records]
+    assert warning.startswith("a producer was not stopped, and 2 records were not acknowledged")
+    assert futures[0].exception()
+
+
+async def test_calls_from_another_thread_or_loop_are_refused(cluster):
+    [partition] = cluster.add_topic("t", 1)
+    async with producer_of(cluster, linger_ms=60_000) as producer:
+        await producer.partitions_for("t")
+        producer.send("t", b"opens a batch")
+        with pytest.raises(WrongThreadError, match="BlockingProducer"):
+            await asyncio.to_thread(producer.send, "t", b"x")
+        for call in (producer.send_and_wait("t", b"x"), producer.send_batch("t", [b"x"]), producer.stop()):
+            with pytest.raises(WrongThreadError, match="another event loop"):
+                await asyncio.to_thread(asyncio.run, call)
+    assert partition.values() == [b"opens a batch"]
+
+
+def test_a_program_may_send_between_two_runs_of_its_loop(cluster):
+    [partition] = cluster.add_topic("t", 1)
+    producer = producer_of(cluster)
+    with asyncio.Runner() as runner:
+        runner.run(producer.start())
+        producer.send("t", b"x")
+        runner.run(producer.stop())
+    assert partition.values() == [b"x"]
+
+
+async def test_a_header_name_that_cannot_be_encoded_fails_only_its_record(cluster):
+    [partition] = cluster.add_topic("t", 1)
+    async with producer_of(cluster) as producer:
+        producer.send("t", b"x", headers=[("größe", b"")])
+        with pytest.raises(UnicodeEncodeError):
+            producer.send("t", b"y", headers=[("\udc80", b"")])
+    assert partition.values() == [b"x"]
