@@ -556,7 +556,7 @@ class Admin(
         may_repeat: bool,
         work_s: float = 0,
     ) -> _Response:
-        loop = asyncio.get_running_loop()
+        loop, router = asyncio.get_running_loop(), self._router
         deadline = loop.time() + self._timeout_s
         unreachable: NotReachableError | None = None
         while True:
@@ -564,7 +564,7 @@ class Admin(
             if unreachable is not None and left_s <= 0:
                 raise ApiError(ErrorCode.BROKER_NOT_AVAILABLE, str(unreachable)) from unreachable
             try:
-                response = await self._router.ask_any(request, timeout_s=max(left_s, 0.001) + work_s)
+                response = await router.ask_any(request, timeout_s=max(left_s, 0.001) + work_s)
             except ApiError:
                 raise
             except NotReachableError as error:
@@ -583,7 +583,7 @@ class Admin(
                     if may_repeat and code is not ErrorCode.NONE:
                         raise ApiError(code)
                     return response
-                self._router.ask_elsewhere()  # this node may be cut off from the controller
+                router.ask_elsewhere()  # this node may be cut off from the controller
             await sleep(_RETRY_S)
 
 

@@ -11,11 +11,13 @@ import sys
 from asyncio import Task, _get_running_loop, current_task, get_running_loop
 from collections.abc import Callable, Coroutine
 from functools import partial, wraps
-from typing import Any, NamedTuple, Protocol, TypeVar, cast
+from types import CodeType
+from typing import Any, Final, NamedTuple, Protocol, TypeVar, cast
 
 from raftkafka.client.losses import Outputs
 
 _Method = TypeVar("_Method", bound=Callable[..., Coroutine[Any, Any, Any]])
+_ASYNC_CODE: Final = inspect.CO_COROUTINE | inspect.CO_ASYNC_GENERATOR
 
 
 class Caller(NamedTuple):
@@ -64,7 +66,8 @@ def notes_caller(method: _Method) -> _Method:
         callers = self._callers
         if callers is None:
             return method(self, *arguments, **options)
-        return _on_behalf_of(callers.now(), callers, partial(method, self, *arguments, **options))
+        work = partial(method, self, *arguments, **options)
+        return _on_behalf_of(callers.now(), callers, work, can_wait=_can_wait(sys._getframe(1).f_code))
 
     return _in_place_of(method, call)
 
@@ -83,9 +86,16 @@ def notes_reader(method: _Method) -> _Method:
     return _in_place_of(method, call)
 
 
-async def _on_behalf_of(caller: Caller, callers: Callers, call: Callable[[], Coroutine[Any, Any, Any]]) -> Any:
-    callers.latest = caller
-    return await call()
+def _can_wait(code: CodeType) -> bool:
+    return bool(code.co_flags & _ASYNC_CODE) or code.co_name in ("<listcomp>", "<genexpr>")
+
+
+async def _on_behalf_of(
+    caller: Caller, callers: Callers, work: Callable[[], Coroutine[Any, Any, Any]], *, can_wait: bool = True
+) -> Any:
+    """A plain function that starts a task does not wait for it. It may be a signal handler, which interrupts any task."""
+    callers.latest = caller if can_wait or caller.task is None else caller._replace(task=current_task())
+    return await work()
 
 
 def _in_place_of(method: _Method, call: Callable[..., Coroutine[Any, Any, Any]]) -> _Method:

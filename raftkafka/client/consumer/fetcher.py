@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from collections.abc import Callable, Collection, Iterable
+from collections.abc import Collection, Iterable
 from functools import partial
 from random import Random
 from typing import Final
@@ -21,13 +21,13 @@ from raftkafka.client.connection.router import Router
 from raftkafka.client.consumer.fetch_state import PartitionFetch
 from raftkafka.client.consumer.fetched import receive
 from raftkafka.client.consumer.offset_lookup import Lookups
+from raftkafka.client.consumer.resets import Resets
 from raftkafka.client.types import TopicPartition
 from raftkafka.model.api import Response
 from raftkafka.model.api.fetch import Fetch, FetchPartition, FetchPartitionResponse, FetchResponse
-from raftkafka.model.api.offsets import EARLIEST, LATEST
 from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode, ProtocolError, RaftKafkaError
 from raftkafka.model.frozen import frozen
-from raftkafka.model.ids import NO_NODE, NodeId, Offset, PartitionIndex, TimestampMs, TopicId, TopicIdPartition
+from raftkafka.model.ids import NO_NODE, NodeId, Offset, PartitionIndex, TimestampMs, TopicIdPartition
 from raftkafka.replica.fetch_session import AskingSession
 
 _log = logging.getLogger("raftkafka.client")
@@ -39,11 +39,6 @@ SHORT_WAIT_MS: Final = 20
 
 LEADER_ONLY_S: Final = 1.0
 """How long to fetch only from the leader after a preferred replica failed."""
-
-_RESETS: Final = {
-    LATEST: "reading starts at the end, and skips the records before it (auto_offset_reset is 'latest')",
-    EARLIEST: "reading starts at the first record that is left (auto_offset_reset is 'earliest')",
-}
 
 _ASK_WHOLE: Final = frozenset({ErrorCode.FETCH_SESSION_ID_NOT_FOUND, ErrorCode.INVALID_FETCH_SESSION_EPOCH})
 
@@ -89,14 +84,9 @@ class Fetcher:
         """Set when there is something to read or to raise."""
         self.also_track: frozenset[str] = frozenset()
         """Topics whose metadata is needed although this consumer does not read them."""
-        self.topic_ids: dict[str, TopicId] = {}
-        """The topics to which the positions belong."""
-        self.on_recreated: Callable[[list[TopicPartition]], None] = self._lose_positions
-        """Gets the partitions that need a new position, because their topic was deleted and created again."""
-        self._topics: tuple[str, ...] = ()
+        self.resets = Resets(view=router.view, states=self.states, reset_to=settings.auto_offset_reset, fail=self.fail)
         self._filled: dict[PartitionFetch, None] = {}
         """The partitions that may have records to read, in the order of their turns."""
-        self._uncommitted: set[PartitionFetch] = set()
         self._router = router
         self._settings = settings
         self._random = random
@@ -133,16 +123,14 @@ class Fetcher:
             state = self.states.pop(gone)
             state.seek(-1)
             self._filled.pop(state, None)
-            self._uncommitted.discard(state)
         for tp in wanted:
             if tp not in self.states:
                 self.states[tp] = state = PartitionFetch(tp)
                 if positioned:
                     continue
-                self.lose_position(state, "no position is set and auto_offset_reset is 'none'")
-        self._topics = tuple(dict.fromkeys(tp.topic for tp in wanted))
-        topics = self.also_track.union(self._topics)
-        self.topic_ids = {name: topic_id for name, topic_id in self.topic_ids.items() if name in topics}
+                self.resets.lose_position(state, "no position is set and auto_offset_reset is 'none'")
+        topics = self.also_track.union(each.topic for each in wanted)
+        self.resets.reassigned(topics)
         self._router.track_only(topics)
         self.wake()
 
@@ -205,7 +193,7 @@ class Fetcher:
         self._pumping = False
         if self._stopped:
             return
-        self._notice_recreated()
+        self.resets.notice_recreated()
         now = self._loop.time()
         by_node: dict[NodeId, list[PartitionFetch]] = {}
         crowded: set[NodeId] = set()
@@ -438,7 +426,7 @@ class Fetcher:
             self._turn_away(state, node)  # the replica lags: ask the leader immediately
         elif code is ErrorCode.OFFSET_OUT_OF_RANGE:
             if not state.buffered:  # otherwise drain the buffer first; the next fetch repeats the error
-                self._out_of_range(state)
+                self.resets.out_of_range(state)
             else:
                 self._hold_back(state)
         elif code.retriable:
@@ -496,57 +484,11 @@ class Fetcher:
 
     # Positions
 
-    def lose_position(self, state: PartitionFetch, reason: str) -> None:
-        """The partition has no valid position: apply the reset policy, or fail if there is none."""
-        reset_to = self._settings.auto_offset_reset
-        if reset_to is None:
-            self.fail(state, ApiError(ErrorCode.OFFSET_OUT_OF_RANGE, reason))
-        else:
-            state.reset(reset_to)
-
-    def start_without_commit(self, state: PartitionFetch) -> None:
-        """The group has no offset. It is new, or its offset has expired, which the client cannot tell apart."""
-        reason = f"the group has committed nothing in {state.topic_partition}, and auto_offset_reset is 'none'"
-        self.lose_position(state, reason)
-        if state.reset_to == LATEST:
-            self._uncommitted.add(state)
-
     def found(self) -> None:
         """Called after positions have been set."""
         self.arrived.set()
         self.wake()
 
     def _looked_up(self, states: list[PartitionFetch]) -> None:
-        skipping = [str(each.topic_partition) for each in states if each in self._uncommitted and each.began_at > 0]
-        self._uncommitted.difference_update(states)
-        if skipping:
-            more = f" and {len(skipping) - 1} more" if len(skipping) > 1 else ""
-            _log.warning("the group has no committed offset in %s%s: %s", skipping[0], more, _RESETS[LATEST])
+        self.resets.looked_up(states)
         self.found()
-
-    def _out_of_range(self, state: PartitionFetch) -> None:
-        reason = f"offset {state.fetch_offset} of {state.topic_partition} is out of range"
-        if (reset_to := self._settings.auto_offset_reset) is not None:
-            _log.warning("%s: %s", reason, _RESETS[reset_to])
-        self.lose_position(state, reason)
-
-    def _notice_recreated(self) -> None:
-        """A position in a deleted topic means nothing in a new topic with its name."""
-        for name in self._topics:
-            topic = self._router.view.topic(name)
-            if topic is None or self.topic_ids.setdefault(name, topic.topic_id) == topic.topic_id:
-                continue
-            self.topic_ids[name] = topic.topic_id
-            text = "topic %r was deleted and created again: reading starts as if it had just been assigned"
-            _log.warning(text, name)
-            states = [each for each in self.states.values() if each.topic_partition.topic == name]
-            # An application that has just sought may know of the new topic.
-            outdated = [each for each in states if not each.is_sought and each.reset_to is None]
-            for state in outdated:
-                state.seek(-1)
-                state.began_at = state.high_watermark = state.tried_epoch = -1
-            self.on_recreated([each.topic_partition for each in outdated])
-
-    def _lose_positions(self, partitions: list[TopicPartition]) -> None:
-        for each in partitions:
-            self.lose_position(self.states[each], f"the topic of {each} was deleted and created again")

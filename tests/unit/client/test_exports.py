@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import inspect
+import pickle
 import re
 from dataclasses import is_dataclass
 from enum import Enum
@@ -15,6 +16,7 @@ import pytest
 from raftkafka import client
 from raftkafka.client.admin import offset_resets
 
+CODE = client.ErrorCode.REQUEST_TIMED_OUT
 PAGE = Path(__file__).parents[3] / "docs" / "guides" / "client.md"
 
 
@@ -55,3 +57,19 @@ def test_the_page_lists_every_setting_with_its_default(name):
             assert parameter.name in rows
             if isinstance(parameter.default, int):
                 assert f"`{parameter.default}`" in rows[parameter.name], parameter.name
+
+
+def test_every_error_can_be_pickled():
+    failure = client.AcknowledgementFailure(client.TopicPartition("t", 0), (1,), client.ApiError(CODE, "inner"))
+    arguments = {
+        client.AcknowledgementFailedError: ([failure],),
+        client.RecordsLostError: (CODE, "text", 3),
+        client.AuthenticationFailedError: ("text",),
+    }
+    for name in client.__all__:
+        kind = getattr(client, name)
+        if isinstance(kind, type) and issubclass(kind, BaseException) and kind is not client.PartialPromotionError:
+            error = kind(*arguments.get(kind, (CODE, "text") if issubclass(kind, client.ApiError) else ("text",)))
+            error.add_note("a note")
+            copy = pickle.loads(pickle.dumps(error))
+            assert (type(copy), str(copy), repr(vars(copy))) == (kind, str(error), repr(vars(error)))

@@ -89,7 +89,7 @@ class Participation:
         )
         self._auto = AutoCommit(commits=self.commits, fetcher=fetcher, settings=settings, on_due=self._call)
         self._starts = Starts(fetcher=fetcher, commits=self.commits, timeout_s=settings.api_timeout_s)
-        fetcher.on_recreated = self._start_again
+        fetcher.resets.on_recreated = self._start_again
         self._listener = ConsumerRebalanceListener()
         self._subscribed = False
         self._held: list[TopicPartition] = []
@@ -143,7 +143,9 @@ class Participation:
         self._postponed = later or {}
         self.attention = self.attention or bool(later)
         try:
-            await self.commits.commit(offsets, topic_ids=self._fetcher.topic_ids, timeout_s=timeout_s, writer=writer)
+            await self.commits.commit(
+                offsets, topic_ids=self._fetcher.resets.topic_ids, timeout_s=timeout_s, writer=writer
+            )
         except RecordsLostError:
             self._outputs.losses.report()
             self._has_raised_loss = self.attention = True

@@ -56,7 +56,7 @@ class AutoCommit:
         if self._task is None or self._task.done():
             moved = {each: place for each, place in positions.items() if self._known.get(each) != place.offset}
             if moved:
-                commit = self._commit(moved, dict(self._fetcher.topic_ids), self._settings.api_timeout_s)
+                commit = self._commit(moved, dict(self._fetcher.resets.topic_ids), self._settings.api_timeout_s)
                 self._task = self._loop.create_task(commit)
 
     async def now(self, positions: Offsets, limit_s: float = inf) -> None:
@@ -68,7 +68,7 @@ class AutoCommit:
         """Commit even if auto-commit is off. A failure is logged."""
         if positions:
             limit_s = min(limit_s, self._settings.api_timeout_s, self._settings.session_timeout_ms / 1000)
-            await self._commit(positions, self._fetcher.topic_ids, limit_s)
+            await self._commit(positions, self._fetcher.resets.topic_ids, limit_s)
 
     async def stop(self) -> None:
         """Stop until the timer is armed again."""

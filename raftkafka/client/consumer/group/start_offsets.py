@@ -57,7 +57,7 @@ class Starts:
                     continue
                 place = found[state.topic_partition]
                 if place is None:
-                    self._fetcher.start_without_commit(state)
+                    self._fetcher.resets.start_without_commit(state)
                 else:
                     state.seek(place.offset)
                     state.buffered.epoch = place.leader_epoch

@@ -1,12 +1,14 @@
 from __future__ import annotations
 
 import asyncio
+import time
 from dataclasses import replace
 from random import Random
 
 import pytest
 
 from raftkafka.client import ApiError, Consumer, NothingToReadError, TopicPartition
+from raftkafka.client.consumer.slices import SLICE_S
 from raftkafka.model.api.fetch import Fetch, FetchPartitionResponse, FetchResponse
 from raftkafka.model.errors import ConfigurationError, ErrorCode
 from raftkafka.record.build import encode_values
@@ -531,3 +533,58 @@ async def test_topics_that_cannot_be_are_not_waited_for(cluster, wrong) -> None:
         with pytest.raises(ApiError, match="topic name") as refused:
             consumer.subscribe(["t", wrong])
         assert refused.value.code is ErrorCode.INVALID_TOPIC_EXCEPTION
+
+
+@pytest.mark.parametrize("read", [anext, lambda consumer: consumer.poll(1000, 1)])
+async def test_the_event_loop_runs_during_a_backlog(cluster, read):
+    [partition] = cluster.add_topic("t", 1)
+    partition.append(encode_values([b"x"] * 10, timestamp_ms=1))
+    async with consumer_of(cluster, auto_offset_reset="earliest") as consumer:
+        consumer.assign([T0])
+        await read(consumer)
+        turns = []
+        for _ in range(3):
+            asyncio.get_running_loop().call_soon(turns.append, True)
+            time.sleep(2 * SLICE_S)
+            await read(consumer)
+        assert len(turns) == 3
+
+
+async def test_a_loop_of_polls_without_a_timeout_gets_its_record(cluster):
+    [partition] = cluster.add_topic("t", 1)
+    partition.append(encode_values([b"x"], timestamp_ms=1))
+    async with consumer_of(cluster, auto_offset_reset="earliest") as consumer:
+        consumer.assign([T0])
+        turns = []
+        asyncio.get_running_loop().call_soon(turns.append, True)
+        while not await consumer.poll():
+            assert turns
+
+
+async def test_a_partition_that_is_refilled_does_not_starve_the_others(cluster):
+    busy, quiet = cluster.add_topic("t", 1, 1)
+    for _ in range(200):
+        busy.append(encode_values([b"x"], timestamp_ms=1))
+    quiet.append(encode_values([b"y"], timestamp_ms=1))
+    async with consumer_of(cluster, auto_offset_reset="earliest", max_partition_fetch_bytes=200) as consumer:
+        consumer.assign([T0, TopicPartition("t", 1)])
+        async for record in consumer:
+            assert record.offset < 100
+            if record.partition == 1:
+                break
+            await asyncio.sleep(0.002)
+
+
+async def test_a_batch_that_cannot_be_decoded_costs_no_record_of_another_partition(cluster):
+    sound, damaged = cluster.add_topic("t", 1, 1)
+    for partition in (sound, damaged):
+        partition.append(encode_values([b"x"], timestamp_ms=1))
+    damaged.batches[0] = (0, damaged.batches[0][1][:61] + b"\x7f" + damaged.batches[0][1][62:])
+    async with consumer_of(cluster, auto_offset_reset="earliest", check_crcs=False) as consumer:
+        consumer.assign([T0, TopicPartition("t", 1)])
+        async with asyncio.timeout(10):
+            while len(consumer._fetcher.readable()) < 2:
+                await asyncio.sleep(0.001)
+        assert list(await consumer.poll()) == [T0]
+        with pytest.raises(ApiError, match="CORRUPT_MESSAGE"):
+            await consumer.poll()

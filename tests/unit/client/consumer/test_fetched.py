@@ -197,3 +197,12 @@ def test_keys_headers_and_tombstones_pass_through():
     one, two = buffered.take_records(10)
     assert (one.key, one.value, one.timestamp_ms, list(one.headers)) == (b"k", None, 5, [("h", b"v")])
     assert (two.key, two.value, two.offset) == (None, b"x", 1)
+
+
+def test_batches_that_are_decoded_together_keep_their_leader_epochs():
+    later = bytearray(log(2, start=4))
+    stamp(later, 0, 4, 2)
+    buffered = buffered_from(0, log(2, 2) + bytes(later))
+    assert [(buffered.take_record().offset, buffered.epoch) for _ in range(6)] == [
+        (offset, 1 if offset < 4 else 2) for offset in range(6)
+    ]

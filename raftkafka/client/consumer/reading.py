@@ -1,0 +1,308 @@
+"""The ways to read from a consumer, and what each read does first. Layer 3.
+
+Invariant: before a read takes records, the previous read counts as finished, the event loop has had its turn, and the
+group's pending work is done.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from asyncio.tasks import sleep
+from collections.abc import AsyncIterator, Callable, Iterator
+from concurrent.futures import Future
+from contextlib import suppress
+from functools import partial
+from operator import index
+from typing import TYPE_CHECKING, Final, TypeVar
+
+from raftkafka.client.consumer.callers import Callers, notes_caller, notes_reader
+from raftkafka.client.consumer.fetch_state import PartitionFetch
+from raftkafka.client.consumer.fetched import new_record
+from raftkafka.client.consumer.last_read import LastRead
+from raftkafka.client.consumer.positions import Positions
+from raftkafka.client.consumer.slices import Slices
+from raftkafka.client.types import (
+    Batch,
+    ConsumerRecord,
+    NothingToReadError,
+    NotRunningError,
+    TopicPartition,
+    Values,
+)
+from raftkafka.record.iterate import Record
+
+if TYPE_CHECKING:
+    # Group support is imported only with a `group_id`: most consumers that commands start have none.
+    from raftkafka.client.consumer.dispatch import Dispatch, RecordHandler
+    from raftkafka.client.consumer.group.assignment import Participation
+
+_NOTHING_TO_READ_S: Final = 1.0
+"""How long a read waits for another task to subscribe or assign partitions."""
+_Taken = TypeVar("_Taken")
+_NO_RECORDS: Final[Iterator[ConsumerRecord]] = iter(())
+
+
+class Reading(Positions):
+    """The `Consumer` methods that return records or pass them to a handler."""
+
+    _loop: asyncio.AbstractEventLoop
+    _slices: Slices
+    _current: PartitionFetch
+
+    def __init__(self, *, max_poll_records: int, max_poll_interval_ms: int) -> None:
+        self._max_poll_records = max_poll_records
+        self._overdue_s = max_poll_interval_ms / 1000
+        self._group: Participation | None = None
+        self._callers: Callers | None = None
+        """Only a consumer with a group commits, so only it needs to know its callers and its last read."""
+        self._last_read: LastRead | None = None
+        self._rest_of_batch: Iterator[ConsumerRecord] = _NO_RECORDS
+        """What `async for` returns next, from the partition `_current`."""
+        self._dispatch: Dispatch | None = None
+        self._handler_threads: dict[TopicPartition, Future[object]] = {}
+        self._has_run = self._is_drained_early = False
+        self._running = self._is_stopping = False
+        self._has_choice = False
+        """The application has subscribed or assigned, even if to nothing."""
+        self._without_choice_since: float | None = None
+
+    async def run(self, handler: RecordHandler, *, concurrency: int = 1) -> None:
+        """Call `handler` with each record, until `drain`, `stop`, a cancellation or an exception of the handler.
+
+        Up to `concurrency` partitions are handled at once, each in its order. A record is finished when its handler
+        returns, and only finished records are committed. A handler that is not a coroutine function runs in a thread.
+
+        Raises what a handler or `poll` raises, once the running handlers have finished. The next read begins with the
+        record that has failed.
+        """
+        from raftkafka.client.consumer.dispatch import Dispatch
+        from raftkafka.client.handlers import check_handler
+
+        self._check_readable()
+        check_handler(handler)
+        if index(concurrency) < 1:
+            raise ValueError(f"concurrency is {concurrency}, but it must be at least 1")
+        if self._callers is not None and self._last_read is not None:
+            self._last_read.begin(self._callers.now())
+        self._rest_of_batch = _NO_RECORDS
+        self._dispatch = dispatch = Dispatch(
+            self._fetcher, handler, concurrency=concurrency, overdue_s=self._overdue_s, threads=self._handler_threads
+        )
+        dispatch.is_draining, self._is_drained_early, self._has_run = self._is_drained_early, False, True
+        if self._group is not None:
+            self._group.release = dispatch.release
+        try:
+            await self._dispatch_until_drained(dispatch)
+        finally:
+            try:
+                await dispatch.close()
+            finally:
+                self._dispatch = None
+                if self._group is not None:
+                    self._group.release = None
+        if dispatch.error is not None:
+            raise dispatch.error
+
+    async def _dispatch_until_drained(self, dispatch: Dispatch) -> None:
+        while not dispatch.is_draining or dispatch.busy:
+            try:
+                if not dispatch.is_draining:
+                    await self._attend()
+                    dispatch.start_turns()
+                    self._fetcher.raise_error(dispatch.busy)
+                if not dispatch.is_draining or dispatch.busy:
+                    await self._wait()
+            except Exception as error:  # noqa: BLE001 - `run` raises it when the handlers have finished
+                dispatch.fail(error)
+                await dispatch.release(list(self._fetcher.states))
+
+    def drain(self) -> None:
+        """Make `run` take no more records, and return when its handlers have finished. Any thread may call this.
+
+        A call before the first `run` counts for that run, because a signal may arrive while the program starts.
+        """
+        if (dispatch := self._dispatch) is not None:
+            dispatch.is_draining = True
+            self._loop.call_soon_threadsafe(dispatch.drain)
+        elif not self._has_run:
+            self._is_drained_early = True
+
+    @notes_caller
+    async def poll(self, timeout_ms: int = 0, max_records: int | None = None) -> dict[TopicPartition, list[Record]]:
+        """Return up to `max_records` records (default `max_poll_records`), waiting up to `timeout_ms` for the first.
+
+        Raises:
+            ApiError: OFFSET_OUT_OF_RANGE with auto_offset_reset "none", CORRUPT_MESSAGE, or another broker error. All
+                earlier records have been returned, and the next poll retries.
+            RecordsLostError: an automatic commit was held back, because records that the reader has sent have failed.
+        """
+        limit = self._max_poll_records if max_records is None else max_records
+
+        def take() -> dict[TopicPartition, list[Record]]:
+            taken: dict[TopicPartition, list[Record]] = {}
+            room = limit
+            for state in self._readable():
+                records = self._read(state, partial(state.buffered.take_records, room))
+                if records:
+                    taken[state.topic_partition] = records
+                    room -= len(records)
+                    self._fetcher.last_in_turn(state)
+                if room <= 0:
+                    break
+            return taken
+
+        return await self._poll(take, timeout_ms)
+
+    @notes_caller
+    async def poll_values(self, timeout_ms: int = 0) -> list[Values]:
+        """Return all buffered values, waiting up to `timeout_ms` for the first. Raises like `poll`."""
+
+        def take() -> list[Values]:
+            taken = [self._read(state, state.buffered.take_values) for state in self._readable()]
+            return [values for values in taken if values is not None]
+
+        return await self._poll(take, timeout_ms)
+
+    @notes_caller
+    async def poll_batches(self, timeout_ms: int = 0) -> list[Batch]:
+        """Return all buffered record batches undecoded, waiting up to `timeout_ms` for the first. Raises like `poll`."""
+
+        def take() -> list[Batch]:
+            taken = [self._read(state, state.buffered.take_batches) for state in self._readable()]
+            return [batch for batches in taken for batch in batches or ()]
+
+        return await self._poll(take, timeout_ms)
+
+    def __aiter__(self) -> AsyncIterator[ConsumerRecord]:
+        return self
+
+    @notes_reader
+    async def __anext__(self) -> ConsumerRecord:
+        """Return the next record of any assigned partition, waiting indefinitely. Raises like `poll`."""
+        # Most records follow another of the same batch, and nothing else has changed.
+        callers, group = self._callers, self._group
+        if self._running and self._loop.time() < self._slices.ends_at:
+            if callers is None or group is None:
+                for following in self._rest_of_batch:
+                    return following
+            elif callers.latest is callers.reader and not group.attention:
+                for following in self._rest_of_batch:
+                    self._current.unfinished = following[2]
+                    return following
+        if not self._running:
+            raise StopAsyncIteration
+        await self._begin_read()
+        while self._running:
+            await self._attend()
+            while not self._is_stopping and (state := self._fetcher.next_readable()) is not None:
+                if (record := self._next_of(state)) is not None:
+                    return record
+            self._fetcher.raise_error()
+            self._fetcher.wake()  # the buffers may have been full of markers
+            if self._running:
+                await self._wait()
+        raise StopAsyncIteration
+
+    def _next_of(self, state: PartitionFetch) -> ConsumerRecord | None:
+        buffered = state.buffered
+        before_bytes = buffered.bytes
+        record = self._read(state, buffered.take_record)
+        if buffered.bytes != before_bytes:  # the records of one response are read
+            self._fetcher.last_in_turn(state)
+            self._fetcher.wake()
+        if record is None:
+            return None
+        self._current, self._rest_of_batch = state, buffered.run()
+        return new_record(state.topic_partition + record)
+
+    async def _poll(self, take: Callable[[], _Taken], timeout_ms: int) -> _Taken:
+        self._check_running()
+        deadline = self._loop.time() + timeout_ms / 1000
+        await self._begin_read()
+        while True:
+            await self._attend()
+            taken = take()
+            self._fetcher.wake()  # fetch the next while the application works on these
+            if taken:
+                return taken
+            self._fetcher.raise_error()
+            if not self._has_choice:
+                self._expect_choice()
+            if not self._running:
+                return taken
+            if self._loop.time() >= deadline:
+                await sleep(0)  # the application may poll in a loop, and nothing arrives unless the event loop runs
+                return taken
+            try:
+                async with asyncio.timeout_at(deadline):
+                    await self._wait()
+            except TimeoutError:
+                return take()
+
+    async def _begin_read(self) -> None:
+        """Mark the records of the previous read as processed, and give the event loop its turn."""
+        self._check_readable()
+        self._rest_of_batch = _NO_RECORDS
+        if self._callers is not None and self._last_read is not None:
+            self._last_read.begin(self._callers.latest)
+        if self._loop.time() >= self._slices.ends_at:
+            await self._slices.rest()
+
+    async def _attend(self) -> None:
+        if (group := self._group) is not None:
+            assert self._last_read is not None
+            self._last_read.finish()  # a read that has found only markers has nothing to process
+            group.last_poll = self._loop.time()
+            if group.attention and not self._is_stopping:
+                await group.attend()
+
+    async def _wait(self) -> None:
+        if not self._running:
+            raise NotRunningError("the consumer was stopped")
+        self._fetcher.arrived.clear()
+        if not self._has_choice:
+            with suppress(TimeoutError):
+                async with asyncio.timeout_at(self._expect_choice()):
+                    await self._fetcher.arrived.wait()
+            return
+        group = self._group
+        if group is None:
+            await self._fetcher.arrived.wait()
+            return
+        group.waiting = True
+        try:
+            await self._fetcher.arrived.wait()
+        finally:
+            group.waiting = False
+            group.last_poll = self._loop.time()
+
+    def _expect_choice(self) -> float:
+        """Return the deadline for the application to subscribe or assign. Raises NothingToReadError."""
+        now = self._loop.time()
+        if self._without_choice_since is None:
+            self._without_choice_since = now
+        until = self._without_choice_since + _NOTHING_TO_READ_S
+        if now >= until:
+            raise NothingToReadError(
+                "this consumer has nothing to read: subscribe() to topics (with a group_id), or assign() partitions"
+            )
+        return until
+
+    def _readable(self) -> list[PartitionFetch]:
+        """While another task stops the consumer, a read must not move the positions that are being committed."""
+        return [] if self._is_stopping else self._fetcher.readable()
+
+    def _read(self, state: PartitionFetch, take: Callable[[], _Taken]) -> _Taken | None:
+        if self._last_read is not None:
+            self._last_read.add(state)
+        return state.take(take)
+
+    def _check_readable(self) -> None:
+        self._check_running()
+        if self._dispatch is not None:
+            raise ValueError("another task is in run() of this consumer")
+
+    def _check_running(self) -> None:
+        if not self._running:
+            raise NotRunningError("the consumer is not running: use `async with`, or start() it")
+        self._router.thread.check()

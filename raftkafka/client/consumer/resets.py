@@ -1,0 +1,102 @@
+"""Gives a new position to a partition that has lost its own, and says so. Layer 3.
+
+Invariant: a consumer never skips or repeats records by its reset policy without a warning.
+"""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Callable, Mapping
+from typing import Final
+
+from raftkafka.client.connection.cluster_view import ClusterView
+from raftkafka.client.consumer.fetch_state import PartitionFetch
+from raftkafka.client.types import TopicPartition
+from raftkafka.model.api.offsets import EARLIEST, LATEST
+from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.ids import TimestampMs, TopicId
+
+_log = logging.getLogger("raftkafka.client")
+
+_RESETS: Final = {
+    LATEST: "reading starts at the end, and skips the records before it (auto_offset_reset is 'latest')",
+    EARLIEST: "reading starts at the first record that is left (auto_offset_reset is 'earliest')",
+}
+
+
+class Resets:
+    """`states` are the assigned partitions. `reset_to` is LATEST, EARLIEST, or None to `fail` a partition instead."""
+
+    def __init__(
+        self,
+        *,
+        view: ClusterView,
+        states: Mapping[TopicPartition, PartitionFetch],
+        reset_to: TimestampMs | None,
+        fail: Callable[[PartitionFetch, ApiError], None],
+    ) -> None:
+        self.topic_ids: dict[str, TopicId] = {}
+        """The topics to which the positions belong."""
+        self.on_recreated: Callable[[list[TopicPartition]], None] = self._lose_positions
+        """Gets the partitions that need a new position, because their topic was deleted and created again."""
+        self._view = view
+        self._states = states
+        self._reset_to = reset_to
+        self._fail = fail
+        self._topics: tuple[str, ...] = ()
+        self._uncommitted: set[PartitionFetch] = set()
+
+    def reassigned(self, tracked: frozenset[str]) -> None:
+        """The ids of the `tracked` topics stay, since a rebalance may bring their partitions back."""
+        self._topics = tuple(dict.fromkeys(each.topic for each in self._states))
+        self.topic_ids = {name: topic_id for name, topic_id in self.topic_ids.items() if name in tracked}
+        self._uncommitted.intersection_update(self._states.values())
+
+    def lose_position(self, state: PartitionFetch, reason: str) -> None:
+        """The partition has no valid position: apply the reset policy, or fail if there is none."""
+        reset_to = self._reset_to
+        if reset_to is None:
+            self._fail(state, ApiError(ErrorCode.OFFSET_OUT_OF_RANGE, reason))
+        else:
+            state.reset(reset_to)
+
+    def start_without_commit(self, state: PartitionFetch) -> None:
+        """The group has no offset. It is new, or its offset has expired, which the client cannot tell apart."""
+        reason = f"the group has committed nothing in {state.topic_partition}, and auto_offset_reset is 'none'"
+        self.lose_position(state, reason)
+        if state.reset_to == LATEST:
+            self._uncommitted.add(state)
+
+    def looked_up(self, states: list[PartitionFetch]) -> None:
+        skipping = [str(each.topic_partition) for each in states if each in self._uncommitted and each.began_at > 0]
+        self._uncommitted.difference_update(states)
+        if skipping:
+            more = f" and {len(skipping) - 1} more" if len(skipping) > 1 else ""
+            _log.warning("the group has no committed offset in %s%s: %s", skipping[0], more, _RESETS[LATEST])
+
+    def out_of_range(self, state: PartitionFetch) -> None:
+        reason = f"offset {state.fetch_offset} of {state.topic_partition} is out of range"
+        if (reset_to := self._reset_to) is not None:
+            _log.warning("%s: %s", reason, _RESETS[reset_to])
+        self.lose_position(state, reason)
+
+    def notice_recreated(self) -> None:
+        """A position in a deleted topic means nothing in a new topic with its name."""
+        for name in self._topics:
+            topic = self._view.topic(name)
+            if topic is None or self.topic_ids.setdefault(name, topic.topic_id) == topic.topic_id:
+                continue
+            self.topic_ids[name] = topic.topic_id
+            text = "topic %r was deleted and created again: reading starts as if it had just been assigned"
+            _log.warning(text, name)
+            states = [each for each in self._states.values() if each.topic_partition.topic == name]
+            # An application that has just sought may know of the new topic.
+            outdated = [each for each in states if not each.is_sought and each.reset_to is None]
+            for state in outdated:
+                state.seek(-1)
+                state.began_at = state.high_watermark = state.tried_epoch = -1
+            self.on_recreated([each.topic_partition for each in outdated])
+
+    def _lose_positions(self, partitions: list[TopicPartition]) -> None:
+        for each in partitions:
+            self.lose_position(self._states[each], f"the topic of {each} was deleted and created again")
