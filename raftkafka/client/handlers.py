@@ -5,10 +5,12 @@ Invariant: each call has its own copy of the context, so that no call sees the c
 
 from __future__ import annotations
 
+import os
+import signal
 import threading
-from collections.abc import Awaitable, Callable, Generator
+from collections.abc import Awaitable, Callable, Generator, Iterator
 from concurrent.futures import Future
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 from contextvars import copy_context
 from functools import partial
 from inspect import (
@@ -48,7 +50,8 @@ def is_async(handler: Callable[[_Record], object]) -> bool:
 async def complete(result: object) -> None:
     """A handler may return work that has not run yet, as a lambda that calls a coroutine function does."""
     while isawaitable(result):
-        result = await result
+        if (result := await result) is None:
+            return  # the checks would take as long as an instant job
     if isgenerator(result) or isasyncgen(result):
         raise TypeError("the handler returned a generator, which nothing runs")
 
@@ -116,3 +119,49 @@ def _without_stop_iteration(call: Callable[[], object]) -> object:
         return call()
     except StopIteration as error:  # a future of Python 3.11 refuses it, and would never end
         raise RuntimeError("the handler raised StopIteration") from error
+
+
+class _Forks(threading.local):
+    """`mask` is the signal mask of a thread before its fork."""
+
+    mask: set[int | signal.Signals] | None = None
+
+
+_forks = _Forks()
+_runs: set[object] = set()
+
+
+@contextmanager
+def clean_forks() -> Iterator[None]:
+    """Within the block, SIGTERM ends a forked child, and no signal of a child reaches the parent's event loop.
+
+    A `multiprocessing.Pool` ends its processes with SIGTERM. With the inherited handler they would ignore it, and report
+    it to the parent through the inherited wakeup descriptor.
+    """
+    _runs.add(run := object())
+    try:
+        yield
+    finally:
+        _runs.discard(run)
+
+
+def _before_fork() -> None:
+    # A signal may reach the child before `_in_child` has run.
+    _forks.mask = signal.pthread_sigmask(signal.SIG_BLOCK, (signal.SIGTERM, signal.SIGINT)) if _runs else None
+
+
+def _unblock() -> None:
+    if _forks.mask is not None:
+        signal.pthread_sigmask(signal.SIG_SETMASK, _forks.mask)
+
+
+def _in_child() -> None:
+    _runs.clear()
+    if _forks.mask is not None:
+        signal.set_wakeup_fd(-1)
+        if callable(signal.getsignal(signal.SIGTERM)):
+            signal.signal(signal.SIGTERM, signal.SIG_DFL)
+    _unblock()
+
+
+os.register_at_fork(before=_before_fork, after_in_parent=_unblock, after_in_child=_in_child)

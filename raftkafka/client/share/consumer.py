@@ -26,13 +26,13 @@ from raftkafka.client.connection.router import Router
 from raftkafka.client.connection.security import SecurityOptions, client_security
 from raftkafka.client.consumer.group.coordinator import Coordinator
 from raftkafka.client.consumer.group.subscription import checked_topics
-from raftkafka.client.handlers import check_handler
+from raftkafka.client.handlers import check_handler, clean_forks
 from raftkafka.client.share.errors import AcknowledgementFailedError, AcknowledgementFailure
 from raftkafka.client.share.fetcher import ShareFetcher
 from raftkafka.client.share.holdings import VERDICTS
 from raftkafka.client.share.member import ShareMember
 from raftkafka.client.share.polls import Polls
-from raftkafka.client.share.settings import ShareSettings
+from raftkafka.client.share.settings import CancelOverdue, ShareSettings
 from raftkafka.client.share.verdicts import Handler
 from raftkafka.client.share.workers import Running, Workers
 from raftkafka.client.types import NothingToReadError, NotRunningError, ShareRecord
@@ -53,6 +53,10 @@ class ShareConsumer:
     consumer until it is acknowledged, and the consumer renews the lock for up to `max_hold_ms`. Where the group starts,
     its isolation level, its locks and its retries are configs of the group.
 
+    In `run`, a failed record waits `redelivery_delay_ms` after its first delivery, and twice as long after each further
+    one, unless the group sets `share.retry.backoff.ms`. `cancel_overdue` says in which attempts a handler is cancelled
+    after `max_hold_ms`: "except_last", "always" or "never".
+
     `on_acknowledgement_failed` is called on the event loop with each acknowledgement that the broker has not confirmed.
     Without it, the consumer logs a warning. The other arguments are those of `Consumer`.
     """
@@ -65,6 +69,8 @@ class ShareConsumer:
         client_id: str = "raftkafka-share-consumer",
         max_poll_records: int = 500,
         max_hold_ms: int = 3_600_000,
+        cancel_overdue: CancelOverdue = "except_last",
+        redelivery_delay_ms: int = 3_000,
         on_acknowledgement_failed: Callable[[AcknowledgementFailure], object] | None = None,
         fetch_min_bytes: int = 1,
         fetch_max_bytes: int = 52_428_800,
@@ -104,6 +110,8 @@ class ShareConsumer:
             fetch_max_wait_ms=fetch_max_wait_ms,
             max_poll_records=max_poll_records,
             max_hold_ms=max_hold_ms,
+            cancel_overdue=cancel_overdue,
+            redelivery_delay_ms=redelivery_delay_ms,
             check_crcs=check_crcs,
             request_timeout_s=request_timeout_ms / 1000,
             backoff=Backoff(first_s=retry_backoff_ms / 1000, max_s=retry_backoff_max_ms / 1000),
@@ -149,6 +157,7 @@ class ShareConsumer:
     async def stop(self) -> None:
         """Cancel the running handlers, confirm the finished work, release all other records and leave the group."""
         if self._running:
+            self._router.thread.check()
             self._running = False
             # In a task of its own, because the caller may be one of the handlers.
             self._stopping = asyncio.get_running_loop().create_task(self._stop())
@@ -157,6 +166,7 @@ class ShareConsumer:
 
     async def _stop(self) -> None:
         try:
+            await self._router.start()  # `asyncio.run` may have cancelled its task
             self._polls.stop()
             if self._workers is not None:
                 await self._workers.cancel()
@@ -209,25 +219,30 @@ class ShareConsumer:
 
         A record is accepted if the handler returns, rejected if it raises `RejectRecord`, and released for another
         delivery if it raises anything else. A handler that is not a coroutine function runs in a thread. One that runs
-        longer than both `max_hold_ms` and the lock duration is cancelled, and its record is released. Before `run` ends,
-        it confirms the finished work, and gives back the records that have not started, which costs them no attempt.
+        longer than both `max_hold_ms` and the lock duration is overdue: see `cancel_overdue`. Before `run` ends, it
+        confirms the finished work, and gives back the records that have not started, which costs them no attempt.
 
         Raises:
             ApiError: the group or a topic refuses this consumer. The running handlers have finished first.
+            SystemExit, KeyboardInterrupt: a handler has raised it. The other handlers are cancelled.
         """
         self._check_readable()
         check_handler(handler)
         if index(concurrency) < 1:
             raise ValueError(f"concurrency is {concurrency}, but it must be at least 1")
         fetcher = self._fetcher
-        self._workers = workers = Workers(fetcher, handler, concurrency=concurrency, running=self._handlers)
-        if self._is_drained_early:
+        workers = Workers(self._router, fetcher, handler, concurrency=concurrency, running=self._handlers)
+        self._workers = workers
+        is_first, self._has_run = not self._has_run, True
+        if is_first and self._is_drained_early:
             workers.drain()
-        self._has_run, self._is_drained_early = True, False
         try:
-            await workers.run()
+            with clean_forks():
+                await workers.run()
         finally:
             try:
+                if self._running:
+                    await self._router.start()  # as in `_stop`
                 await self._retreat()
             finally:
                 self._workers, fetcher.on_step = None, lambda: None
@@ -237,14 +252,14 @@ class ShareConsumer:
             raise workers.error
 
     def drain(self) -> None:
-        """Make `run` take no more records, and return when its handlers have finished or are overdue. Call it on the loop.
+        """Make `run` take no more records, and return when its handlers have finished or are overdue.
 
-        A call before the first `run` counts for that run, because a signal may arrive while the program starts.
+        Any thread or signal handler may call it. A call before the first `run` counts for that run, because a signal may
+        arrive while the program starts.
         """
-        if self._workers is not None:
-            self._workers.drain()
-        elif not self._has_run:
-            self._is_drained_early = True
+        self._is_drained_early = True  # first, because another thread may be starting the run
+        if (workers := self._workers) is not None:
+            workers.drain()
 
     async def _retreat(self) -> None:
         with suppress(TimeoutError):

@@ -77,6 +77,8 @@ class Holdings:
                 due = now
             if now < lot.renew_until and (lot.open or lot.unsent):
                 self.renew_at = min(self.renew_at, now if lot.unrenewed else lot.renew_at)
+            if lot.taken and lot.taken == len(lot.records):
+                lot.records, lot.taken = [], 0  # one record that is held for long must not keep the others in memory
             if lot.unsent:
                 self.has_unsent, self.is_pressing = True, self.is_pressing or lot.is_pressing
         self.lots = [lot for lot in self.lots if lot.open or lot.unsent or lot.in_flight]

@@ -1,8 +1,9 @@
 """Ties each lock to a handler: which record starts, waits, is given back or is overdue. Layer 3, pure.
 
-Invariants: at most `concurrency` handlers run, and no two of them have the same record. A record that has not started
-gets no verdict. Only a quick worker starts a record before the broker has confirmed the start, and only one without a
-caution. A suspect starts when nothing runs but overdue handlers, and nothing else starts until its verdict is settled.
+Invariants: at most `concurrency` handlers run beside the detached ones, and no two have the same record. A record that
+has not started gets no verdict. Only a quick worker starts a record before the broker has confirmed the start, and only
+one without a caution. A suspect starts when nothing runs but overdue handlers, and nothing else starts until its verdict
+is settled.
 """
 
 from __future__ import annotations
@@ -11,11 +12,13 @@ from collections import deque
 from math import inf
 from typing import Final, Generic, TypeVar
 
+from raftkafka.client.share.deadlines import Deadlines
 from raftkafka.client.share.demand import Buffer, Supply, Wish
+from raftkafka.client.share.job import Job
 from raftkafka.client.share.lots import Lot
 from raftkafka.client.share.prefetch import PREFETCH_S, Prefetch
+from raftkafka.client.share.retries import Retries
 from raftkafka.client.share.settings import ShareSettings
-from raftkafka.client.types import ShareRecord
 from raftkafka.model.api.share_fetch import AcknowledgeType, Caution
 
 ANNOUNCE_AFTER_S: Final = 0.01
@@ -25,55 +28,33 @@ CONFIRMED_WITHIN_S: Final = 0.5
 SUSPECT_PATIENCE_S: Final = 2.0
 """A suspect that waits longer for the running handlers is offered to the other workers. The time doubles with each offer,
 so that it finally outlasts the handlers if no worker is idle."""
-_ACCEPT, _RETURN = int(AcknowledgeType.ACCEPT), int(AcknowledgeType.RETURN)
+_ACCEPT, _RELEASE, _RETURN = int(AcknowledgeType.ACCEPT), int(AcknowledgeType.RELEASE), int(AcknowledgeType.RETURN)
 
 _Runner = TypeVar("_Runner")
 
 
-class Job:
-    """One call of the handler. `lot` has the latest delivery of its record, and the hold time runs from `held_since`.
-    Until the job starts, `began_at` is the time of its announcement.
-
-    `is_released`: the member has given up the record, although the handler still runs. `is_overdue`: the handler has
-    exceeded a hold time. A new delivery ends the first, but not the second.
-    """
-
-    __slots__ = ("began_at", "held_since", "is_announced", "is_overdue", "is_released", "lot", "record")
-
-    def __init__(self, lot: Lot, record: ShareRecord, now: float) -> None:
-        self.lot = lot
-        self.record = record
-        self.began_at = self.held_since = now
-        self.is_announced = self.is_released = self.is_overdue = False
-
-    def announce(self, now: float) -> None:
-        if self.lot.is_reserved and self.lot.holds(self.record.offset, now):
-            self.lot.announce(self.record.offset)
-        self.is_announced = True
-
-    def release(self) -> None:
-        if not self.is_released:
-            self.is_released = self.is_announced = self.lot.is_pressing = True
-            self.lot.acknowledge(self.record.offset, AcknowledgeType.RELEASE)
-
-
 class Jobs(Generic[_Runner]):
-    """The `Demand` of one run. After each step, the caller interrupts and clears the `overdue` jobs, and lets
-    `startable` runners call `take`. `running` may begin with handlers that have outlived an earlier run.
+    """The `Demand` of one run. After each step, the caller acts on the `deadlines`, reads the group's rules if the run
+    `needs_rules`, and lets `startable` runners call `take`. `running` may begin with handlers that have outlived an
+    earlier run. Any thread may set `is_draining`.
     """
 
     reserves = True
 
     def __init__(self, buffer: Buffer, settings: ShareSettings, concurrency: int, running: dict[Job, _Runner]) -> None:
         self.running = running
-        self.overdue: list[Job] = []
+        self.deadlines = Deadlines(settings)
+        self.retries = Retries(settings.redelivery_delay_ms / 1000)
+        self.needs_rules = False
         self.startable = 0
         self.is_draining = False
         self._buffer = buffer
-        self._concurrency = concurrency
-        self._max_hold_s = settings.max_hold_ms / 1000
+        self._concurrency = self._places = concurrency
+        """`_places` also has one for each detached handler."""
         # Two fetches: one is on its way while the handlers work on the other.
-        self._prefetch = Prefetch(buffer, records_max=2 * settings.max_poll_records, max_hold_s=self._max_hold_s)
+        self._prefetch = Prefetch(
+            buffer, records_max=2 * settings.max_poll_records, max_hold_s=settings.max_hold_ms / 1000
+        )
         self._announced: list[Job] = []
         self._confirmed: deque[Job] = deque()
         self._suspect: Job | None = None
@@ -89,7 +70,7 @@ class Jobs(Generic[_Runner]):
     def take(self, now: float, runner: _Runner) -> Job | None:
         """The job that the runner must start at once."""
         running = self.running
-        while self._confirmed and len(running) < self._concurrency:
+        while self._confirmed and len(running) < self._places:
             job = self._confirmed.popleft()
             if job.lot.holds(job.record.offset, now):
                 job.began_at = job.held_since = now
@@ -106,13 +87,27 @@ class Jobs(Generic[_Runner]):
     def finish(self, job: Job, kind: int, now: float) -> None:
         """`kind` is the handler's verdict, or RETURN if it has not worked on the latest delivery."""
         del self.running[job]
+        if job.is_detached:
+            self._count_places()
+            self._unannounced_max = 0
         self._prefetch.note(now - job.began_at)
         if job.is_released:
             return
         if kind == _RETURN:
             job.lot.give_back([job.record])
+        elif kind == _RELEASE and not self.is_draining:
+            self._retry(job, now)
         else:
             job.lot.acknowledge(job.record.offset, kind)
+
+    def _retry(self, job: Job, now: float) -> None:
+        lot, record, self.needs_rules = job.lot, job.record, True
+        if not (self.retries.delay_s(lot, record.delivery_count) and lot.holds(record.offset, now)):
+            lot.acknowledge(record.offset, _RELEASE)
+            return
+        if not job.is_announced:
+            job.announce(now)  # the attempt counts even if the worker dies while the record waits
+        self.retries.add(lot, record.offset, record.delivery_count, now)
 
     def accept_and_take(self, job: Job, now: float) -> bool:
         """The short path for instant records, at half the cost of `finish` and `take`: the job gets the next record of
@@ -121,7 +116,7 @@ class Jobs(Generic[_Runner]):
         lot = job.lot
         if job.is_announced or self._confirmed or len(self.running) > self._unannounced_max:
             return False
-        if lot.taken == len(lot.records) or now >= lot.locked_until:
+        if lot.taken == len(lot.records) or now >= lot.locked_until or self.is_draining:
             return False
         self._prefetch.note(now - job.began_at)
         lot.acknowledge(job.record.offset, _ACCEPT)
@@ -134,12 +129,9 @@ class Jobs(Generic[_Runner]):
         self.is_draining = True
         self._withdraw()
 
-    def hold_s(self, job: Job) -> float:
-        return max(self._max_hold_s, job.lot.lock_s)
-
     @property
     def is_drained(self) -> bool:
-        return self.is_draining and all(job.is_released for job in self.running)
+        return self.is_draining and not any(map(self.deadlines.is_awaited, self.running))
 
     # For the machine
 
@@ -150,7 +142,7 @@ class Jobs(Generic[_Runner]):
         if lot.caution is not Caution.ALONE:
             self._buffer.lots.append(lot)
             return
-        has_room = len(self.running) < self._concurrency or self._prefetch.records
+        has_room = len(self.running) < self._places or self._prefetch.records
         if lot.waiting and has_room and self._suspect is None:
             self._withdraw()
             self._suspect, self._has_suspect_started = Job(lot, lot.take(1)[0], now), False
@@ -160,11 +152,12 @@ class Jobs(Generic[_Runner]):
         """The handler's outcome becomes that of the new delivery."""
         offset = job.record.offset
         # After an unclean election, the offset may have another record.
-        if not any(each[:-1] == job.record[:-1] for each in lot.records[lot.taken :] if each.offset == offset):
+        record = next((each for each in lot.records[lot.taken :] if each.offset == offset), None)
+        if record is None or record[:-1] != job.record[:-1]:
             return
         lot.withdraw({offset})
         job.lot.open.discard(offset)
-        job.lot, job.held_since, job.is_released = lot, now, False
+        job.lot, job.record, job.held_since, job.is_released = lot, record, now, False
         job.announce(now)
         if lot.caution is Caution.ALONE and self._suspect is None and not job.is_overdue:
             self._withdraw()
@@ -174,7 +167,9 @@ class Jobs(Generic[_Runner]):
         due = self._watch(now)
         if self.is_draining or supply.is_retreating:
             self._withdraw()
+            self.retries.end(now)
             return Wish(withdraws=True, due=due)
+        due = min(due, self.retries.step(now))
         self._confirm(now)
         is_isolating = self._suspect is not None and self._isolate(self._suspect, now, supply)
         if self._offered is not None and self._offered.is_settled:
@@ -189,28 +184,26 @@ class Jobs(Generic[_Runner]):
 
     def _watch(self, now: float) -> float:
         """Announce the running jobs that last, release the overdue ones, and estimate the prefetch."""
-        due, slow_at, slow = inf, inf, 0
+        due = self.deadlines.watch(self.running, self.retries.rules, now, is_draining=self.is_draining)
+        self.needs_rules |= self.deadlines.needs_rules
+        self._count_places()
+        slow_at, slow = inf, 0
         for job in self.running:
             if (at := job.began_at + PREFETCH_S) <= now:
                 slow += 1
             elif at < slow_at:
                 slow_at = at
-            if job.is_released and job.is_overdue:
-                continue
-            if (overdue_at := job.held_since + self.hold_s(job)) <= now:
-                job.is_overdue = True
-                job.release()
-                self.overdue.append(job)
-            elif overdue_at < due:
-                due = overdue_at
         unannounced = [job for job in self.running if not job.is_announced]
         if (at := min([job.began_at for job in unannounced], default=inf) + ANNOUNCE_AFTER_S) > now:
             due = min(due, at)
         else:
             for job in unannounced:  # the younger ones share the request
                 job.announce(now)
-        self._prefetch.estimate(self._concurrency - slow)
+        self._prefetch.estimate(self._places - slow)
         return min(due, slow_at) if self._prefetch.records else due
+
+    def _count_places(self) -> None:
+        self._places = self._concurrency + sum([job.is_detached for job in self.running])
 
     def _confirm(self, now: float) -> None:
         announced, self._announced = self._announced, []
@@ -219,7 +212,7 @@ class Jobs(Generic[_Runner]):
             is_confirmed = lot.started.get(offset)
             if is_confirmed is None and lot.holds(offset, now):
                 self._announced.append(job)
-            elif is_confirmed and len(self.running) + len(self._confirmed) < self._concurrency:
+            elif is_confirmed and len(self.running) + len(self._confirmed) < self._places:
                 self._confirmed.append(job)
             else:
                 self._give_back(job)
@@ -231,9 +224,7 @@ class Jobs(Generic[_Runner]):
                 self._suspect = None
         elif not suspect.is_announced:
             is_alone = all(job.is_overdue for job in self.running)
-            if not suspect.lot.holds(suspect.record.offset, now) or (
-                is_alone and len(self.running) >= self._concurrency
-            ):
+            if not suspect.lot.holds(suspect.record.offset, now) or (is_alone and len(self.running) >= self._places):
                 self._give_back(suspect)
             elif is_alone and supply.is_settled():
                 suspect.announce(now)
@@ -248,7 +239,7 @@ class Jobs(Generic[_Runner]):
         """Find a record for each free handler."""
         buffer, ahead = self._buffer, self._prefetch.records
         awaited = [at for job in self._announced if (at := job.began_at + CONFIRMED_WITHIN_S) > now]
-        free = max(0, self._concurrency - len(self.running) - len(self._confirmed) - len(awaited))
+        free = max(0, self._places - len(self.running) - len(self._confirmed) - len(awaited))
         while free and (lot := buffer.next_lot(now)) and (lot.caution or not ahead):
             for record in lot.take(free):
                 free -= 1
@@ -260,11 +251,10 @@ class Jobs(Generic[_Runner]):
                     self._confirmed.append(job)
         due = min(due, self._prefetch.trim(now, free, supply.asked), *awaited[:1])
         waiting = buffer.waiting
-        self._unannounced_max = self._concurrency - len(awaited) if ahead else 0
+        self._unannounced_max = self._places - len(awaited) if ahead else 0
         self.startable = len(self._confirmed) + min(free, waiting)
-        return Wish(
-            records=max(0, free + ahead - waiting), least=max(1, ahead // 2), lingers=ahead > 0 and not awaited, due=due
-        )
+        wanted = 0 if self.retries.is_full else max(0, free + ahead - waiting)
+        return Wish(records=wanted, least=max(1, ahead // 2), lingers=ahead > 0 and not awaited, due=due)
 
     def _withdraw(self) -> None:
         """Give back every record that has not started."""

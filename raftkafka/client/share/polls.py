@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from asyncio.tasks import sleep
 from contextlib import suppress
 
 from raftkafka.client.share.fetcher import ShareFetcher
@@ -35,6 +36,7 @@ class Polls:
         self.is_polling, fetcher.on_step = True, self._stepped.set
         fetcher.wake()
         try:
+            await sleep(0)  # a loop of polls that never have to wait must not keep other tasks from running
             with suppress(TimeoutError):
                 async with asyncio.timeout_at(deadline):
                     while machine.buffer.next_lot(time()) is None and fetcher.error is None and not self._is_stopped:

@@ -8,7 +8,7 @@ from concurrent.futures import Future
 from inspect import isasyncgen, isawaitable, iscoroutine, isgenerator
 
 from raftkafka.client.share.errors import RejectRecord
-from raftkafka.client.share.jobs import Job
+from raftkafka.client.share.job import Job
 from raftkafka.client.types import ShareRecord
 from raftkafka.model.api.share_fetch import AcknowledgeType
 

@@ -1,7 +1,8 @@
 """Runs the handler for each job that `Jobs` starts, in a fixed number of tasks. Layer 3.
 
 Invariant: a job is finished once, when its handler has really ended. A thread cannot be interrupted, so its job may
-outlive its task and its run. It keeps its place among the `concurrency` handlers, also in the consumer's next run.
+outlive its task and its run. It keeps its place among the `concurrency` handlers, also in the consumer's next run,
+until it is detached.
 """
 
 from __future__ import annotations
@@ -15,10 +16,14 @@ from concurrent.futures import Future
 from contextlib import suppress
 from typing import Final, cast
 
+from raftkafka.client.connection.router import Router
 from raftkafka.client.handlers import HandlerThreads, complete, in_own_context, is_async
 from raftkafka.client.share.errors import AcknowledgementFailure
 from raftkafka.client.share.fetcher import ShareFetcher
-from raftkafka.client.share.jobs import Job, Jobs
+from raftkafka.client.share.job import Job
+from raftkafka.client.share.jobs import Jobs
+from raftkafka.client.share.rules import GroupRules
+from raftkafka.client.share.rules_lookup import RulesLookup
 from raftkafka.client.share.verdicts import Handler, outcome_of, verdict_on
 from raftkafka.client.types import ShareRecord
 from raftkafka.model.api.share_fetch import AcknowledgeType
@@ -46,22 +51,26 @@ class Running:
 
 
 class Workers:
-    """It is used for one `run`, which ends early with an `error` of the fetcher."""
+    """It is used for one `run`, which ends early with an `error`: that of the fetcher, or a handler's request to exit."""
 
-    def __init__(self, fetcher: ShareFetcher, handler: Handler, *, concurrency: int, running: Running) -> None:
-        self.error: ApiError | None = None
+    def __init__(
+        self, router: Router, fetcher: ShareFetcher, handler: Handler, *, concurrency: int, running: Running
+    ) -> None:
+        self.error: BaseException | None = None
         self._fetcher = fetcher
         self._handler = handler
         self._concurrency = concurrency
         self._jobs = Jobs(fetcher.machine.buffer, fetcher.settings, concurrency, running.tasks)
+        self._lookup = RulesLookup(router, fetcher.settings, self._learn)
         self._strays = running.strays
         self._loop = asyncio.get_running_loop()
         self._threads = None if is_async(handler) else HandlerThreads()
         self._tasks: set[_Task] = set()
+        self._detached: set[_Task] = set()
         self._idle: deque[asyncio.Future[None]] = deque()
-        self._drained: asyncio.Future[None] = self._loop.create_future()
+        self._news = asyncio.Event()
         self._slice_ends_s = 0.0
-        self._is_resting = self._is_cancelled = False
+        self._is_resting = self._is_cancelled = self._has_ended = False
 
     # For the consumer
 
@@ -76,45 +85,60 @@ class Workers:
         self._fetcher.on_step = self._stepped
         self._fetcher.wake()
         try:
-            while not self._drained.done():
+            while not self._has_ended:
                 # A task ends with a handler that was cancelled, by the application or because it was overdue.
                 while len(self._tasks) < self._concurrency and not jobs.is_draining:
-                    self._tasks.add(self._loop.create_task(self._work()))
-                await asyncio.wait([self._drained, *self._tasks], return_when=asyncio.FIRST_COMPLETED)
-                for task in [each for each in self._tasks if each.done()]:
-                    self._tasks.remove(task)
+                    self._tasks.add(task := self._loop.create_task(self._work()))
+                    task.add_done_callback(lambda _: self._news.set())
+                await self._news.wait()
+                self._news.clear()
+                for task in [each for each in (*self._tasks, *self._detached) if each.done()]:
+                    self._tasks.discard(task)
+                    self._detached.discard(task)
                     if not task.cancelled():
                         task.result()
         finally:
             await self.cancel()
 
     def drain(self) -> None:
-        self._jobs.drain()
-        self._fetcher.wake()
+        """Any thread may call it, and so may a signal handler that has interrupted a step."""
+        self._jobs.is_draining = True
+        with suppress(RuntimeError):  # the loop is closed
+            self._loop.call_soon_threadsafe(self._fetcher.wake)
 
     async def cancel(self) -> None:
-        running = self._jobs.running
-        overdue = {task for job, task in running.items() if job.is_overdue and not task.done()} & self._tasks
-        others = [task for task in self._tasks if task not in overdue]
+        running, tasks = self._jobs.running, self._tasks | self._detached
+        # These are cleaning up, or ignore their cancellation.
+        cancelled = {task for job, task in running.items() if job.is_cancelled} & tasks
+        overdue = {task for job, task in running.items() if job.is_overdue and not task.done()} & tasks
+        others = [task for task in tasks if task not in overdue]
         if not self._is_cancelled:
             self._is_cancelled = True
-            self.drain()
-            for task in others:
+            self._jobs.drain()
+            self._fetcher.wake()
+            self._lookup.stop()
+            for task in tasks - cancelled:
                 task.cancel()
             if self._threads is not None:
                 self._threads.close()
         if others:
             await asyncio.wait(others)
-        if overdue:  # they were cancelled before, and may be cleaning up
+        if overdue:
             for task in (await asyncio.wait(overdue, timeout=GRACE_S))[1]:
                 task.cancel()
+        self._finish_strays()  # a thread may have returned just before its task was cancelled
         for job in running:
+            job.is_cancelled = True
             job.release()
         self._end()
 
     def _end(self) -> None:
-        if not self._drained.done():
-            self._drained.set_result(None)
+        self._has_ended = True
+        self._news.set()
+
+    def _learn(self, rules: GroupRules) -> None:
+        self._jobs.retries.learn(rules)
+        self._fetcher.wake()
 
     # After a step of the machine
 
@@ -123,8 +147,13 @@ class Workers:
         if self._fetcher.error is not None and not jobs.is_draining:
             self.drain()
         self.error = self.error or self._fetcher.error
-        while jobs.overdue:
-            self._interrupt(jobs.overdue.pop())
+        while jobs.deadlines.overdue:
+            self._interrupt(jobs.deadlines.overdue.pop())
+        while jobs.deadlines.detached:
+            self._detach(jobs.deadlines.detached.pop())
+        if jobs.needs_rules:
+            jobs.needs_rules = False
+            self._lookup.refresh()
         for _ in range(min(jobs.startable, len(self._idle))):
             if not (idle := self._idle.popleft()).done():
                 idle.set_result(None)
@@ -132,14 +161,26 @@ class Workers:
             self._end()
 
     def _interrupt(self, job: Job) -> None:
-        text = "%s: the handler of offset %d has run for more than %g s (max_hold_ms). It is cancelled, and its attempt has failed"
-        _log.warning(text, job.lot.topic_partition, job.record.offset, self._jobs.hold_s(job))
-        self._jobs.running[job].cancel()
-        self._loop.call_later(0 if self._threads else GRACE_S, self._check_ended, job)
+        text = (
+            "%s: the handler of offset %d has run for more than %g s (max_hold_ms). It %s, and its record is released"
+        )
+        fate = "is cancelled" if job.is_cancelled else "goes on"
+        _log.warning(text, job.lot.topic_partition, job.record.offset, self._jobs.deadlines.hold_s(job), fate)
+        if job.is_cancelled:
+            self._jobs.running[job].cancel()
+            self._loop.call_later(0 if self._threads else GRACE_S, self._check_ended, job)
+
+    def _detach(self, job: Job) -> None:
+        text = "%s: the overdue handler of offset %d still runs, and no longer counts toward the concurrency"
+        _log.warning(text, job.lot.topic_partition, job.record.offset)
+        if (task := self._jobs.running[job]) in self._tasks:
+            self._tasks.remove(task)
+            self._detached.add(task)
+            self._news.set()
 
     def _check_ended(self, job: Job) -> None:
-        if job in self._jobs.running:
-            text = "%s: the overdue handler of offset %d cannot be stopped. It takes one of the %d places (concurrency) until it ends"
+        if job in self._jobs.running and not job.is_detached:
+            text = "%s: the overdue handler of offset %d cannot be stopped. It takes one of the %d places (concurrency)"
             _log.error(text, job.lot.topic_partition, job.record.offset, self._concurrency)
 
     # One task
@@ -167,9 +208,12 @@ class Workers:
             except (Exception, asyncio.CancelledError) as error:
                 # A handler also gets CancelledError from awaiting something else that was cancelled.
                 if isinstance(error, asyncio.CancelledError) and task.cancelling():
-                    kind = _RETURN if job.is_overdue else _RELEASE  # an overdue attempt is counted already
+                    kind = _RETURN if job.is_cancelled else _RELEASE  # an overdue attempt is counted already
                     raise
                 kind = verdict_on(job, error)
+            except (SystemExit, KeyboardInterrupt) as error:
+                # From a task, it would stop the loop before the finished work is confirmed.
+                self._exit(error)
             finally:
                 now = time()
                 if job not in self._strays:
@@ -177,10 +221,15 @@ class Workers:
                 wake()
             if job.is_overdue:
                 self._report_late(job, kind)
-                return  # the handler has swallowed a cancellation, which would confuse the next one in this task
+                return  # the task may be detached, or have a swallowed cancellation that would confuse the next handler
             if now > self._slice_ends_s:
                 await self._rest()
                 now = time()
+
+    def _exit(self, error: BaseException) -> None:
+        self.error = error
+        self._jobs.drain()
+        self._end()
 
     def _report_late(self, job: Job, kind: int) -> None:
         if job.is_released and job.is_overdue and kind in (_ACCEPT, _REJECT):

@@ -49,6 +49,8 @@ class World:
             "fetch_max_wait_ms": 500,
             "max_poll_records": 8,
             "max_hold_ms": int(HOLD_S * 1000),
+            "cancel_overdue": "always",
+            "redelivery_delay_ms": 0,
         }
         self.settings = ShareSettings(
             group_id="g",
@@ -107,8 +109,8 @@ class World:
             for sent in requests:
                 self.nodes[sent.node].requests.append(sent)
             self.sent += requests
-            while self.jobs and self.jobs.overdue:
-                self.overdue.append(place_of(job := self.jobs.overdue.pop()))
+            while self.jobs and self.jobs.deadlines.overdue:
+                self.overdue.append(place_of(job := self.jobs.deadlines.overdue.pop()))
                 self.unsettled[place_of(job)] += job not in released
             has_started = self.jobs and self.jobs.startable and self._take()
             if not (dials or has_started or self.due <= self.now):
@@ -125,7 +127,7 @@ class World:
         place, others = place_of(job), [each for each in self.running if each is not job]
         self.started.append(place)
         assert not self.jobs.is_draining
-        assert len(others) < self.concurrency
+        assert len([each for each in others if not each.is_detached]) < self.concurrency
         assert job.record[:-1] not in [each.record[:-1] for each in others], "a record runs twice at once"
         if self.suspect is not None:
             assert self.suspect not in others or self.suspect.is_overdue, "a record starts beside a suspect"

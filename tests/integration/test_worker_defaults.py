@@ -1,0 +1,239 @@
+"""With its defaults, `ShareConsumer.run` keeps jobs through outages, does long ones, and gets past hung ones."""
+
+from __future__ import annotations
+
+import asyncio
+import threading
+import time
+from contextlib import suppress
+from contextvars import ContextVar
+
+import pytest
+
+from raftkafka.client import Producer, ShareConsumer, WrongThreadError
+from raftkafka.testing import Cluster
+from tests.clusters import PATIENCE_S
+from tests.share_queue import SHORT_LOCK, Queue, accept, polled, until
+
+pytestmark = pytest.mark.integration
+
+LIMIT = "share.delivery.count.limit"
+HOLD_S = 1.0
+"""With `SHORT_LOCK` and a lower `max_hold_ms`."""
+HOUR_MS = 3_600_000
+TENANT = ContextVar("tenant", default=None)
+
+
+@pytest.fixture
+async def queue():
+    async with Cluster(topics=["jobs"]) as cluster:
+        found = Queue(cluster)
+        await found.configure({})
+        yield found
+
+
+def either(handler, is_plain):
+    async def on_the_loop(record):
+        handler(record)
+
+    return handler if is_plain else on_the_loop
+
+
+# Outages
+
+
+@pytest.mark.release
+@pytest.mark.parametrize("outage_s", [5, 30])
+async def test_a_short_outage_gives_up_no_job(outage_s):
+    async def scenario(jobs, concurrency, is_plain, configs):
+        async with Cluster(topics=["jobs"]) as cluster:
+            await (queue := Queue(cluster)).configure(configs)
+            await queue.put(jobs)
+            calls = []
+
+            def handle(record):
+                calls.append(time.monotonic())
+                if calls[-1] - calls[0] < outage_s:
+                    raise ConnectionRefusedError
+
+            async with ShareConsumer(cluster.bootstrap, group_id="g") as consumer:
+                consumer.subscribe(["jobs"])
+                running = asyncio.create_task(consumer.run(either(handle, is_plain), concurrency=concurrency))
+                await cluster.wait_until_consumed("jobs", "g", timeout=2 * PATIENCE_S)
+            await running
+            return {state for state, _ in await queue.states()}
+
+    no_renewals = {"share.renew.acknowledge.enable": "false"}
+    shapes = [(1, 1, True, {}), (2_500, 8, False, {}), (300, 1, True, {}), (20, 64, False, no_renewals)]
+    assert await asyncio.gather(*[scenario(*each) for each in shapes]) == [{"accepted"}] * len(shapes)
+
+
+@pytest.mark.parametrize("is_plain", [False, True])
+async def test_a_failed_job_waits_beside_the_others_until_the_drain(queue, is_plain):
+    await queue.put(50)
+    done = []
+
+    def handle(record):
+        done.append(1 / record.offset)
+
+    async with queue.member(redelivery_delay_ms=HOUR_MS) as consumer:
+        running = asyncio.create_task(consumer.run(either(handle, is_plain)))
+        await until(lambda: len(done) == 49, "the healthy jobs")
+        assert (await queue.states())[0] == ("acquired", 1)
+        consumer.drain()
+        await running
+        assert await queue.states() == [("available", 1), *[("accepted", 1)] * 49]
+
+
+@pytest.mark.parametrize("configs", [{"share.retry.backoff.ms": "1"}, {"share.retry.backoff.ms": "0"}, {LIMIT: "1"}])
+async def test_the_worker_adds_no_wait_to_a_back_off_or_a_last_attempt(queue, configs):
+    await queue.configure(configs)
+    await queue.put(1)
+    async with queue.worker(lambda record: 1 / 0, redelivery_delay_ms=HOUR_MS):
+        await queue.consumed()
+    assert await queue.states() == [("exhausted", int(configs.get(LIMIT, 5)))]
+
+
+async def test_the_clock_of_the_test_cluster_ends_a_wait(queue):
+    await queue.put(1)
+    calls = []
+
+    async def handle(record):
+        calls.append(record.delivery_count)
+        assert len(calls) > 1
+
+    async with queue.worker(handle, redelivery_delay_ms=HOUR_MS):
+        await until(lambda: calls, "the first attempt")
+        await queue.cluster.advance(31)
+        await queue.consumed()
+    assert (await queue.states(), queue.failures) == ([("accepted", 2)], [])
+
+
+# Long and hung jobs
+
+
+@pytest.mark.parametrize("limit", [2, *[pytest.param(each, marks=pytest.mark.release) for each in (1, 3)]])
+async def test_a_long_job_is_done_in_its_last_attempt(queue, limit):
+    await queue.configure(SHORT_LOCK | {LIMIT: str(limit)})
+    await queue.put(1)
+    done = []
+
+    async def export(record):
+        await asyncio.sleep(2.5 * HOLD_S)
+        done.append(record.delivery_count)
+
+    async with queue.worker(export, max_hold_ms=1):
+        await until(lambda: done, "the export")
+        await queue.consumed()
+    assert (done, await queue.states()) == ([limit], [("accepted", limit)])
+
+
+@pytest.mark.release
+@pytest.mark.parametrize("kind", ["coroutine", "thread", "stubborn"])
+async def test_a_worker_gets_past_a_hung_job_which_may_still_end(queue, kind):
+    await queue.configure(SHORT_LOCK | {LIMIT: "2"})
+    await queue.put(1)
+    started, done, finish = [], [], threading.Event()
+
+    def thread(record):
+        started.append(record.offset)
+        if record.offset == 0:
+            finish.wait(PATIENCE_S)
+        done.append(record.offset)
+
+    async def coroutine(record):
+        started.append(record.offset)
+        if record.offset == 0:
+            await until(finish.is_set, "the end")
+        done.append(record.offset)
+
+    async def stubborn(record):
+        while record.offset not in done:
+            with suppress(asyncio.CancelledError):
+                await coroutine(record)
+
+    handler = {each.__name__: each for each in (thread, coroutine, stubborn)}[kind]
+    async with queue.worker(handler, max_hold_ms=1):
+        try:
+            await until(lambda: len(started) == (1 if kind == "thread" else 2), "the handler that does not end")
+            await queue.put(1)
+            await queue.consumed()
+            assert (done, await queue.states()) == ([1], [("exhausted", 2), ("accepted", 1)])
+        finally:
+            finish.set()
+        await until(lambda: done == [1, 0], "the end of the long job")
+
+
+async def test_a_drain_ends_although_a_last_attempt_hangs(queue):
+    await queue.configure(SHORT_LOCK | {LIMIT: "2"})
+    await queue.put(1)
+    async with queue.member(max_hold_ms=1) as consumer, asyncio.timeout(PATIENCE_S):
+
+        async def hangs(record):
+            if record.delivery_count == 2:
+                consumer.drain()
+            await asyncio.Future()
+
+        await consumer.run(hangs)
+    assert await queue.states() == [("available", 1)]
+
+
+# Contexts, threads and the loop
+
+
+@pytest.mark.parametrize("kind", ["instant", "waiting", "plain"])
+async def test_each_job_begins_with_the_context_of_the_run(queue, kind):
+    await queue.put(200)
+    found = []
+
+    def plain(record):
+        found.append(TENANT.get())
+        TENANT.set(record.offset)
+
+    async def waiting(record):
+        plain(record)
+        await asyncio.sleep(0)
+        assert TENANT.get() == record.offset
+
+    TENANT.set("none")
+    async with queue.worker({"instant": either(plain, False), "waiting": waiting, "plain": plain}[kind], 3):
+        await queue.consumed()
+    assert found == ["none"] * 200
+
+
+async def test_each_poll_lets_the_loop_run(queue):
+    await queue.put(100)
+    async with queue.member() as consumer:
+        await consumer.poll()
+        seen = 0
+        while seen < 100:
+            asyncio.get_running_loop().call_soon((turned := asyncio.Event()).set)
+            seen += len(await consumer.poll(max_records=1 if seen else 100))
+            assert turned.is_set()
+
+
+async def test_any_thread_may_drain(queue):
+    await queue.put(3)
+    async with queue.member() as consumer, asyncio.timeout(PATIENCE_S):
+        await consumer.run(lambda record: consumer.drain())
+        assert await queue.states() == [("accepted", 1), ("available", 0), ("available", 0)]
+        running = asyncio.create_task(consumer.run(accept))
+        await queue.consumed()
+        await asyncio.to_thread(consumer.drain)
+        await running
+
+
+async def test_other_calls_from_a_thread_are_refused_and_change_nothing(queue):
+    async with Producer(queue.cluster.bootstrap) as producer:
+        await producer.send_and_wait("jobs", b"job")
+    async with queue.member() as consumer:
+        (record,) = await polled(consumer, 1)
+        calls = [lambda: consumer.acknowledge(record), lambda: consumer.subscribe(["other"])]
+        waits = [consumer.stop, consumer.commit, consumer.poll, consumer.unsubscribe, lambda: consumer.run(accept)]
+        for call in [*calls, *[lambda each=each: asyncio.run(each()) for each in waits]]:
+            with pytest.raises(WrongThreadError):
+                await asyncio.to_thread(call)
+        assert consumer.subscription() == ["jobs"]
+        consumer.acknowledge(record)
+        await consumer.commit()
+    assert await queue.states() == [("accepted", 1)]
