@@ -16,6 +16,7 @@ COMMANDS: Final = (
     "topic",
     "produce",
     "consume",
+    "worker",
     "schema",
     "group",
     "transaction",

@@ -33,6 +33,10 @@ EXAMPLES: Final[Mapping[str, Sequence[str]]] = {
         "rk consume orders --since 2h",
         r"rk consume orders --from-beginning --until-end --template '{offset} {key} {value}\n'",
     ),
+    "rk worker": (
+        "rk worker tasks:send_mail --topic mails --group mailer",
+        "rk worker shop.images:resize --topic uploads --topic imports --group images --concurrency 8",
+    ),
     "rk schema list": ("rk schema list", "rk schema list orders-value"),
     "rk schema show": ("rk schema show orders-value", "rk schema show orders-value/2", "rk schema show --id 7"),
     "rk schema register": ("rk schema register orders-value order.proto --reference money.proto=money/1",),
