@@ -55,3 +55,9 @@ def test_the_project_passes_its_tests(name: str, tmp_path: Path) -> None:
     tested = run(project, python, "pytest", "--timeout=120", f"--basetemp={tmp_path / 'temporary'}")
     assert tested.returncode == 0, tested.stdout
     assert "skipped" not in tested.stdout.splitlines()[-1]
+
+
+@pytest.mark.core
+def test_the_guide_shows_the_flask_project() -> None:
+    guide = (HERE.parents[1] / "docs/guides/workers.md").read_text(encoding="utf-8")
+    assert (HERE / "flask/shop.py").read_text(encoding="utf-8") in guide
