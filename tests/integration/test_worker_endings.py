@@ -85,6 +85,7 @@ def work(cluster, name, *arguments, configs=()):
     command = [sys.executable, "-c", PROGRAM, cluster.bootstrap, name, *arguments]
     ended = subprocess.run(command, capture_output=True, text=True, timeout=PATIENCE_S, check=False)
     sys.stderr.write(ended.stderr)
+    assert "was not stopped" not in ended.stderr
     return ended.returncode, [(each.state, each.delivery_count) for each in cluster.share_records(name, name)]
 
 

@@ -120,7 +120,7 @@ class ShareConsumer:
         self._workers: Workers | None = None
         self._handlers = Running()
         self._stopping: asyncio.Task[None] | None = None
-        self._running = self._has_run = self._is_drained_early = False
+        self._running = self._has_run = self._is_drained_early = self._is_entered = False
 
     async def start(self) -> None:
         if self._running:
@@ -179,6 +179,8 @@ class ShareConsumer:
             self._fetcher.stop()
 
     def _abandoned(self) -> None:
+        if self._is_entered or not self._running:
+            return  # the loop is ending, but the stop still follows
         _log.warning(
             "a consumer of share group %r was not stopped: its last acknowledgements may be lost. Use `async with`, or "
             "await stop()",
@@ -187,11 +189,13 @@ class ShareConsumer:
 
     async def __aenter__(self) -> Self:
         await self.start()
+        self._is_entered = True
         return self
 
     async def __aexit__(
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
+        self._is_entered = False
         await self.stop()
 
     # What to read
