@@ -76,7 +76,7 @@ class Reading(Positions):
         record that has failed.
         """
         from raftkafka.client.consumer.dispatch import Dispatch
-        from raftkafka.client.handlers import check_handler
+        from raftkafka.client.handlers import check_handler, clean_forks
 
         self._check_readable()
         check_handler(handler)
@@ -92,7 +92,8 @@ class Reading(Positions):
         if self._group is not None:
             self._group.release = dispatch.release
         try:
-            await self._dispatch_until_drained(dispatch)
+            with clean_forks():
+                await self._dispatch_until_drained(dispatch)
         finally:
             try:
                 await dispatch.close()

@@ -10,6 +10,7 @@ import asyncio
 import logging
 import selectors
 import threading
+from asyncio.tasks import sleep
 from collections import deque
 from collections.abc import Callable, Coroutine
 from concurrent.futures import Future
@@ -208,7 +209,7 @@ class ProducerThread:
             loop.run_until_complete(self._main)
             with self._room:
                 pass  # a caller that has seen the producer run has now submitted its work
-            loop.run_until_complete(asyncio.sleep(0))
+            loop.run_until_complete(sleep(0))
             if submitted := asyncio.all_tasks(loop):
                 loop.run_until_complete(asyncio.wait(submitted))
         finally:
@@ -219,7 +220,7 @@ class ProducerThread:
         await self._producer.start()
         await self._stopping.wait()
         await self._producer.stop(flush=False)
-        await asyncio.sleep(0)  # the callbacks of the last records
+        await sleep(0)  # the callbacks of the last records
 
     def _pass_on(self) -> None:
         with self._room:
@@ -262,7 +263,7 @@ class ProducerThread:
                 ErrorCode.REQUEST_TIMED_OUT, "the program has ended before the answer; the outcome is unknown"
             )
             self._producer._drop_records(error)
-        await asyncio.sleep(0)  # the callbacks of the last records
+        await sleep(0)  # the callbacks of the last records
 
     async def _stop(self, *, is_orderly: bool) -> None:
         with self._room:

@@ -52,6 +52,9 @@ def test_the_page_explains_exactly_the_exported_exceptions():
 @pytest.mark.parametrize("name", ["Producer", "Consumer", "ShareConsumer", "Admin"])
 def test_the_page_lists_every_setting_with_its_default(name):
     rows = dict(re.findall(r"^\| `(\w+)` \| ([^|]*)\|", PAGE.read_text(encoding="utf-8"), re.MULTILINE))
+    if name == "ShareConsumer":  # the second column has the option of `rk worker`
+        workers = PAGE.with_name("workers.md").read_text(encoding="utf-8")
+        rows |= dict(re.findall(r"^\| `(\w+)` \|[^|]*\| ([^|]*)\|[^|]*\|$", workers, re.MULTILINE))
     for parameter in inspect.signature(getattr(client, name)).parameters.values():
         if parameter.name not in {"connect", "random", "clock", "options"}:  # the first three are for the simulator
             assert parameter.name in rows
