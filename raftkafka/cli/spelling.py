@@ -83,7 +83,7 @@ def in_our_words(arguments: Sequence[str], root: click.Group) -> list[str]:
     """Translate a command line.
 
     Raises:
-        click.UsageError: the command is unknown, or its options conflict.
+        click.UsageError: the command is missing or unknown, or its options conflict.
     """
     rest = list(arguments)
     if rest[:1] == ["help"]:
@@ -112,6 +112,9 @@ def in_our_words(arguments: Sequence[str], root: click.Group) -> list[str]:
         assert found is not None, "the group has named it"
         command, context = found, click.Context(found, info_name=word, parent=context)
         path.append(rest.pop(0))
+    if isinstance(command, click.Group):
+        # click 8.1 would print the help to standard output and report success.
+        raise click.UsageError(command.get_help(context), ctx=context)
     return [*path, *_options(rest, command, context)]
 
 
@@ -131,7 +134,7 @@ def _options(words: Sequence[str], command: click.Command, context: click.Contex
     """The options and arguments of one command, `--topic x` in the place of the argument TOPIC."""
     known = {name: each for each in command.get_params(context) for name in (*each.opts, *each.secondary_opts)}
     argument = next((each for each in command.params if isinstance(each, click.Argument)), None)
-    metavar = "" if argument is None else argument.make_metavar(context).strip("[].")
+    metavar = "" if argument is None else argument.get_usage_pieces(context)[0].strip("[].")
     named: list[str] = []
     plain: list[str] = []
     rest: list[str] = []

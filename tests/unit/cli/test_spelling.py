@@ -34,11 +34,16 @@ from raftkafka.cli.spelling import in_our_words
         ("help topic create", "topic create --help"),
         ("version", "--version"),
         ("--version", "--version"),
-        ("", ""),
     ],
 )
 def test_what_was_meant(typed, meant):
     assert in_our_words(typed.split(), root) == meant.split()
+
+
+@pytest.mark.parametrize(("typed", "path"), [("", "rk"), ("topics", "rk topic"), ("topic --", "rk topic")])
+def test_a_missing_command_is_refused_with_the_help(typed, path):
+    with pytest.raises(click.UsageError, match=rf"(?s)^Usage: {path} \[OPTIONS.*-h, --help.*Commands:"):
+        in_our_words(typed.split(), root)
 
 
 @pytest.mark.parametrize(
