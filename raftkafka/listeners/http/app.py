@@ -32,8 +32,9 @@ AUDITED: Final = frozenset(
     {HTTPStatus.UNAUTHORIZED, HTTPStatus.FORBIDDEN, HTTPStatus.MISDIRECTED_REQUEST, HTTPStatus.TOO_MANY_REQUESTS}
 )
 _SAFE: Final = frozenset({"GET", "HEAD"})
-_TEXT: Final = "text/plain; charset=utf-8"
-_METRICS_TEXT: Final = "text/plain; version=0.0.4; charset=utf-8"
+# Starlette adds the charset. Its old releases do so even if there is one.
+_TEXT: Final = "text/plain"
+_METRICS_TEXT: Final = "text/plain; version=0.0.4"
 
 
 class Refused(Exception):  # noqa: N818 - it represents a response
