@@ -18,6 +18,8 @@ SERIAL_NUMBER: Final = "2.5.4.5"
 EMAIL: Final = "1.2.840.113549.1.9.1"
 UTF8, NUMERIC, PRINTABLE, TELETEX, IA5, VISIBLE, GENERAL, UNIVERSAL, BMP = 12, 18, 19, 20, 22, 26, 27, 28, 30
 
+_ESCAPES_A_BLANK_TWICE: Final = x509.NameAttribute(x509.ObjectIdentifier(CN), " ").rfc4514_string() != "CN=\\ "
+"""A bug in old releases of `cryptography`."""
 _OIDS: Final = (
     *[f"2.5.4.{each}" for each in (3, 3, 3, 4, 5, 7, 8, 9, 10, 11, 12, 17, 42, 46, 97)],
     *(EMAIL, "0.9.2342.19200300.100.1.1", "0.9.2342.19200300.100.1.25", "1.3.6.1.4.1.311.60.2.1.2", "2.999.16384"),
@@ -68,9 +70,7 @@ def certify(certs: Path, file: str, name: bytes) -> Path:
     """Write a key and a certificate for this subject, signed by the authority that `rk certs` keeps in `certs`."""
     issuer = x509.load_pem_x509_certificate((certs / "ca.pem").read_bytes())
     key, now, day = ec.generate_private_key(ec.SECP256R1()), datetime.now(UTC), timedelta(days=1)
-    builder = x509.CertificateBuilder(
-        issuer.subject, x509.Name.from_bytes(name), key.public_key(), 1, now - day, now + day
-    )
+    builder = x509.CertificateBuilder(issuer.subject, _parsed(name), key.public_key(), 1, now - day, now + day)
     builder = builder.add_extension(x509.AuthorityKeyIdentifier.from_issuer_public_key(issuer.public_key()), False)
     signed = builder.sign(load_pem_private_key((certs / "ca-key.pem").read_bytes(), None), SHA256())
     path = certs / f"{file}.pem"
@@ -111,6 +111,17 @@ def random_subject(dice: random.Random) -> bytes:
 def as_the_library_writes(name: bytes) -> str | None:
     """The spelling of release 0.2.0, which asked `cryptography`. None where that fails."""
     try:
-        return x509.Name.from_bytes(name).rfc4514_string()
+        parsed = _parsed(name)
+        if _ESCAPES_A_BLANK_TWICE and any(each.value == " " for each in parsed):
+            return None
+        return parsed.rfc4514_string()
     except (ValueError, TypeError, KeyError):
         return None
+
+
+def _parsed(name: bytes) -> x509.Name:
+    """Old releases of `cryptography` read a name only as a part of something else, here an unsigned request."""
+    ed25519 = bytes.fromhex("300506032b6570")
+    key = element(0x30, ed25519 + element(3, bytes(33)))
+    request = element(0x30, element(2, b"\0") + name + key + element(0xA0, b""))
+    return x509.load_der_x509_csr(element(0x30, request + ed25519 + element(3, bytes(65)))).subject

@@ -82,8 +82,9 @@ def test_giving_up_a_tls_connection_in_the_turn_of_its_handshake_is_no_error(ser
             connecting = asyncio.ensure_future(
                 loop.create_connection(asyncio.Protocol, sock=connected, ssl=context, server_hostname="localhost")
             )
-            await asyncio.sleep(0)
-            await asyncio.sleep(0)
+            # The turns until the first message of the handshake is sent.
+            for _ in range(3 if uvloop.__version__.startswith("0.20.") else 2):
+                await asyncio.sleep(0)
             connecting.cancel()
             assert has_answered.wait(60)
             await asyncio.wait([connecting])
