@@ -1,7 +1,7 @@
 """A cluster with plain calls, on an event loop in its own thread.
 
 Layer 6. Clients can run in any thread or process. Invariant: the thread ends with the `with` block, and no call
-outlives it.
+outlives it. Under gevent, that thread is in a child process (`child_cluster`).
 """
 
 from __future__ import annotations
@@ -16,16 +16,21 @@ from functools import wraps
 from pathlib import Path
 from threading import Thread
 from types import TracebackType
-from typing import Any, Concatenate, ParamSpec, Protocol, Self, TypeVar
+from typing import Any, Concatenate, Final, ParamSpec, Protocol, Self, TypeVar, cast
 
+from raftkafka.testing.child_cluster import ChildCluster
 from raftkafka.testing.cluster import Cluster
 from raftkafka.testing.collector import collecting_elsewhere
 from raftkafka.testing.errors import ClusterError
 from raftkafka.testing.forks import ForkSafeLoop
+from raftkafka.testing.gevent_patches import has_patched_threads, is_patched, refuse_late_patches
 from raftkafka.testing.reported import REPORTED
 
 _P = ParamSpec("_P")
 _T = TypeVar("_T")
+
+_PATCHED_JOIN_S: Final = 5.0
+"""A thread that gevent has patched while it ran may never end."""
 
 
 def _blocking(
@@ -36,6 +41,8 @@ def _blocking(
     @wraps(method, assigned=("__name__", "__doc__", "__annotations__"))
     def call(self: BlockingCluster, /, *args: _P.args, **kwargs: _P.kwargs) -> _T:
         __tracebackhide__ = True
+        if self._child is not None:
+            return cast(_T, self._child.call(method.__name__, *args, **kwargs))
         return self._call(method(self._cluster, *args, **kwargs))
 
     return call
@@ -57,31 +64,34 @@ class BlockingCluster:
         port: int = 0,
         first_node_id: int = 1,
     ) -> None:
-        self._cluster = Cluster(
-            nodes=nodes,
-            processes=processes,
-            topics=topics,
-            properties=properties,
-            directory=directory,
-            load=load,
-            schema_registry=schema_registry,
-            port=port,
-            first_node_id=first_node_id,
-        )
+        self._options: dict[str, Any] = {
+            "nodes": nodes,
+            "processes": processes,
+            "topics": topics if isinstance(topics, str | Mapping) else list(topics),
+            "properties": properties,
+            "directory": directory,
+            "load": load,
+            "schema_registry": schema_registry,
+            "port": port,
+            "first_node_id": first_node_id,
+        }
+        self._cluster = Cluster(**self._options)
+        self._child: ChildCluster | None = None
         self._born: Future[tuple[asyncio.AbstractEventLoop, Callable[[], None]]] = Future()
         self._started: Future[None] = Future()
         self._ended: Future[None] = Future()
         self._thread: Thread | None = None
 
     def __enter__(self) -> Self:
-        if self._thread is not None:
+        if self._thread is not None or self._child is not None:
             raise ClusterError("this cluster has been started before; make another")
-        # Python waits for other threads before it runs exit handlers, so a cluster that is never stopped would hang it.
-        self._thread = Thread(target=self._run, name="raftkafka-cluster", daemon=True)
         atexit.register(self._join)
-        self._thread.start()
         try:
-            self._started.result()
+            if is_patched():
+                self._child = ChildCluster(self._cluster._forks)
+                self._child.start(self._options)
+            else:
+                self._start_thread()
         except BaseException:
             self._join()
             raise
@@ -92,6 +102,8 @@ class BlockingCluster:
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
         self._join()
+        if error is None and self._child is not None and self._child.failure is not None:
+            raise self._child.failure
         if error is None and self._ended.done():
             self._ended.result()
 
@@ -103,20 +115,22 @@ class BlockingCluster:
 
     @property
     def bootstrap(self) -> str:
-        return self._cluster.bootstrap
+        return (self._child or self._cluster).bootstrap
 
     @property
     def schema_registry_url(self) -> str:
-        return self._cluster.schema_registry_url
+        return (self._child and self._child.schema_registry_url) or self._cluster.schema_registry_url
 
     def story(self, since: float = 0) -> str:
         async def on_the_loop() -> str:
             return self._cluster.story(since)
 
+        if self._child is not None:
+            return self._child.story(since)
         return self._cluster.story(since) if self._ended.done() else self._call(on_the_loop())
 
     def logs(self) -> Mapping[int, str]:
-        return self._cluster.logs()
+        return (self._child or self._cluster).logs()
 
     records = _blocking(Cluster.records)
     committed = _blocking(Cluster.committed)
@@ -137,10 +151,20 @@ class BlockingCluster:
     advance = _blocking(Cluster.advance)
 
     def _recover(self) -> None:
-        if not self._cluster._forks.in_child:
+        if self._cluster._forks.in_child:
+            return
+        if self._child is not None:
+            self._child.call("_recover")
+        else:
             self._call(self._cluster._recover())
 
     # The thread
+
+    def _start_thread(self) -> None:
+        # Python waits for other threads before it runs exit handlers, so a cluster that is never stopped would hang it.
+        self._thread = Thread(target=self._run, name="raftkafka-cluster", daemon=True)
+        self._thread.start()
+        self._started.result()
 
     def _run(self) -> None:
         try:
@@ -168,12 +192,17 @@ class BlockingCluster:
 
     def _join(self) -> None:
         atexit.unregister(self._join)
-        if self._thread is None or self._cluster._forks.in_child:
+        if self._cluster._forks.in_child:
+            return
+        if self._child is not None:
+            self._child.end()
+            REPORTED.ended(self)
+        if self._thread is None or self._thread.ident is None:
             return
         with suppress(Exception):  # if the loop never started, `_started` has the error
             loop, end = self._born.result()
             loop.call_soon_threadsafe(end)
-        self._thread.join()
+        self._thread.join(_PATCHED_JOIN_S if has_patched_threads() else None)
 
     def _call(self, work: Coroutine[Any, Any, _T]) -> _T:
         __tracebackhide__ = True  # pytest shows the line of the test and the message
@@ -181,6 +210,7 @@ class BlockingCluster:
             self._cluster._forks.check()
             if not self._started.done() or self._ended.done():
                 raise ClusterError("the cluster does not run; use it in `with`")
+            refuse_late_patches()
         except ClusterError:
             work.close()
             raise

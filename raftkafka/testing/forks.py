@@ -39,8 +39,12 @@ class ForkGuard:
         self._addresses: set[tuple[str, int]] = set()
         self._directory: Path | None = None
 
-    def protect(self, ports: Iterable[int], directory: Path) -> None:
+    def claim(self) -> None:
+        """From now on, `check` fails in any other process."""
         self._owner = os.getpid()
+
+    def protect(self, ports: Iterable[int], directory: Path) -> None:
+        self.claim()
         self._addresses = {(HOST, port) for port in ports}
         self._directory = directory
         forget_in_child(self)

@@ -18,6 +18,7 @@ import pytest
 from raftkafka.model.errors import RaftKafkaError
 from raftkafka.testing.clock import real_time_s
 from raftkafka.testing.errors import ClusterError
+from raftkafka.testing.gevent_patches import is_patched, refuse_late_patches
 from raftkafka.testing.reported import REPORTED
 
 if TYPE_CHECKING:
@@ -26,6 +27,8 @@ if TYPE_CHECKING:
 
 _BEGAN: Final = pytest.StashKey[float]()
 _FOR_ALL: Final = pytest.StashKey[dict[str, str]]()
+_IN_THREAD: Final = pytest.StashKey[bool]()
+"""Whether the session's cluster runs in a thread of this process."""
 _XDIST_MODES: Final = ("worker", "shared")
 
 # Fixtures
@@ -47,6 +50,7 @@ def rk_cluster() -> Iterator[ClusterFactory]:
 def _rk_session_cluster(pytestconfig: pytest.Config) -> Iterator[BlockingCluster | RemoteCluster]:
     shared = getattr(pytestconfig, "workerinput", {}).get("raftkafka")
     if shared is None:
+        pytestconfig.stash[_IN_THREAD] = not is_patched()
         with ExitStack() as running:
             yield _start(running, **_configured(pytestconfig))
     else:
@@ -178,6 +182,9 @@ def pytest_load_initial_conftests(early_config: pytest.Config) -> None:
 def pytest_runtest_setup(item: pytest.Item) -> None:
     item.stash[_BEGAN] = real_time_s()
     REPORTED.begin_test()
+    # A test that takes only the address would otherwise wait for its client's timeout.
+    if item.config.stash.get(_IN_THREAD, False) and "_rk_session_cluster" in getattr(item, "fixturenames", ()):
+        refuse_late_patches()
 
 
 @pytest.hookimpl(wrapper=True)

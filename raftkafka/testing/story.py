@@ -6,9 +6,9 @@ The cluster's thread writes and any thread reads. Invariant: memory is bounded, 
 from __future__ import annotations
 
 from collections import deque
-from dataclasses import dataclass
+from dataclasses import asdict, dataclass
 from itertools import islice
-from typing import Final
+from typing import Any, Final, Self
 
 from raftkafka.testing.clock import real_time_s
 
@@ -38,6 +38,17 @@ class Story:
     def __init__(self) -> None:
         self._began_s = real_time_s()
         self._lines: deque[_Line] = deque(maxlen=LINES_MAX)
+
+    def plain(self) -> tuple[float, list[dict[str, Any]]]:
+        """The arguments of `of_plain`, for a copy in another process."""
+        return self._began_s, [asdict(each) for each in self._lines.copy()]
+
+    @classmethod
+    def of_plain(cls, began_s: float, lines: list[dict[str, Any]]) -> Self:
+        story = cls()
+        story._began_s = began_s
+        story._lines.extend(_Line(**each) for each in lines)
+        return story
 
     def tell(self, subject: str, action: str, detail: str = "", *, ago_s: float = 0) -> None:
         """Events that differ only in `detail` share a line, which shows the newest detail."""
