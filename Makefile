@@ -27,6 +27,7 @@ include tools/install.mk tools/lint.mk tools/coverage.mk
 .PHONY: conformance conformance-jars conformance-clients conformance-programs conformance-kazoo jars-flink histories
 .PHONY: sim enumerate sim-bugs sim-bugs-broker sim-bugs-others sim-raft fuzz fuzz-compiled chaos
 .PHONY: test-console test-alerts test-runbooks test-systemd test-containers test-chart test-upgrade test-pythons
+.PHONY: test-floors test-applications
 
 help: ## list the targets
 	@sed -n 's/^\([a-z-]*\):[^#]*## \(.*\)/  make \1\t\2/p' $(MAKEFILE_LIST) | sort | expand -t 26
@@ -162,6 +163,12 @@ wheels: $(VENV)/.installed-wheels ## build and smoke-test a manylinux wheel per 
 
 test-pythons: $(VENV)/.installed ## a core of the tests on every available Python from 3.11 on; PYTHONS="3.12 3.14t" selects some
 	@$(BIN)/python -m tests.platforms.pythons $(PYTHONS)
+
+test-floors: $(VENV)/.installed-test $(VENV)/.installed-lock ## the core tests and more with the lowest allowed version of each dependency
+	@$(BIN)/python -m tests.platforms.floors
+
+test-applications: $(VENV)/.installed ## the wheel and its fixtures beside FastAPI, Django and gevent; NAMES="django gevent" selects some
+	@$(BIN)/python -m tests.platforms.applications $(NAMES)
 
 test-alerts: $(VENV)/.installed-test ## break a cluster so that each alert fires and resolves; ALERTS="..." selects some
 	@$(BIN)/python -m tests.alerts.run $(ALERTS)

@@ -105,6 +105,8 @@ PARTS = with_pytest(
         Part("soak-sanitized", commands=(f"python -m tests.sanitized {_CHURN} --minutes 10 --no-memory",)),
         Part("idle-connections", commands=("python -m benchmarks.soak --only idle idle-tls",)),
         Part("pythons", commands=(f"python -m tests.platforms.pythons {' '.join(PYTHONS)}",)),
+        Part("floors", commands=("make test-floors",), needs=".venv/.installed-lock"),
+        Part("applications", commands=("make test-applications",)),
         Part("fuzz", commands=("make fuzz SEED=$RAFTKAFKA_SEED",)),
         Part("fuzz-compiled", commands=("make fuzz-compiled SECONDS=120 SEED=$RAFTKAFKA_SEED",)),
         Part("sim-raft", commands=("make sim-raft SEEDS=200 FIRST=$RAFTKAFKA_SEED",)),
