@@ -1,73 +1,67 @@
-"""A queue in a test cluster, with workers of the native share consumer."""
+"""A share group `g` on the topic `jobs` of one node, with a record in each state that the tools show."""
 
 from __future__ import annotations
 
-import asyncio
+from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 
-from raftkafka.client import Producer, ShareConsumer
-from tests.clusters import PATIENCE_S, eventually
+from raftkafka.client import Admin, AlterableConfig, ConfigResource, Producer, ResourceType, TopicPartition
+from raftkafka.client.connection.connection import Connection
+from raftkafka.model import dead_letters
+from tests.clusters import eventually
+from tests.integration.share_members import ACCEPT, REJECT, RELEASE, Worker
 
-SHORT_LOCK = {"share.record.lock.duration.ms": "1000"}
-
-
-class Queue:
-    """The topic `jobs` and the share group `g`."""
-
-    def __init__(self, cluster):
-        self.cluster = cluster
-        self.failures = []
-
-    async def configure(self, configs):
-        await self.cluster.configure_group("g", {"share.auto.offset.reset": "earliest", **configs})
-
-    async def put(self, count, partitions=1):
-        async with Producer(self.cluster.bootstrap) as producer:
-            await asyncio.gather(*[producer.send("jobs", b"%d" % n, partition=n % partitions) for n in range(count)])
-
-    async def states(self):
-        return [(each.state, each.delivery_count) for each in await self.cluster.share_records("jobs", "g")]
-
-    async def consumed(self):
-        await self.cluster.wait_until_consumed("jobs", "g", timeout=PATIENCE_S)
-
-    async def told(self, text):
-        await until(lambda: text in self.cluster.story(), text)
-
-    @asynccontextmanager
-    async def member(self, **options):
-        options.setdefault("on_acknowledgement_failed", self.failures.append)
-        options.setdefault("redelivery_delay_ms", 10)
-        async with ShareConsumer(self.cluster.bootstrap, group_id="g", **options) as consumer:
-            consumer.subscribe(["jobs"])
-            yield consumer
-
-    @asynccontextmanager
-    async def worker(self, handler, concurrency=1, **options):
-        async with self.member(**options) as consumer:
-            running = asyncio.create_task(consumer.run(handler, concurrency=concurrency))
-            await asyncio.sleep(0)
-            try:
-                yield consumer
-            finally:
-                await consumer.stop()
-                await running
+JOBS = TopicPartition("jobs", 0)
+LETTERS = TopicPartition("dlq.jobs", 0)
+TAKES_LETTERS = {"errors.deadletterqueue.group.enable": "true"}
+CONFIGS = {
+    "share.auto.offset.reset": "earliest",
+    "share.record.lock.duration.ms": "60000",
+    "share.session.timeout.ms": "60000",
+    "share.retry.backoff.ms": "300000",
+    "errors.deadletterqueue.topic.name": LETTERS.topic,
+}
 
 
-async def until(condition, what):
-    async def holds():
-        return condition()
-
-    await eventually(holds, what)
+def kafkas_headers(offset: object, *, topic: str = "jobs", group: str = "g") -> list[tuple[str, bytes]]:
+    fields = {"topic": topic, "partition": 0, "offset": offset, "group": group, "delivery.count": 5, "message": "no"}
+    return [(dead_letters.PREFIX + name, str(value).encode()) for name, value in fields.items()]
 
 
-async def polled(consumer, count):
-    records = []
-    async with asyncio.timeout(PATIENCE_S):
-        while len(records) < count:
-            records += await consumer.poll(1000, count - len(records))
-    return records
+async def configure(admin: Admin, configs: dict[str, str], group: str = "g") -> None:
+    changes = [AlterableConfig(name=name, value=value) for name, value in configs.items()]
+    await admin.alter_configs({ConfigResource(ResourceType.GROUP, group): changes})
 
 
-async def accept(record):
-    pass
+@asynccontextmanager
+async def worker(bootstrap: str, name: str = "ann", group: str = "g") -> AsyncIterator[Worker]:
+    host, port = bootstrap.rsplit(":", 1)
+    link = await Connection.open(host, int(port), client_id="app")
+    try:
+        member = Worker(link, group, name)
+        await member.join(JOBS.topic)
+        yield member
+    finally:
+        await link.close()
+
+
+@asynccontextmanager
+async def busy_queue(bootstrap: str, *, takes_letters: bool = True) -> AsyncIterator[Worker]:
+    """Of six records, the member `ann` accepts 0, holds 1 and 2, releases 3 and rejects 4 and 5."""
+    async with Admin(bootstrap) as admin, Producer(bootstrap) as producer:
+        await admin.create_topic(JOBS.topic, num_partitions=1)
+        await admin.create_topic(LETTERS.topic, num_partitions=1, configs=TAKES_LETTERS if takes_letters else {})
+        await configure(admin, CONFIGS)
+        for each in range(6):
+            await producer.send(JOBS.topic, b"job %d" % each, key=b"k%d" % each, headers=[("trace", b"%d" % each)])
+        async with worker(bootstrap) as ann:
+            assert await ann.wait() == [(0, 5, 1)]
+            assert not await ann.ack((0, 0, ACCEPT), (3, 3, RELEASE), (4, 5, REJECT))
+
+            async def is_settled() -> bool:
+                if takes_letters:
+                    return (await admin.list_share_group_offsets("g"))[JOBS].lag == 3
+                return (await admin.describe_share_partitions("g"))[JOBS].obstacle is not None
+
+            await eventually(is_settled, "the leader has tried to write the letters")
+            yield ann

@@ -28,7 +28,7 @@ from raftkafka.model.errors import ConfigurationError
 from raftkafka.testing import Cluster, KafkaContainer
 from tests.clusters import PATIENCE_S, eventually
 from tests.secure_cluster import stranger
-from tests.share_queue import SHORT_LOCK, Queue, accept, polled, until
+from tests.worker_queue import SHORT_LOCK, Queue, accept, polled, until
 
 pytestmark = pytest.mark.integration
 

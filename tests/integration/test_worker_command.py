@@ -20,7 +20,7 @@ from raftkafka.model.rights import AclOperation, AclResourceType
 from raftkafka.testing import Cluster
 from tests.clusters import PATIENCE_S
 from tests.secure_cluster import SecureCluster
-from tests.share_queue import Queue, polled, until
+from tests.worker_queue import Queue, polled, until
 
 pytestmark = pytest.mark.integration
 

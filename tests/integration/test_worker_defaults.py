@@ -10,10 +10,10 @@ from contextvars import ContextVar
 
 import pytest
 
-from raftkafka.client import Producer, ShareConsumer, WrongThreadError
+from raftkafka.client import BlockingProducer, Producer, ShareConsumer, WrongThreadError
 from raftkafka.testing import Cluster
 from tests.clusters import PATIENCE_S
-from tests.share_queue import SHORT_LOCK, Queue, accept, polled, until
+from tests.worker_queue import SHORT_LOCK, Queue, accept, polled, until
 
 pytestmark = pytest.mark.integration
 
