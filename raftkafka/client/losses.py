@@ -6,11 +6,14 @@ their failure has reached the program. So a committed input has its output, howe
 
 from __future__ import annotations
 
+import logging
 from contextvars import ContextVar
 from typing import Final, Protocol
 
 from raftkafka.client.types import RecordsLostError
 from raftkafka.model.errors import ApiError, ErrorCode
+
+_log = logging.getLogger("raftkafka.client")
 
 ENDING_TIMEOUT_S: Final = 10.0
 """How long a client waits without progress if it stops after an exception, whose cause may be the cluster."""
@@ -18,26 +21,33 @@ LOSSES_MAX: Final = 1_000
 
 
 class Loss:
-    """Records that have failed together. `count` leaves out those whose error a future has passed to the program.
+    """`total` records that have failed together. `handled` names those whose error a future has passed to the program.
 
-    `is_raised`: a RecordsLostError has reported them.
+    `is_raised`: a RecordsLostError has reported the others. Several threads may use it without a lock.
     """
 
-    __slots__ = ("count", "error", "is_raised")
+    __slots__ = ("error", "handled", "is_raised", "total")
 
-    def __init__(self, error: Exception, count: int) -> None:
+    def __init__(self, error: Exception, total: int) -> None:
         self.error = error
-        self.count = count
+        self.total = total
+        self.handled: set[int] = set()
         self.is_raised = False
+
+    @property
+    def count(self) -> int:
+        return self.total - len(self.handled)
 
 
 class Losses:
     """The losses of a producer, or of a consumer's reader."""
 
     def __init__(self) -> None:
+        self.added = 0
         self._losses: list[Loss] = []
 
     def add(self, loss: Loss) -> None:
+        self.added += 1
         if len(self._losses) >= 2 * LOSSES_MAX:
             self._shorten()
         self._losses.append(loss)
@@ -57,6 +67,19 @@ class Losses:
         for each in losses:
             each.is_raised = True
         return _error_of(losses)
+
+    def raise_at_end(self, ending: BaseException | None, *, has_given_up: bool) -> None:
+        """Raise what is not reported yet. `ending` is the exception that ends the program, if there is one.
+
+        Only records that were given up during this end replace a cancellation or an exit. A loop that retries after
+        errors would otherwise miss its cancellation, because of a failure long ago.
+        """
+        if (error := self.report()) is None:
+            return
+        if has_given_up or ending is None or isinstance(ending, Exception):
+            raise error
+        ending.add_note(f"RecordsLostError: {error}")
+        _log.error("%s", error)
 
     def forget_raised(self) -> None:
         count = len(self._losses)  # the thread of a producer may be adding one
@@ -85,7 +108,7 @@ class Sends(Protocol):
 
 
 class Outputs:
-    """The records that the reader of one consumer has sent."""
+    """The records that the reader of one consumer, or one job of a worker, has sent."""
 
     def __init__(self) -> None:
         self.losses = Losses()
@@ -102,6 +125,10 @@ class Outputs:
             for stopped in [each for each in list(self._producers) if not each._is_running]:
                 self._producers.pop(stopped, None)
             self._producers[producer] = None
+
+    @property
+    def has_any(self) -> bool:
+        return bool(self._producers)
 
     async def confirm(self) -> None:
         """Wait for the records so far. Raises RecordsLostError."""

@@ -10,6 +10,7 @@ from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.topics import NAME_MAX_CHARS
 from raftkafka.record.layout import RecordFields
 
+TIMESTAMPS: Final = range(-1 << 63, 1 << 63)
 _BUFFERS: Final = bytes | bytearray | memoryview
 
 
@@ -35,15 +36,18 @@ def checked_record(key: bytes | None, value: bytes | None, timestamp_ms: int, he
 
     Raises:
         TypeError: key or value is not bytes, a header is not `(str, bytes or None)`, or the time is not an integer.
+        ValueError: the time does not fit 64 bits, or a header's name cannot be encoded.
     """
     if value.__class__ is not bytes and value is not None:
         value = _as_bytes(value)
     if key.__class__ is not bytes and key is not None:
         key = _as_bytes(key)
+    if (timestamp_ms := index(timestamp_ms)) not in TIMESTAMPS:
+        raise ValueError(f"timestamp_ms is {timestamp_ms}, which does not fit 64 bits")
     if not headers:
-        return key, value, index(timestamp_ms), ()
+        return key, value, timestamp_ms, ()
     copied = [(_as_name(name), None if content is None else _as_bytes(content)) for name, content in headers]
-    return key, value, index(timestamp_ms), tuple(copied)
+    return key, value, timestamp_ms, tuple(copied)
 
 
 def _as_bytes(given: object) -> bytes:

@@ -178,6 +178,33 @@ def test_a_forked_child_sends_only_its_own_records(running, topic):
     assert values(running, topic) == [b"buffered", b"child-1", b"child-2", b"connects", b"parent"]
 
 
+def test_a_fork_waits_until_the_thread_holds_no_lock(running, topic):
+    program = """
+        import time
+        lock, has_begun = threading.Lock(), threading.Event()
+        def choose(key, count):
+            with lock:
+                has_begun.set()
+                time.sleep(0.2)
+            return 0
+        producer = BlockingProducer(producer._new_producer.args[0], partitioner=choose)
+        producer.send(TOPIC, b"parent", key=b"")
+        has_begun.wait()
+        if not os.fork():
+            os._exit(lock.locked())
+        sys.exit(os.wait()[1] != 0)
+    """
+    assert run(running, topic, program).returncode == 0
+
+
+def test_a_signal_handler_may_flush_while_it_interrupts_a_send(running, topic):
+    with BlockingProducer(running.bootstrap, linger_ms=60_000) as producer:
+        future = producer.send(topic, b"x")
+        with producer._thread._sending:
+            producer.flush()
+            assert future.done()
+
+
 def test_the_processes_of_a_pool_flush_although_they_skip_atexit(running, topic):
     program = """
         import multiprocessing

@@ -14,6 +14,7 @@ from struct import iter_unpack
 from typing import TYPE_CHECKING, Final, Generic, TypeVar
 
 from raftkafka.client.types import Headers, RecordMetadata, WallClock
+from raftkafka.client.validation import TIMESTAMPS
 from raftkafka.record.build import estimated_size
 
 if TYPE_CHECKING:
@@ -113,7 +114,7 @@ class Appender(Generic[_Filling]):
         if not (_is_field(value) and _is_field(key) and _are_plain(headers)):
             return None
         time_ms = self._now_ms() if timestamp_ms is None else timestamp_ms
-        if type(time_ms) is not int:
+        if type(time_ms) is not int or time_ms not in TIMESTAMPS:
             return None
         bytes_more = estimated_size(key, value, headers)
         is_sticky = partition is None and key is None

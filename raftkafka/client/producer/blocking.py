@@ -7,6 +7,7 @@ its parent.
 from __future__ import annotations
 
 import atexit
+import codecs
 import os
 import sys
 import threading
@@ -37,6 +38,7 @@ class BlockingProducer:
         # Polling would keep the GIL from the program's own threads.
         self._new_producer = partial(Producer, bootstrap_servers, **{"busy_poll_us": 0, **settings})
         self._new_producer()  # wrong settings fail here, and not at the first send
+        codecs.lookup("idna")  # a fork must not find the thread of a name lookup in the middle of this import
         self._lock = threading.RLock()
         self._thread: ProducerThread | None = None
         self._is_stopped = False
@@ -92,7 +94,7 @@ class BlockingProducer:
 
     def stop(self) -> None:
         """Flush, and close the connections of this process. Raises like `flush`."""
-        self._stop(is_orderly=True)
+        self._stop(sys.exception(), is_orderly=True)
 
     def __enter__(self) -> Self:
         self._is_stopped = False
@@ -102,7 +104,7 @@ class BlockingProducer:
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
         """After an exception, the flush ends once it has made no progress for 10 s. Raises like `flush`."""
-        self._stop(is_orderly=error is None)
+        self._stop(error, is_orderly=error is None)
 
     def _start(self) -> ProducerThread:
         with self._lock:
@@ -114,14 +116,14 @@ class BlockingProducer:
                 finalize(self, thread.stop_soon).atexit = False
             return self._thread
 
-    def _stop(self, *, is_orderly: bool) -> None:
+    def _stop(self, ending: BaseException | None, *, is_orderly: bool) -> None:
         with self._lock:
             if (thread := self._thread) is not None:
                 thread.check_caller()
             self._is_stopped = True
         if thread is not None:
             try:
-                thread.stop(is_orderly=is_orderly)
+                thread.stop(ending, is_orderly=is_orderly)
             finally:
                 self._thread = None
 
@@ -136,6 +138,7 @@ class _Process:
         self.producers: WeakSet[BlockingProducer] = WeakSet()
         self.threads: set[ProducerThread] = set()
         self.is_exiting = False
+        self._forks: dict[int, threading.Event] = {}
         self._inherited: list[ProducerThread] = []
         """They are kept, because their destructors would complain of the parent's tasks and connections."""
 
@@ -159,7 +162,18 @@ class _Process:
         if errors:
             raise errors[0]
 
+    def before_fork(self) -> None:
+        if threads := list(self.threads):
+            self._forks[threading.get_ident()] = is_done = threading.Event()
+            for thread in threads:
+                thread.pause(until=is_done)
+
+    def after_fork(self) -> None:
+        if (is_done := self._forks.pop(threading.get_ident(), None)) is not None:
+            is_done.set()
+
     def forked(self) -> None:
+        self._forks.clear()
         for thread in self.threads:
             thread.disown()
         self._inherited += self.threads
@@ -171,4 +185,4 @@ class _Process:
 
 _PROCESS = _Process()
 atexit.register(_PROCESS.exit)
-os.register_at_fork(after_in_child=_PROCESS.forked)
+os.register_at_fork(before=_PROCESS.before_fork, after_in_parent=_PROCESS.after_fork, after_in_child=_PROCESS.forked)

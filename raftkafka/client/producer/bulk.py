@@ -98,6 +98,10 @@ class BulkDelivery(Outcome):
         else:
             self.succeed(self._topic_partition, self._base_offset, -1, ())
 
+    def use(self, index: int) -> None:
+        if self._loss is not None:
+            self._loss.total = 0
+
     def _has_unused_futures(self, used: int, count: int) -> bool:
         return not used
 

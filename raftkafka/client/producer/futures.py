@@ -30,7 +30,10 @@ class Pending:
         self.outputs: tuple[Outputs, ...] = ()
 
     def join(self, index: int, future: asyncio.Future[Any]) -> None:
-        """Called when the program first uses the future."""
+        """Called when the future is initialized."""
+
+    def use(self, index: int) -> None:
+        """Called when the program first asks the future for its outcome."""
 
     def belongs_to(self, outputs: tuple[Outputs, ...]) -> None:
         self.outputs = tuple(dict.fromkeys(self.outputs + outputs)) if self.outputs else outputs
@@ -83,9 +86,11 @@ class Outcome(Pending):
         else:
             if self._unseen is not None:
                 self._unseen.exception()  # mark the exception as retrieved
-            if self._loss is not None:
-                self._loss.count = 0
             future.set_exception(self._error)
+
+    def use(self, index: int) -> None:
+        if self._loss is not None:
+            self._loss.handled.add(index)
 
     def succeed(
         self,
@@ -117,11 +122,12 @@ class Outcome(Pending):
         self._done = True
         self._error = error
         futures, self.futures = self.futures, {}
-        is_handled = False
+        told = []
         for index in sorted(futures):
             if not (future := futures[index]).done():
                 future.set_exception(error)
-                is_handled = is_handled or isinstance(future, Delivery)
+                if type(future) is Delivery:
+                    told.append(index)
                 if losses is None:
                     future.exception()
         if losses is None:
@@ -132,8 +138,10 @@ class Outcome(Pending):
             self._unseen.set_exception(error)
         # The caller of `send_and_wait` gets either the error or its own cancellation.
         awaited = sum(not isinstance(each, Delivery) for each in futures.values())
-        if count > awaited and not is_handled:
+        if count > awaited + len(told):
             self._loss = Loss(error, count - awaited)
+            for index in told:
+                self.use(index)
             for each in (losses, *[outputs.losses for outputs in self.outputs]):
                 each.add(self._loss)
 
@@ -150,7 +158,10 @@ class Outcome(Pending):
 
 
 class Delivery(asyncio.Future[_Metadata]):
-    """The future of a `send` or a `send_batch`. It begins as a `LazyDelivery`."""
+    """The future of a `send` or a `send_batch`. It begins as a `LazyDelivery`, and changes its class as it is used.
+
+    Each change sheds methods, which would slow every later call.
+    """
 
     __slots__ = ("index", "outcome")
 
@@ -158,8 +169,32 @@ class Delivery(asyncio.Future[_Metadata]):
     outcome: Pending
 
 
-class LazyDelivery(Delivery[_Metadata]):
-    """Made without `__init__`, by `of` or by an `Appender`. Its first use changes its class, to shed these methods."""
+class UnusedDelivery(Delivery[_Metadata]):
+    """The program has not asked for the outcome yet."""
+
+    __slots__ = ()
+
+    def __await__(self) -> Generator[Any, None, _Metadata]:
+        _use(self)
+        return self.__await__()
+
+    __iter__ = __await__
+
+    def result(self) -> _Metadata:
+        _use(self)
+        return self.result()
+
+    def exception(self) -> BaseException | None:
+        _use(self)
+        return self.exception()
+
+    def add_done_callback(self, fn: Callable[[Any], object], /, *, context: Context | None = None) -> None:
+        _use(self)
+        self.add_done_callback(fn, context=context)
+
+
+class LazyDelivery(UnusedDelivery[_Metadata]):
+    """Made without `__init__`, by `of` or by an `Appender`."""
 
     __slots__ = ()
 
@@ -169,11 +204,8 @@ class LazyDelivery(Delivery[_Metadata]):
         made.outcome, made.index = outcome, 0
         return made
 
-    def __await__(self) -> Generator[Any, None, _Metadata]:
-        _set_up(self)
-        return self.__await__()
-
-    __iter__ = __await__
+    def get_loop(self) -> asyncio.AbstractEventLoop:
+        return self.outcome.loop
 
     def __repr__(self) -> str:
         _set_up(self)
@@ -183,14 +215,6 @@ class LazyDelivery(Delivery[_Metadata]):
         _set_up(self)
         return self.done()
 
-    def result(self) -> _Metadata:
-        _set_up(self)
-        return self.result()
-
-    def exception(self) -> BaseException | None:
-        _set_up(self)
-        return self.exception()
-
     def cancel(self, msg: Any | None = None) -> bool:
         _set_up(self)
         return self.cancel(msg)
@@ -198,10 +222,6 @@ class LazyDelivery(Delivery[_Metadata]):
     def cancelled(self) -> bool:
         _set_up(self)
         return self.cancelled()
-
-    def add_done_callback(self, fn: Callable[[Any], object], /, *, context: Context | None = None) -> None:
-        _set_up(self)
-        self.add_done_callback(fn, context=context)
 
     def remove_done_callback(self, fn: Callable[[Any], object], /) -> int:
         _set_up(self)
@@ -215,13 +235,19 @@ class LazyDelivery(Delivery[_Metadata]):
         _set_up(self)
         self.set_exception(exception)
 
-    def get_loop(self) -> asyncio.AbstractEventLoop:
-        _set_up(self)
-        return self.get_loop()
-
 
 def _set_up(future: Delivery[Any]) -> None:
-    if future.__class__ is not Delivery:  # the program may have kept a method of the lazy future
-        future.__class__ = Delivery
+    if isinstance(future, LazyDelivery):  # the program may have kept a method of the lazy future
+        future.__class__ = UnusedDelivery  # type: ignore[assignment]
         asyncio.Future.__init__(future, loop=future.outcome.loop)
         future.outcome.join(future.index, future)
+
+
+def _use(future: Delivery[Any]) -> None:
+    is_lazy, outcome = future.__class__ is LazyDelivery, future.outcome
+    future.__class__ = Delivery
+    if is_lazy:
+        asyncio.Future.__init__(future, loop=outcome.loop)
+        outcome.join(future.index, future)
+    if is_lazy or not future.cancelled():
+        outcome.use(future.index)

@@ -9,8 +9,9 @@ from __future__ import annotations
 
 import asyncio
 import logging
+import sys
 from asyncio.tasks import sleep
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from random import Random
 from threading import get_ident
 from types import TracebackType
@@ -152,7 +153,7 @@ class Producer(Transactional):
         self._routes: dict[str, Route] = {}
         """Empty unless the producer runs."""
         self._losses = Losses()
-        self._running = self._is_stopping = False
+        self._running = self._is_accepting = self._is_stopping = False
 
     async def start(self) -> None:
         """Start the producer. It connects in the background, so `send` may be called immediately."""
@@ -197,7 +198,7 @@ class Producer(Transactional):
         # Partitions may have been added, or the topic recreated.
         self._router.on_update += [self._routes.clear, self._awaiting_metadata.look]
         self._router.on_refused.append(self._awaiting_metadata.give_up)
-        self._running = True
+        self._running = self._is_accepting = True
         await self._router.start()
         if self._identity is not None:
             self._identity.request()
@@ -216,11 +217,12 @@ class Producer(Transactional):
         Raises:
             RecordsLostError: records have failed, now or earlier, and no future has passed that on.
         """
-        await self._stop(flush=flush, is_orderly=True)
+        await self._stop(flush=flush, ending=sys.exception(), is_orderly=True)
 
-    async def _stop(self, *, flush: bool, is_orderly: bool) -> None:
+    async def _stop(self, *, flush: bool, ending: BaseException | None, is_orderly: bool) -> None:
         if self._running:
             self._thread.check()
+        losses_before = self._losses.added if self._running else 0
         try:
             if self._running:
                 self._is_stopping = True
@@ -228,17 +230,19 @@ class Producer(Transactional):
                 if self._transactions is not None:
                     await self._transactions.stop()
                 if flush:
-                    await self._flush_to_end(is_orderly=is_orderly)
+                    await self._flush_to_end(is_orderly=is_orderly, before_rest=self._refuse_records)
         finally:
             await self._close()
-            if (error := self._losses.report()) is not None and flush:
-                raise error
+            if flush:
+                self._losses.raise_at_end(ending, has_given_up=self._losses.added > losses_before)
+            else:
+                self._losses.report()
 
     async def _close(self) -> None:
         if not self._running:
             return
         self._running = self._is_stopping = False
-        self._routes.clear()
+        self._refuse_records()
         self._awaiting_metadata.stop()
         self._sender.stop()
         if self._identity is not None:
@@ -256,7 +260,7 @@ class Producer(Transactional):
         if error is None:
             await self.stop()
         else:
-            await self._stop(flush=True, is_orderly=False)
+            await self._stop(flush=True, ending=error, is_orderly=False)
 
     async def _abandoned(self) -> None:
         """The event loop is ending. The program may still call `stop`, or may have forgotten it."""
@@ -269,10 +273,19 @@ class Producer(Transactional):
         if not self._is_stopping and (error := self._losses.error()) is not None:
             _log.warning("a producer was not stopped, and %s. Use `async with`, or await stop()", error.message)
 
-    async def _flush_to_end(self, *, is_orderly: bool) -> None:
+    def _refuse_records(self) -> None:
+        self._is_accepting = False
+        self._routes.clear()
+
+    async def _flush_to_end(self, *, is_orderly: bool, before_rest: Callable[[], None] = lambda: None) -> None:
+        async def flush() -> None:
+            await self.flush()
+            before_rest()
+            await self.flush()  # what other tasks have sent meanwhile
+
         # A record may first wait for its topic's metadata.
         limit_s = self._delivery_timeout_s + (self._max_block_s if len(self._awaiting_metadata) else 0) + _GRACE_S
-        await flush_to_end(self.flush, self._pending, is_orderly=is_orderly, limit_s=limit_s)
+        await flush_to_end(flush, self._pending, is_orderly=is_orderly, limit_s=limit_s)
 
     def _pending(self) -> int:
         """The number of records that are neither acknowledged nor failed."""
@@ -491,7 +504,7 @@ class Producer(Transactional):
     # Accepting records
 
     def _check_running(self) -> None:
-        if not self._running:
+        if not self._is_accepting:
             raise NotRunningError("the producer is not running: use `async with`, or start() it")
         self._thread.check()
 
@@ -582,7 +595,7 @@ class Producer(Transactional):
             if sticky is None:
                 sticky = self._sticky[topic] = StickyChoice(switch_bytes=self._batch_size, random=self._random)
             route = Route(view, self._accumulator, sticky, self._partitioner, self._now_ms)
-            if self._transactions is None or self._transactions.is_open:
+            if self._is_accepting and (self._transactions is None or self._transactions.is_open):
                 self._routes[topic] = route  # records with a cached route skip further checks
         return route
 

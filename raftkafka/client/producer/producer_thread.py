@@ -10,16 +10,19 @@ import asyncio
 import logging
 import selectors
 import threading
+import time
 from asyncio.tasks import sleep
 from collections import deque
 from collections.abc import Callable, Coroutine
-from concurrent.futures import Future
+from concurrent.futures import Future, InvalidStateError
+from contextlib import suppress
 from contextvars import Context
 from functools import partial
-from typing import Any, NamedTuple
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from raftkafka.client.losses import Loss, Losses, Outputs
 from raftkafka.client.producer.producer import Producer
+from raftkafka.client.producer.receipt import Receipt
 from raftkafka.client.types import BufferFullError, Headers, NotRunningError, RecordMetadata, WrongThreadError
 from raftkafka.client.validation import checked_record
 from raftkafka.model.errors import ApiError, ErrorCode
@@ -29,51 +32,29 @@ from raftkafka.record.layout import RecordFields
 _log = logging.getLogger("raftkafka.client")
 
 
-class _Receipt(Future[RecordMetadata]):
-    """A future that knows whether the program has asked for its outcome."""
+ROOM_POLL_S: Final = 0.002
+PAUSE_WITHIN_S: Final = 2.0
 
-    def __init__(self, lock: threading.Condition) -> None:
-        """`lock` guards the counts of all losses of one producer."""
-        super().__init__()
-        self._lock = lock
-        self._watchers = 0
-        self._loss: Loss | None = None
+if TYPE_CHECKING:
+    _Base = selectors.PollSelector
+else:
+    _Base = getattr(selectors, "PollSelector", selectors.SelectSelector)
 
-    def fail(self, loss: Loss) -> bool:
-        """Count the record in `loss` for as long as the program does not watch. Returns whether it counts."""
-        with self._lock:
-            self._loss = loss
-            is_lost = not self._watchers
-            loss.count += is_lost
-        self.set_exception(loss.error)
-        return is_lost
 
-    def _watch(self, step: int) -> None:
-        with self._lock:
-            was_watched = self._watchers > 0
-            self._watchers += step
-            if self._loss is not None:
-                self._loss.count += was_watched - (self._watchers > 0)
+class _Selector(_Base):
+    """It does not use epoll, whose instance a forked child shares: the child could take the parent's sockets out of it."""
 
-    def exception(self, timeout: float | None = None) -> BaseException | None:
-        self._watch(1)
+    _others: asyncio.AbstractEventLoop | None = None
+
+    def select(self, timeout: float | None = None) -> list[tuple[selectors.SelectorKey, int]]:
+        """Under gevent, the thread is a greenlet. The greenlets that run meanwhile must not take its loop for theirs."""
+        ours = asyncio._get_running_loop()
+        asyncio._set_running_loop(self._others)
         try:
-            return super().exception(timeout)
-        except BaseException:  # a timeout or a signal: the program has not got the outcome
-            self._watch(-1)
-            raise
-
-    def result(self, timeout: float | None = None) -> RecordMetadata:
-        self.exception(timeout)
-        return super().result()
-
-    def add_done_callback(self, fn: Callable[[Future[RecordMetadata]], object]) -> None:
-        self._watch(1)
-        super().add_done_callback(fn)
-
-    def cancel(self) -> bool:
-        """An accepted record is sent in any case."""
-        return False
+            return super().select(timeout)
+        finally:
+            self._others = asyncio._get_running_loop()
+            asyncio._set_running_loop(ours)
 
 
 class _Record(NamedTuple):
@@ -81,7 +62,7 @@ class _Record(NamedTuple):
     partition: int | None
     fields: RecordFields
     size_bytes: int
-    receipt: _Receipt
+    receipt: Receipt
     outputs: tuple[Outputs, ...]
 
 
@@ -93,17 +74,18 @@ class ProducerThread:
         self._on_end = on_end
         self._memory_max_bytes = producer._buffer_memory
         producer._buffer_memory *= 1_000  # the limit applies here, where a caller can wait
-        self._room = threading.Condition()
-        """Guards `_used_bytes`, `_records` and `_is_accepting`."""
-        self._used_bytes = 0
+        self._sending = threading.RLock()
+        """It orders the callers. The producer's thread must not wait for it: a signal handler may flush while it is held."""
+        self._accepted_bytes = self._settled_bytes = 0
         self._records: deque[_Record] = deque()
+        self._waiters: set[Future[None]] = set()
         self._is_accepting = True
+        self._has_ended = False
         self._losses = Losses()
         self._last_loss: tuple[Loss, tuple[Outputs, ...]] | None = None
         self._is_inherited = False
         self._stopping = asyncio.Event()
-        # A forked child shares an epoll instance with its parent, and could take the parent's sockets out of it.
-        self._loop = asyncio.SelectorEventLoop(getattr(selectors, "PollSelector", selectors.SelectSelector)())
+        self._loop = asyncio.SelectorEventLoop(_Selector())
         self._main = self._loop.create_task(self._serve(), context=Context())
         self._thread = threading.Thread(target=self._run, name="raftkafka-producer", daemon=True)
         self._thread.start()
@@ -122,47 +104,72 @@ class ProducerThread:
         fields = checked_record(key, value, producer._clock.now_ms() if timestamp_ms is None else timestamp_ms, headers)
         size_bytes = estimated_size(fields[0], fields[1], fields[3])
         producer._check_record(topic, partition, size_bytes)
-        record = _Record(topic, partition, fields, size_bytes, _Receipt(self._room), outputs)
-        with self._room:
-            if not self._fits(size_bytes):
-                self._wait_for_room(size_bytes)
-            if not self._is_accepting:
-                raise NotRunningError("the producer was stopped")
-            self._used_bytes += size_bytes
-            if not self._records:
-                self._loop.call_soon_threadsafe(self._pass_on, context=Context())
-            self._records.append(record)
+        record = _Record(topic, partition, fields, size_bytes, Receipt(), outputs)
+        if not self._accept(record):
+            self._wait_to_accept(record)
         for each in outputs:
             each.add(self)
         return record.receipt
 
-    def _fits(self, size_bytes: int) -> bool:
-        return self._used_bytes + size_bytes <= self._memory_max_bytes or not self._used_bytes
+    def _accept(self, record: _Record) -> bool:
+        with self._sending:
+            if not self._is_accepting:
+                raise NotRunningError("the producer was stopped")
+            used_bytes = self._accepted_bytes - self._settled_bytes
+            if used_bytes and used_bytes + record.size_bytes > self._memory_max_bytes:
+                return False
+            self._accepted_bytes += record.size_bytes
+            try:
+                self._records.append(record)
+            finally:
+                if len(self._records) == 1:
+                    self._loop.call_soon_threadsafe(self._pass_on, context=Context())
+        return True
 
-    def _wait_for_room(self, size_bytes: int) -> None:
+    def _wait_to_accept(self, record: _Record) -> None:
         timeout_s = 0 if threading.current_thread() is self._thread else self._producer._max_block_s
-        if not self._room.wait_for(partial(self._fits, size_bytes), timeout_s):
-            raise BufferFullError(
-                f"no room for {size_bytes} bytes within {timeout_s * 1000:.0f} ms (max_block_ms): "
-                f"{self._used_bytes} of {self._memory_max_bytes} bytes wait to be acknowledged"
-            )
+        deadline = time.monotonic() + timeout_s
+        while time.monotonic() < deadline:
+            time.sleep(ROOM_POLL_S)
+            if self._accept(record):
+                return
+        raise BufferFullError(
+            f"no room for {record.size_bytes} bytes within {timeout_s * 1000:.0f} ms (max_block_ms): "
+            f"{self._accepted_bytes - self._settled_bytes} of {self._memory_max_bytes} bytes wait to be acknowledged"
+        )
 
     def flush(self, *, is_orderly: bool) -> None:
         """Raises RecordsLostError."""
         self.check_caller()
-        self._submit(self._flush(is_orderly=is_orderly)).result()
-        self._raise_losses()
+        self._submit(partial(self._flush, is_orderly=is_orderly)).result()
+        self._losses.raise_at_end(None, has_given_up=True)
 
-    def stop(self, *, is_orderly: bool) -> None:
-        """Raises RecordsLostError."""
-        self._submit(self._stop(is_orderly=is_orderly))
+    def stop(self, ending: BaseException | None, *, is_orderly: bool) -> None:
+        """Raises as `Losses.raise_at_end`."""
+        with self._sending:
+            self._is_accepting = False
+        losses_before = self._losses.added
+        self._submit(partial(self._stop, is_orderly=is_orderly))
         self._thread.join()
-        self._raise_losses()
+        self._losses.raise_at_end(ending, has_given_up=self._losses.added > losses_before)
 
     def stop_soon(self) -> None:
         """Flush and stop in the background. The garbage collector may call this in any thread."""
         if not self._is_inherited:
-            self._submit(self._stop(is_orderly=True))
+            self._submit(partial(self._stop, is_orderly=True))
+
+    def pause(self, until: threading.Event) -> None:
+        """Hold the thread between two callbacks. A forked child would inherit its locks, such as that of an import."""
+        is_paused = threading.Event()
+
+        def wait() -> None:
+            is_paused.set()
+            until.wait(2 * PAUSE_WITHIN_S)
+
+        if threading.current_thread() is not self._thread:
+            with suppress(RuntimeError):  # the loop is closed
+                self._loop.call_soon_threadsafe(wait)
+                is_paused.wait(PAUSE_WITHIN_S)
 
     def disown(self) -> None:
         """Called in a forked child, which has this object but not its thread."""
@@ -172,25 +179,26 @@ class ProducerThread:
         if threading.current_thread() is self._thread:
             raise WrongThreadError("a callback of a record runs in the producer's thread, so it cannot wait for it")
 
-    def _submit(self, work: Coroutine[Any, Any, None]) -> Future[None]:
+    def _submit(self, work: Callable[[], Coroutine[Any, Any, None]]) -> Future[None]:
         """The future is also resolved if the thread ends first, since no record is left then."""
         done: Future[None] = Future()
         done.set_running_or_notify_cancel()
 
         def begin() -> None:
-            self._loop.create_task(work).add_done_callback(lambda _: done.set_result(None))
+            if not self._main.done():
+                self._loop.create_task(work()).add_done_callback(lambda _: self._resolve(done))
 
-        with self._room:
-            if self._main.done():
-                work.close()
-                done.set_result(None)
-            else:
-                self._loop.call_soon_threadsafe(begin, context=Context())
+        self._waiters.add(done)
+        with suppress(RuntimeError):  # the loop is closed
+            self._loop.call_soon_threadsafe(begin, context=Context())
+        if self._has_ended:
+            self._resolve(done)
         return done
 
-    def _raise_losses(self) -> None:
-        if (error := self._losses.report()) is not None:
-            raise error
+    def _resolve(self, done: Future[None]) -> None:
+        self._waiters.discard(done)
+        with suppress(InvalidStateError):  # another thread was quicker
+            done.set_result(None)
 
     # For the consumers whose readers have sent records
 
@@ -199,7 +207,7 @@ class ProducerThread:
         return self._thread.is_alive()
 
     async def _flush_outputs(self, outputs: Outputs) -> None:
-        await asyncio.wrap_future(self._submit(self._flush(is_orderly=True)))
+        await asyncio.wrap_future(self._submit(partial(self._flush, is_orderly=True)))
 
     # In the producer's thread
 
@@ -207,13 +215,13 @@ class ProducerThread:
         loop = self._loop
         try:
             loop.run_until_complete(self._main)
-            with self._room:
-                pass  # a caller that has seen the producer run has now submitted its work
-            loop.run_until_complete(sleep(0))
             if submitted := asyncio.all_tasks(loop):
                 loop.run_until_complete(asyncio.wait(submitted))
         finally:
             loop.close()
+            self._has_ended = True
+            for done in list(self._waiters):
+                self._resolve(done)
             self._on_end(self)
 
     async def _serve(self) -> None:
@@ -223,9 +231,8 @@ class ProducerThread:
         await sleep(0)  # the callbacks of the last records
 
     def _pass_on(self) -> None:
-        with self._room:
-            records, self._records = self._records, deque()
-        for record in records:
+        for _ in range(len(self._records)):
+            record = self._records.popleft()
             key, value, timestamp_ms, headers = record.fields
             try:
                 sent = self._producer.send(
@@ -235,15 +242,15 @@ class ProducerThread:
                 self._settle(record, error)
             else:
                 sent.add_done_callback(partial(self._sent, record))
+        if self._records:
+            self._loop.call_soon(self._pass_on)
 
     def _sent(self, record: _Record, sent: asyncio.Future[RecordMetadata]) -> None:
         error = sent.exception()
         self._settle(record, error if isinstance(error, Exception) else sent.result())
 
     def _settle(self, record: _Record, outcome: RecordMetadata | Exception) -> None:
-        with self._room:
-            self._used_bytes -= record.size_bytes
-            self._room.notify_all()
+        self._settled_bytes += record.size_bytes
         if not isinstance(outcome, Exception):
             record.receipt.set_result(outcome)
             return
@@ -257,6 +264,7 @@ class ProducerThread:
             _log.warning("records for topic %r were not acknowledged: %s", record.topic, outcome)
 
     async def _flush(self, *, is_orderly: bool) -> None:
+        self._pass_on()
         await self._producer._flush_to_end(is_orderly=is_orderly)
         if not is_orderly:
             error = ApiError(
@@ -266,8 +274,5 @@ class ProducerThread:
         await sleep(0)  # the callbacks of the last records
 
     async def _stop(self, *, is_orderly: bool) -> None:
-        with self._room:
-            self._is_accepting = False
-        self._pass_on()
         await self._flush(is_orderly=is_orderly)
         self._stopping.set()

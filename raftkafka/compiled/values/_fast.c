@@ -306,6 +306,15 @@ static inline int add_field(PyObject *field, int64_t *bytes)
     return *bytes <= INT32_MAX;
 }
 
+static inline int is_timestamp(PyObject *time)
+{
+    int overflow = 1;
+
+    if (PyLong_CheckExact(time))
+        PyLong_AsLongLongAndOverflow(time, &overflow);
+    return !overflow;
+}
+
 /* Like add_field, for a tuple of headers. */
 static int add_headers(PyObject *headers, int64_t *bytes)
 {
@@ -386,7 +395,7 @@ static PyObject *new_record(Appender *self, PyObject *key, PyObject *value, PyOb
     if ((headers = PySequence_Tuple(headers)) == NULL) /* the caller may change a list later */
         return NULL;
     if ((time = time == Py_None ? time_now(self) : Py_NewRef(time)) != NULL) {
-        int is_plain = PyLong_CheckExact(time) && add_headers(headers, bytes);
+        int is_plain = is_timestamp(time) && add_headers(headers, bytes);
         record = is_plain ? PyTuple_Pack(4, key, value, time, headers) : Py_NewRef(Py_None);
         Py_DECREF(time);
     }

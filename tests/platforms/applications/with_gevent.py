@@ -38,6 +38,20 @@ def test_patches_at_other_moments(pytester, conftest, launcher):
     run(pytester, "-k", "takes_records", launcher=launcher).assert_outcomes(passed=2)
 
 
+def test_blocking_producers_share_the_thread_with_other_event_loops(pytester):
+    pytester.makeconftest(PATCH)
+    pytester.makepyfile("""
+        import asyncio
+        from raftkafka.client import BlockingProducer
+        def test_two(rk_bootstrap):
+            with BlockingProducer(rk_bootstrap) as first, BlockingProducer(rk_bootstrap) as second:
+                assert [each.send_and_wait("orders", b"x").offset for each in (first, second)] == [0, 1]
+                asyncio.run(asyncio.sleep(0.01))
+                assert first.send_and_wait("orders", b"x").offset == 2
+    """)
+    run(pytester).assert_outcomes(passed=1)
+
+
 def test_patches_while_a_cluster_runs_are_refused(pytester):
     pytester.makepyfile(f"""
         def test_before(rk_bootstrap): pass

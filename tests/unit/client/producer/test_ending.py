@@ -9,7 +9,7 @@ from random import Random
 
 import pytest
 
-from raftkafka.client import ApiError, ErrorCode, Producer, RecordsLostError, WrongThreadError, losses
+from raftkafka.client import ApiError, ErrorCode, NotRunningError, Producer, RecordsLostError, WrongThreadError, losses
 from raftkafka.model.api.produce import Produce, ProduceResponse
 
 
@@ -82,7 +82,7 @@ async def send(producer, how):
 
 
 @pytest.mark.parametrize("how", ["single", "batch"])
-@pytest.mark.parametrize("use", ["none", "cancelled", "awaited", "callback", "read later"])
+@pytest.mark.parametrize("use", ["none", "polled", "cancelled", "awaited", "callback", "read later"])
 async def test_stop_raises_the_failures_that_no_future_has_passed_on(cluster, how, use):
     cluster.add_topic("t", 1)
     refuse_all(cluster)
@@ -91,6 +91,8 @@ async def test_stop_raises_the_failures_that_no_future_has_passed_on(cluster, ho
     future = await send(producer, how)
     if use == "cancelled":
         future.cancel()
+    elif use == "polled":
+        assert not future.done()
     elif use == "callback":
         future.add_done_callback(lambda done: done.exception())
     elif use == "awaited":
@@ -99,7 +101,7 @@ async def test_stop_raises_the_failures_that_no_future_has_passed_on(cluster, ho
     await producer.flush()
     if use == "read later":
         assert future.exception().code is ErrorCode.TOPIC_AUTHORIZATION_FAILED
-    if use in ("none", "cancelled"):
+    if use in ("none", "polled", "cancelled"):
         with pytest.raises(RecordsLostError) as raised:
             await producer.stop()
         assert (raised.value.code, raised.value.count) == (ErrorCode.TOPIC_AUTHORIZATION_FAILED, 1 + (how == "batch"))
@@ -107,14 +109,15 @@ async def test_stop_raises_the_failures_that_no_future_has_passed_on(cluster, ho
     assert future.cancelled() or future.exception()
 
 
-async def test_a_record_that_is_awaited_does_not_excuse_its_neighbor(cluster):
+@pytest.mark.parametrize("method", ["send", "send_and_wait"])
+async def test_a_record_that_is_awaited_does_not_excuse_its_neighbor(cluster, method):
     cluster.add_topic("t", 1)
     refuse_all(cluster)
     producer = producer_of(cluster)
     await producer.start()
     ignored = producer.send("t", b"ignored")
     with pytest.raises(ApiError):
-        await producer.send_and_wait("t", b"awaited")
+        await getattr(producer, method)("t", b"awaited")
     with pytest.raises(RecordsLostError, match="1 record was"):
         await producer.stop()
     assert ignored.exception()
@@ -125,6 +128,38 @@ async def test_a_timeout_around_send_and_wait_stays_a_timeout(cluster):
     with pytest.raises(TimeoutError):
         async with asyncio.timeout(0.01), producer_of(cluster) as producer:
             await producer.send_and_wait("unknown", b"x")
+
+
+async def test_an_earlier_loss_does_not_replace_a_cancellation(cluster, caplog):
+    cluster.add_topic("t", 1)
+    refuse_all(cluster)
+
+    async def serve() -> None:
+        async with producer_of(cluster) as producer:
+            producer.send("t", b"x").cancel()
+            await producer.flush()
+            raise asyncio.CancelledError
+
+    with pytest.raises(asyncio.CancelledError):
+        await serve()
+    assert "1 record was not acknowledged" in caplog.text
+
+
+async def test_every_record_that_is_accepted_during_a_stop_is_written(cluster):
+    [partition] = cluster.add_topic("t", 1)
+
+    async def keep_sending() -> None:
+        with suppress(NotRunningError):
+            while True:
+                sent.append(producer.send("t", b"x"))
+                await asyncio.sleep(0)
+
+    sent = []
+    async with producer_of(cluster) as producer:
+        sending = asyncio.create_task(keep_sending())
+        await producer.send_and_wait("t", b"x")
+    await sending
+    assert len(partition.values()) == len(sent) + 1
 
 
 async def test_stop_without_a_flush_reports_nothing(cluster):
@@ -214,10 +249,13 @@ def test_a_program_may_send_between_two_runs_of_its_loop(cluster):
     assert partition.values() == [b"x"]
 
 
-async def test_a_header_name_that_cannot_be_encoded_fails_only_its_record(cluster):
+async def test_a_record_that_cannot_be_encoded_fails_alone(cluster):
     [partition] = cluster.add_topic("t", 1)
     async with producer_of(cluster) as producer:
         producer.send("t", b"x", headers=[("größe", b"")])
         with pytest.raises(UnicodeEncodeError):
             producer.send("t", b"y", headers=[("\udc80", b"")])
+        await producer.partitions_for("t")
+        with pytest.raises(ValueError, match="64 bits"):
+            producer.send("t", b"y", timestamp_ms=1 << 70)
     assert partition.values() == [b"x"]

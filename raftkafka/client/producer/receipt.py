@@ -1,0 +1,55 @@
+"""The future of a record that a `BlockingProducer` has accepted. Layer 3."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from concurrent.futures import Future
+
+from raftkafka.client.losses import Loss
+from raftkafka.client.types import RecordMetadata
+
+
+class Receipt(Future[RecordMetadata]):
+    """It knows whether the program has asked for its outcome. Each thread sets its own field before it reads the other's."""
+
+    _is_watched = False
+    _loss: Loss | None = None
+    _number = 0
+
+    def fail(self, loss: Loss) -> bool:
+        """Add the record to `loss`. Returns whether the program is not watching."""
+        self._number = loss.total
+        loss.total += 1
+        self._loss = loss
+        if is_watched := self._is_watched:
+            loss.handled.add(self._number)
+        self.set_exception(loss.error)
+        return not is_watched
+
+    def exception(self, timeout: float | None = None) -> BaseException | None:
+        was_watched = self._is_watched
+        self._watch()
+        try:
+            return super().exception(timeout)
+        except BaseException:  # a timeout or a signal: the program has not got the outcome
+            self._is_watched = was_watched
+            if self._loss is not None and not was_watched:
+                self._loss.handled.discard(self._number)
+            raise
+
+    def result(self, timeout: float | None = None) -> RecordMetadata:
+        self.exception(timeout)
+        return super().result()
+
+    def add_done_callback(self, fn: Callable[[Future[RecordMetadata]], object]) -> None:
+        self._watch()
+        super().add_done_callback(fn)
+
+    def cancel(self) -> bool:
+        """An accepted record is sent in any case."""
+        return False
+
+    def _watch(self) -> None:
+        self._is_watched = True
+        if self._loss is not None:
+            self._loss.handled.add(self._number)
