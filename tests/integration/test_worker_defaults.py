@@ -237,3 +237,26 @@ async def test_other_calls_from_a_thread_are_refused_and_change_nothing(queue):
         consumer.acknowledge(record)
         await consumer.commit()
     assert await queue.states() == [("accepted", 1)]
+
+
+@pytest.mark.parametrize("is_plain", [False, True])
+async def test_a_job_is_done_only_when_what_it_has_sent_is_acknowledged(queue, is_plain):
+    await queue.cluster.create_topic("results", configs={"max.message.bytes": "1000"})
+    await queue.put(1)
+    settings = {"bootstrap_servers": queue.cluster.bootstrap, "linger_ms": 60_000}
+    blocking = BlockingProducer(**settings)
+
+    def forward(record):
+        sent.append(
+            (blocking if is_plain else producer).send("results", bytes(2000 if record.delivery_count == 1 else 1))
+        )
+
+    async def forward_in_loop(record):
+        forward(record)
+
+    sent = []
+    async with Producer(**settings) as producer, queue.worker(forward if is_plain else forward_in_loop):
+        await queue.consumed()
+        assert (await queue.states(), len(await queue.cluster.records("results"))) == ([("accepted", 2)], 1)
+    await asyncio.to_thread(blocking.stop)
+    assert sent[0].exception()

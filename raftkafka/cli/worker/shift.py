@@ -12,6 +12,7 @@ import os
 import signal
 import sys
 import threading
+import time
 from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
 from typing import Final
@@ -25,6 +26,8 @@ from raftkafka.client.share.consumer import ShareConsumer
 
 EXIT_WITHIN_S: Final = 10.0
 """How long the process may live on after its work has ended, or after the second signal."""
+_ECHO_S: Final = 0.1
+"""Programs such as `timeout` signal their child and then its process group. That counts as one signal."""
 _SIGNALS: Final = (signal.SIGTERM, signal.SIGINT)
 
 _Step = Callable[[], Awaitable[None]]
@@ -39,6 +42,7 @@ class Shift:
         self._ready = ready
         self._pid = os.getpid()
         self._signals = 0
+        self._last_signal = (0, 0.0)
         self._is_working = False
         self._code = FAILED
 
@@ -80,9 +84,12 @@ class Shift:
             if self._is_working:
                 self._exit_soon()
 
-    def _signalled(self, *_: object) -> None:
+    def _signalled(self, number: int, _: object) -> None:
         if os.getpid() != self._pid:
             return  # Ctrl-C also reaches the processes that a job has forked
+        last, self._last_signal = self._last_signal, (number, time.monotonic())
+        if number == last[0] and self._last_signal[1] - last[1] < _ECHO_S:
+            return
         self._signals += 1
         self._consumer.drain()
         if self._signals == 2 and self._code:

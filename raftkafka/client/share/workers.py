@@ -18,6 +18,7 @@ from typing import Final, cast
 
 from raftkafka.client.connection.router import Router
 from raftkafka.client.handlers import HandlerThreads, complete, in_own_context, is_async
+from raftkafka.client.losses import Outputs
 from raftkafka.client.share.errors import AcknowledgementFailure
 from raftkafka.client.share.fetcher import ShareFetcher
 from raftkafka.client.share.job import Job
@@ -188,7 +189,7 @@ class Workers:
     async def _work(self) -> None:
         jobs, wake, time, task = self._jobs, self._fetcher.wake, self._loop.time, cast(_Task, asyncio.current_task())
         handler = cast(_AsyncHandler, self._handler) if self._threads is None else None
-        now = time()
+        now, outputs = time(), _new_outputs()
         while not jobs.is_draining:
             job = jobs.take(now, task)
             wake()
@@ -201,6 +202,9 @@ class Workers:
             try:
                 while True:
                     await in_own_context(complete(handler(job.record) if handler else self._in_thread(job)))
+                    if outputs.has_any:
+                        await _confirm(outputs)
+                        outputs = _new_outputs(outputs)
                     if (now := time()) > self._slice_ends_s or not jobs.accept_and_take(job, now):
                         break
                     wake()
@@ -219,6 +223,8 @@ class Workers:
                 if job not in self._strays:
                     jobs.finish(job, kind, now)
                 wake()
+            if outputs.has_any:  # of a job that has failed
+                outputs = _new_outputs(outputs)
             if job.is_overdue:
                 self._report_late(job, kind)
                 return  # the task may be detached, or have a swallowed cancellation that would confuse the next handler
@@ -270,3 +276,20 @@ class Workers:
             self._jobs.finish(job, kind, self._loop.time())
             self._report_late(job, kind)
         self._fetcher.wake()
+
+
+def _new_outputs(last: Outputs | None = None) -> Outputs:
+    """They get what the next jobs of this task send. Most jobs send nothing, and can share them."""
+    if last is not None:
+        last.close()
+    outputs = Outputs()
+    outputs.watch_this_context()
+    return outputs
+
+
+async def _confirm(outputs: Outputs) -> None:
+    """A job is done only when its records are acknowledged. Raises RecordsLostError, so that the job is retried."""
+    try:
+        await outputs.confirm()
+    finally:
+        outputs.losses.report()
