@@ -20,6 +20,9 @@ CORE: Final = (
     "tests/unit/test_compiled_modules.py",
     "tests/unit/record",
     "tests/unit/client/producer",
+    # Frames and tasks.
+    "tests/unit/client/consumer/group/test_endings.py",
+    "tests/unit/client/consumer/group/test_run.py",
     # Codecs that are derived from annotations.
     "tests/compatibility/test_golden.py",
     # Threads, forks, TLS and asyncio.

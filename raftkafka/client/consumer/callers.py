@@ -8,10 +8,11 @@ from __future__ import annotations
 
 import inspect
 import sys
-from asyncio import Task, _get_running_loop, current_task, get_running_loop
+from asyncio import Task, _get_running_loop, current_task
 from collections.abc import Callable, Coroutine
+from dis import opname
 from functools import partial, wraps
-from types import CodeType
+from types import CodeType, FrameType
 from typing import Any, Final, NamedTuple, Protocol, TypeVar, cast
 
 from raftkafka.client.losses import Outputs
@@ -21,38 +22,55 @@ _ASYNC_CODE: Final = inspect.CO_COROUTINE | inspect.CO_ASYNC_GENERATOR
 
 
 class Caller(NamedTuple):
-    """A task, the exception that it is handling, and how often it is being cancelled. Code outside a loop has no task."""
+    """A task, the exception that it is handling, how often it is being cancelled, and the coroutine that has called.
 
-    task: Task[Any] | None
-    exception: BaseException | None
-    cancellations: int
+    Code outside a loop has no task, and only a coroutine has a `frame`.
+    """
+
+    task: Task[Any] | None = None
+    exception: BaseException | None = None
+    cancellations: int = 0
+    frame: FrameType | None = None
 
     @property
-    def has_failed(self) -> bool:
-        """Whether the task has since been cancelled, even if it has caught that, or has ended with an exception."""
-        task = self.task
-        if task is None:
+    def was_cancelled(self) -> bool:
+        """Whether the task has since been cancelled, even if it has caught that."""
+        return self.task is not None and (self.task.cancelling() > self.cancellations or self.task.cancelled())
+
+    def has_raised_before(self, frame: FrameType | None) -> bool:
+        """Whether the coroutine has ended with an exception, which other code has caught. `frame` is a later one of the
+        same task, or None if the task is done.
+
+        Nothing else remains of such an exception, or of a cancellation that `asyncio.timeout` has absorbed.
+        """
+        while frame is not None and frame is not self.frame:
+            frame = frame.f_back
+        if frame is not None or self.frame is None:
             return False
-        if task.cancelling() > self.cancellations or task.cancelled():
-            return True
-        return task.done() and task.exception() is not None
+        return not opname[self.frame.f_code.co_code[self.frame.f_lasti]].startswith("RETURN_")
 
 
 class Callers:
     """`reader` has made the last read. `latest` has called the method that is beginning, which must look at once."""
 
-    __slots__ = ("_outputs", "latest", "loop", "reader")
+    __slots__ = ("_outputs", "latest", "reader", "reader_has_raised")
 
     def __init__(self, outputs: Outputs) -> None:
         self._outputs = outputs
-        self.loop = get_running_loop()
-        self.reader = self.latest = Caller(None, None, 0)
+        self.reader = self.latest = Caller()
+        self.reader_has_raised = False
+        """As far as the latest caller could see."""
 
-    def now(self) -> Caller:
+    def now(self, frame: FrameType | None) -> Caller:
         loop = _get_running_loop()
         task = None if loop is None else current_task(loop)
         self._outputs.watch_this_context()
-        return Caller(task, sys.exception(), 0 if task is None else task.cancelling())
+        reader = self.reader
+        if reader.task is not None and (reader.task is task or reader.task.done()):
+            self.reader_has_raised = reader.has_raised_before(frame if reader.task is task else None)
+        if frame is not None and not frame.f_code.co_flags & inspect.CO_COROUTINE:
+            frame = None
+        return Caller(task, sys.exception(), 0 if task is None else task.cancelling(), frame)
 
 
 class _HasCallers(Protocol):
@@ -66,21 +84,27 @@ def notes_caller(method: _Method) -> _Method:
         callers = self._callers
         if callers is None:
             return method(self, *arguments, **options)
-        work = partial(method, self, *arguments, **options)
-        return _on_behalf_of(callers.now(), callers, work, can_wait=_can_wait(sys._getframe(1).f_code))
+        work, frame = partial(method, self, *arguments, **options), sys._getframe(1)
+        return _on_behalf_of(callers.now(frame), callers, work, can_wait=_can_wait(frame.f_code))
 
     return _in_place_of(method, call)
 
 
 def notes_reader(method: _Method) -> _Method:
-    """Like `notes_caller`, for `__anext__`. As long as the same task reads, it costs a third."""
+    """Like `notes_caller`, for `__anext__`. As long as the same coroutine reads, it costs a third."""
 
     def call(self: _HasCallers) -> Coroutine[Any, Any, Any]:
         callers = self._callers
         if callers is not None:
-            if (task := current_task(callers.loop)) is not callers.reader[0] or task is None:
-                return _on_behalf_of(callers.now(), callers, partial(method, self))
-            callers.latest = callers.reader
+            task, _, cancellations, frame = reader = callers.reader
+            # An async generator has no `frame` here, because it is also off the stack while it is suspended.
+            if (
+                task is None
+                or task.cancelling() != cancellations
+                or (current_task(task.get_loop()) is not task if frame is None else sys._getframe(1) is not frame)
+            ):
+                return _on_behalf_of(callers.now(sys._getframe(1)), callers, partial(method, self))
+            callers.latest = reader
         return method(self)
 
     return _in_place_of(method, call)

@@ -1,7 +1,7 @@
 """Calls a handler for each record of a consumer, for several partitions at once. Layer 3.
 
 Invariants: a partition has at most one running handler, so its order holds. The handler's record is `unfinished` until
-the handler returns, and no commit covers it. A partition is not given up while its handler runs.
+the handler returns, and no commit covers it. The member gives up no partition while its handler runs.
 """
 
 from __future__ import annotations
@@ -13,6 +13,7 @@ from concurrent.futures import Future
 from functools import partial
 from typing import Final
 
+from raftkafka.client.consumer.callers import Caller
 from raftkafka.client.consumer.fetch_state import PartitionFetch
 from raftkafka.client.consumer.fetched import new_record
 from raftkafka.client.consumer.fetcher import Fetcher
@@ -54,8 +55,10 @@ class Dispatch:
         self._threads = None if is_async(handler) else HandlerThreads()
         self._loop = asyncio.get_running_loop()
         self._slices = Slices()
+        task = asyncio.current_task()
+        self._owner = Caller(task, cancellations=0 if task is None else task.cancelling())
+        self._is_closed = False
         self._turns: dict[PartitionFetch, asyncio.Task[None]] = {}
-        self._turn_ended = asyncio.Event()
         self._leaving: Collection[TopicPartition] = ()
 
     @property
@@ -66,7 +69,7 @@ class Dispatch:
         for state in self._fetcher.readable():
             if self.is_draining or len(self._turns) >= self._concurrency:
                 return
-            if state not in self._turns:
+            if state not in self._turns and state.topic_partition not in self._leaving:
                 self._fetcher.last_in_turn(state)
                 self._turns[state] = task = self._loop.create_task(self._take_turn(state))
                 task.add_done_callback(partial(self._end_turn, state))
@@ -76,18 +79,20 @@ class Dispatch:
         self._fetcher.arrived.set()
 
     async def release(self, partitions: Collection[TopicPartition]) -> None:
-        """Wait until no handler works on these partitions."""
+        """Wait until no handler works on these partitions. The others go on meanwhile."""
         self._leaving = set(partitions)
         try:
             while any(state.topic_partition in self._leaving for state in self._turns):
-                self._turn_ended.clear()
-                await self._turn_ended.wait()
+                self.start_turns()
+                self._fetcher.arrived.clear()
+                await self._fetcher.arrived.wait()
         finally:
             self._leaving = ()
 
     async def close(self) -> None:
         """Cancel the running handlers. One that stops the consumer itself goes on, but its record is repeated."""
         self.drain()
+        was_closed, self._is_closed = self._is_closed, True
         others = []
         for state, task in list(self._turns.items()):
             state.rewind()
@@ -95,7 +100,7 @@ class Dispatch:
                 self._end_turn(state)
             else:
                 others.append(task)
-                if not task.cancelling():
+                if not was_closed:
                     task.cancel()
         if self._threads is not None:
             self._threads.close()
@@ -113,12 +118,13 @@ class Dispatch:
                 state.unfinished = state.buffered.position
                 if (record := state.take(state.buffered.take_record)) is not None:
                     await self._handle(state, new_record(state.topic_partition + record))
-                if task.cancelling():
+                # A task group can leave the task marked as cancelled, so that mark alone proves nothing.
+                if self._is_closed or (task.cancelling() and self._owner.was_cancelled):
                     break  # the handler has swallowed the cancellation, and may not have finished
                 state.unfinished = -1
                 if (now := time()) >= self._slices.ends_at:
                     await self._slices.rest()
-                if record is None or now >= ends_at:
+                if record is None or now >= ends_at or task.cancelling():
                     break
         except asyncio.CancelledError as error:
             if not self.is_draining:  # the handler has awaited something that was cancelled
@@ -147,7 +153,6 @@ class Dispatch:
 
     def _end_turn(self, state: PartitionFetch, _: object = None) -> None:
         self._turns.pop(state, None)
-        self._turn_ended.set()
         self._fetcher.found()
 
     def _report_overdue(self, state: PartitionFetch) -> None:

@@ -25,11 +25,16 @@ class LastRead:
         """Why the last `commit` has failed. Handling this exception says nothing about the records."""
 
     def begin(self, reader: Caller) -> None:
-        """A read begins. A task that takes over from a failed one gets its records again."""
+        """A read begins. If it takes over from a reader that has failed, it gets that reader's records again.
+
+        A task that has caught an exception over a single record, and reads on, has chosen to skip that record.
+        """
         callers = self._callers
-        if reader.task is not callers.reader.task and self._has_reader_failed():
+        is_other_task = reader.task is not callers.reader.task
+        if (is_other_task and self._has_reader_failed()) or (callers.reader_has_raised and self._count() > 1):
             self.rewind()
         callers.reader = callers.latest = reader
+        callers.reader_has_raised = False
         self.finish()
 
     def add(self, state: PartitionFetch) -> None:
@@ -40,10 +45,8 @@ class LastRead:
 
     def is_interrupted(self, caller: Caller) -> bool:
         """For a commit: whether an exception or a cancellation has come since the read."""
-        if caller.exception not in (None, self._callers.reader.exception, self.commit_error):
-            self._is_interrupted = True
-            return True
-        return self._has_reader_failed()
+        self._is_interrupted = caller.exception not in (None, self._callers.reader.exception, self.commit_error)
+        return self._is_interrupted or self._has_reader_failed()
 
     def end(self, caller: Caller, *, has_failed: bool = False) -> None:
         """The consumer stops reading. A reader that is still at work in another task may not have finished."""
@@ -53,6 +56,7 @@ class LastRead:
         if has_raised or is_at_work or self._has_reader_failed():
             self.rewind()
         self.finish()
+        self._callers.reader = self._callers.latest = Caller()  # its frame keeps the program's variables alive
 
     def rewind(self) -> None:
         for state in self._states:
@@ -64,12 +68,19 @@ class LastRead:
         self._states.clear()
         self._is_interrupted = False
 
+    def _count(self) -> int:
+        return sum(each.buffered.position - each.unfinished for each in self._states if each.unfinished >= 0)
+
     def _has_reader_failed(self) -> bool:
-        reader = self._callers.reader
-        if not self._states or not reader.has_failed:
+        callers = self._callers
+        return bool(self._states) and (
+            callers.reader.was_cancelled or self._has_task_failed() or callers.reader_has_raised
+        )
+
+    def _has_task_failed(self) -> bool:
+        task = self._callers.reader.task
+        if task is None or not task.done() or task.cancelled() or (error := task.exception()) is None:
             return False
-        if reader.task is not None and reader.task.done() and not reader.task.cancelled():
-            # Looking at the exception keeps asyncio from logging it.
-            text = "the task that reads has failed, so its last records are not committed"
-            _log.warning(text, exc_info=reader.task.exception())
+        # Looking at the exception keeps asyncio from logging it.
+        _log.warning("the task that reads has failed, so its last records are not committed", exc_info=error)
         return True

@@ -60,7 +60,7 @@ class Reading(Positions):
         """What `async for` returns next, from the partition `_current`."""
         self._dispatch: Dispatch | None = None
         self._handler_threads: dict[TopicPartition, Future[object]] = {}
-        self._has_run = self._is_drained_early = False
+        self._is_drain_asked = self._was_drained = False
         self._running = self._is_stopping = False
         self._has_choice = False
         """The application has subscribed or assigned, even if to nothing."""
@@ -83,12 +83,13 @@ class Reading(Positions):
         if index(concurrency) < 1:
             raise ValueError(f"concurrency is {concurrency}, but it must be at least 1")
         if self._callers is not None and self._last_read is not None:
-            self._last_read.begin(self._callers.now())
+            self._last_read.begin(self._callers.now(None))
         self._rest_of_batch = _NO_RECORDS
         self._dispatch = dispatch = Dispatch(
             self._fetcher, handler, concurrency=concurrency, overdue_s=self._overdue_s, threads=self._handler_threads
         )
-        dispatch.is_draining, self._is_drained_early, self._has_run = self._is_drained_early, False, True
+        self._was_drained = False
+        dispatch.is_draining = self._is_drain_asked
         if self._group is not None:
             self._group.release = dispatch.release
         try:
@@ -98,6 +99,9 @@ class Reading(Positions):
             try:
                 await dispatch.close()
             finally:
+                # A run that ends with an error may be repeated, and the next one must then drain.
+                self._was_drained = self._is_drain_asked and dispatch.error is None
+                self._is_drain_asked = self._is_drain_asked and not self._was_drained
                 self._dispatch = None
                 if self._group is not None:
                     self._group.release = None
@@ -120,13 +124,13 @@ class Reading(Positions):
     def drain(self) -> None:
         """Make `run` take no more records, and return when its handlers have finished. Any thread may call this.
 
-        A call before the first `run` counts for that run, because a signal may arrive while the program starts.
+        Without a running `run`, it counts for the next one, because a signal may arrive at any time. After a run that
+        was drained, it has no effect.
         """
+        self._is_drain_asked = not self._was_drained
         if (dispatch := self._dispatch) is not None:
             dispatch.is_draining = True
             self._loop.call_soon_threadsafe(dispatch.drain)
-        elif not self._has_run:
-            self._is_drained_early = True
 
     @notes_caller
     async def poll(self, timeout_ms: int = 0, max_records: int | None = None) -> dict[TopicPartition, list[Record]]:

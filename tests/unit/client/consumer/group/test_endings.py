@@ -141,6 +141,63 @@ async def test_a_task_that_follows_a_failed_reader_gets_its_record_again(consume
     assert "KeyError" in caplog.text
 
 
+@pytest.mark.parametrize(("end", "offset"), [("returns", 3), ("raises", 2), ("times out", 2)])
+async def test_the_end_of_the_function_that_reads_counts_although_its_caller_goes_on(
+    consumer, coordinator, end, offset
+):
+    async def read() -> None:
+        async for record in consumer:
+            if record.offset < 2:
+                continue
+            if end == "raises":
+                raise KeyError
+            if end == "times out":
+                limit.reschedule(0)
+                await asyncio.sleep(100)
+            return
+
+    with suppress(KeyError, TimeoutError):
+        async with asyncio.timeout(None) as limit:
+            await read()
+    await consumer.stop()
+    assert committed(coordinator) == offset
+
+
+@pytest.mark.parametrize(("count", "following"), [(1, 1), (3, 0)])
+async def test_reading_on_after_an_exception_skips_one_record_but_no_more(consumer, count, following):
+    async def fail() -> None:
+        await consumer.poll(10_000, count)
+        raise KeyError
+
+    with suppress(KeyError):
+        await fail()
+    assert (await anext(consumer)).offset == following
+
+
+async def test_a_plain_commit_makes_up_for_one_during_an_exception(consumer, coordinator):
+    await read_three(consumer)
+    try:
+        raise KeyError
+    except KeyError:
+        await consumer.commit()
+    await consumer.commit()
+    await consumer.stop()
+    assert committed(coordinator) == 3
+
+
+async def test_an_absorbed_cancellation_concerns_only_its_own_record(consumer, coordinator):
+    async for record in consumer:
+        if record.offset == 0:
+            asyncio.current_task().cancel()
+            with suppress(asyncio.CancelledError):
+                await asyncio.sleep(100)
+        if record.offset == 2:
+            break
+    await consumer.stop()
+    asyncio.current_task().uncancel()
+    assert committed(coordinator) == 3
+
+
 async def test_unsubscribe_after_an_exception_leaves_out_the_last_record(consumer, coordinator):
     await read_three(consumer)
     try:

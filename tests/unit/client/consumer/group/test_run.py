@@ -6,6 +6,7 @@ import asyncio
 import contextvars
 import threading
 from collections import defaultdict
+from contextlib import suppress
 
 import pytest
 
@@ -154,6 +155,60 @@ async def test_a_partition_moves_only_when_its_handler_has_finished(topic, membe
         second.drain()
         await asyncio.gather(*runs)
     assert sorted(seen) == [(partition, offset) for partition in range(2) for offset in range(3)]
+
+
+async def test_the_partitions_that_stay_go_on_while_a_rebalance_waits(topic, member_of):
+    parts = topic(partitions=2, records=1)
+    may_finish, seen = asyncio.Event(), []
+
+    async def handle(record) -> None:
+        seen.append((record.partition, record.offset))
+        if record.partition == 1:
+            await may_finish.wait()
+
+    async with member_of() as consumer:
+        consumer.subscribe(["t"])
+        running = asyncio.create_task(consumer.run(handle, concurrency=2))
+        await until(lambda: len(seen) == 2)
+        releasing = asyncio.create_task(consumer._dispatch.release([T1]))
+        for part in parts:
+            topic.fill(part, b"more")
+        await until(lambda: (0, 1) in seen)
+        consumer.drain()
+        may_finish.set()
+        await asyncio.gather(releasing, running)
+    assert (1, 1) not in seen
+
+
+async def test_a_handler_that_catches_the_error_of_a_task_group_has_finished(topic, member_of, coordinator):
+    topic(records=3)
+    seen = []
+
+    async def fail() -> None:
+        raise KeyError
+
+    async def handle(record) -> None:
+        seen.append(record.offset)
+        with suppress(ExceptionGroup):
+            async with asyncio.TaskGroup() as group:
+                group.create_task(fail())
+        if len(seen) == 3:
+            consumer.drain()
+
+    async with member_of() as consumer:
+        consumer.subscribe(["t"])
+        await consumer.run(handle)
+    assert (seen, offsets(coordinator)) == ([0, 1, 2], {T0: 3})
+
+
+async def test_a_drain_between_two_runs_counts_for_the_second(topic, member_of):
+    topic(records=1)
+    async with member_of() as consumer:
+        consumer.subscribe(["t"])
+        with pytest.raises(ZeroDivisionError):
+            await consumer.run(lambda record: 1 / 0)
+        consumer.drain()
+        await consumer.run(lambda record: 1 / 0)
 
 
 async def test_a_thread_that_outlives_its_run_keeps_its_partition(topic, member_of):
