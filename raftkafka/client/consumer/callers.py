@@ -24,17 +24,24 @@ _ASYNC_CODE: Final = inspect.CO_COROUTINE | inspect.CO_ASYNC_GENERATOR
 class Caller(NamedTuple):
     """A task, the exception that it is handling, how often it is being cancelled, and the coroutine that has called.
 
-    Code outside a loop has no task, and only a coroutine has a `frame`.
+    Code outside a loop has no task, and only a coroutine has a `frame`. `outer` waits for the task in `asyncio.wait_for`.
     """
 
     task: Task[Any] | None = None
     exception: BaseException | None = None
     cancellations: int = 0
     frame: FrameType | None = None
+    outer: Caller | None = None
+
+    @property
+    def outermost(self) -> Caller:
+        return self if self.outer is None else self.outer.outermost
 
     @property
     def was_cancelled(self) -> bool:
         """Whether the task has since been cancelled, even if it has caught that."""
+        if self.outer is not None and self.outer.was_cancelled:
+            return True
         return self.task is not None and (self.task.cancelling() > self.cancellations or self.task.cancelled())
 
     def has_raised_before(self, frame: FrameType | None) -> bool:
@@ -70,7 +77,20 @@ class Callers:
             self.reader_has_raised = reader.has_raised_before(frame if reader.task is task else None)
         if frame is not None and not frame.f_code.co_flags & inspect.CO_COROUTINE:
             frame = None
-        return Caller(task, sys.exception(), 0 if task is None else task.cancelling(), frame)
+        if task is None:
+            return Caller(exception=sys.exception())
+        return Caller(task, sys.exception(), task.cancelling(), frame, self._outer(task))
+
+    def _outer(self, task: Any) -> Caller | None:
+        """Only Python 3.11 gives the coroutine of a `wait_for` its own task, so these private names cannot change."""
+        if sys.version_info < (3, 12):
+            for callback, _ in task._callbacks or ():
+                if isinstance(callback, partial) and getattr(callback.func, "__name__", "") == "_release_waiter":
+                    for wakeup, context in callback.args[0]._callbacks or ():
+                        if isinstance(outer := getattr(wakeup, "__self__", None), Task):
+                            context.run(self._outputs.watch_this_context)
+                            return Caller(outer, cancellations=outer.cancelling(), outer=self._outer(outer))
+        return None
 
 
 class _HasCallers(Protocol):
@@ -96,7 +116,7 @@ def notes_reader(method: _Method) -> _Method:
     def call(self: _HasCallers) -> Coroutine[Any, Any, Any]:
         callers = self._callers
         if callers is not None:
-            task, _, cancellations, frame = reader = callers.reader
+            task, _, cancellations, frame, _ = reader = callers.reader
             # An async generator has no `frame` here, because it is also off the stack while it is suspended.
             if (
                 task is None
@@ -118,7 +138,7 @@ async def _on_behalf_of(
     caller: Caller, callers: Callers, work: Callable[[], Coroutine[Any, Any, Any]], *, can_wait: bool = True
 ) -> Any:
     """A plain function that starts a task does not wait for it. It may be a signal handler, which interrupts any task."""
-    callers.latest = caller if can_wait or caller.task is None else caller._replace(task=current_task())
+    callers.latest = caller if can_wait or caller.task is None else caller._replace(task=current_task(), outer=None)
     return await work()
 
 

@@ -30,7 +30,7 @@ class LastRead:
         A task that has caught an exception over a single record, and reads on, has chosen to skip that record.
         """
         callers = self._callers
-        is_other_task = reader.task is not callers.reader.task
+        is_other_task = reader.outermost.task is not callers.reader.outermost.task
         if (is_other_task and self._has_reader_failed()) or (callers.reader_has_raised and self._count() > 1):
             self.rewind()
         callers.reader = callers.latest = reader
@@ -52,7 +52,8 @@ class LastRead:
         """The consumer stops reading. A reader that is still at work in another task may not have finished."""
         reader = self._callers.reader
         has_raised = has_failed or self._is_interrupted or caller.exception not in (None, reader.exception)
-        is_at_work = reader.task is not None and reader.task is not caller.task and not reader.task.done()
+        task = reader.outermost.task
+        is_at_work = task is not None and task is not caller.outermost.task and not task.done()
         if has_raised or is_at_work or self._has_reader_failed():
             self.rewind()
         self.finish()
@@ -78,7 +79,7 @@ class LastRead:
         )
 
     def _has_task_failed(self) -> bool:
-        task = self._callers.reader.task
+        task = self._callers.reader.outermost.task
         if task is None or not task.done() or task.cancelled() or (error := task.exception()) is None:
             return False
         # Looking at the exception keeps asyncio from logging it.

@@ -70,19 +70,23 @@ async def test_stop_in_a_finally_block_knows_of_the_exception(consumer, coordina
     assert committed(coordinator) == (2 if error else 3)
 
 
-@pytest.mark.parametrize("reads_in_tasks", [False, True])
+@pytest.mark.parametrize("how", ["directly", "in tasks", "through a function"])
 @pytest.mark.parametrize(
     ("end", "offset"),
     [("returns", 3), ("raises", 2), ("is cancelled", 2), ("ignores its cancellation", 2), ("works", 2)],
 )
-async def test_the_last_record_of_another_task_counts_only_if_it_has_returned(
-    consumer, coordinator, end, offset, reads_in_tasks
-):
+async def test_the_last_record_of_another_task_counts_only_if_it_has_returned(consumer, coordinator, end, offset, how):
     has_read = asyncio.Event()
+
+    async def following():
+        return await anext(consumer)
 
     async def read() -> None:
         for _ in range(3):
-            await (in_task(anext(consumer)) if reads_in_tasks else anext(consumer))
+            if how == "through a function":
+                await asyncio.wait_for(following(), 100)
+            else:
+                await (in_task(anext(consumer)) if how == "in tasks" else anext(consumer))
         has_read.set()
         if end == "raises":
             raise KeyError
