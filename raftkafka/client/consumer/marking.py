@@ -17,7 +17,7 @@ from raftkafka.client.consumer.consumer import Consumer
 from raftkafka.client.consumer.fetch_state import PartitionFetch
 from raftkafka.client.consumer.fetched import Chunk, receive
 from raftkafka.client.offsets import fetch_once
-from raftkafka.client.types import TopicPartition
+from raftkafka.client.types import ConsumerRecord, TopicPartition
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.record.markers import read_marker
 
@@ -43,6 +43,10 @@ class MarkingConsumer(Consumer):
         states = super()._readable()
         self._chunks = {each.topic_partition: each.buffered.chunks() for each in states}
         return states
+
+    def _next_of(self, state: PartitionFetch) -> ConsumerRecord | None:
+        self._chunks = {state.topic_partition: state.buffered.chunks()}
+        return super()._next_of(state)
 
     def why_unreadable(self, topic: str) -> str | None:
         return self._router.unreadable.why(topic)
