@@ -48,9 +48,11 @@ class Life:
     max_poll_records: int
 
     @property
-    def timeout_ms(self) -> int:
-        """An exception from a signal handler may tear the client's own work, which then has to time out."""
-        return 2_000 if self.end == "sigterm-exits" else 120_000
+    def may_hang(self) -> bool:
+        """The exception of a signal handler may tear any code, and asyncio may lose a task's wake-up by it. Such a
+        program is killed, as a supervisor would do.
+        """
+        return self.end == "sigterm-exits"
 
 
 class Program:
@@ -77,15 +79,12 @@ class Program:
             auto_offset_reset="earliest",
             auto_commit_interval_ms=life.commit_interval_ms,
             max_poll_records=life.max_poll_records,
-            default_api_timeout_ms=life.timeout_ms,
             **settings,
         )
         return self.source
 
     def producer(self, **settings) -> Producer:
-        life = self.life
-        timeouts = {"delivery_timeout_ms": life.timeout_ms, "max_block_ms": life.timeout_ms}
-        return Producer(life.servers, linger_ms=life.linger_ms, **timeouts, **settings)
+        return Producer(self.life.servers, linger_ms=self.life.linger_ms, **settings)
 
     # Ends
 
@@ -259,7 +258,7 @@ class Program:
 def live(life: Life) -> None:
     logging.disable(logging.CRITICAL)
     signal.signal(signal.SIGINT, signal.default_int_handler)
-    signal.alarm(HANGS_S // 2)
+    signal.alarm(5 if life.may_hang else HANGS_S // 2)
     with suppress(MalformedOrderError, asyncio.CancelledError, KeyboardInterrupt):
         asyncio.run(Program(life).main())
 

@@ -106,7 +106,7 @@ def test_every_committed_input_has_its_output(style):
             if style == "worker":
                 cluster.configure_group(life.name, {"share.auto.offset.reset": "earliest"})
             print(json.dumps(asdict(life)), file=forks.stdin, flush=True)
-            assert int(forks.stdout.readline()) != -signal.SIGALRM, f"the program hangs: {life}"
+            assert int(forks.stdout.readline()) != -signal.SIGALRM or life.may_hang, f"the program hangs: {life}"
         asyncio.run(abort_last_transaction(cluster.bootstrap))
 
         bills = defaultdict(set)

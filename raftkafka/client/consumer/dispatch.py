@@ -65,6 +65,11 @@ class Dispatch:
     def busy(self) -> Collection[PartitionFetch]:
         return self._turns
 
+    @property
+    def is_over(self) -> bool:
+        """An exit or a KeyboardInterrupt does not wait for the other handlers."""
+        return self.is_draining and (not self._turns or not isinstance(self.error, Exception | None))
+
     def start_turns(self) -> None:
         for state in self._fetcher.readable():
             if self.is_draining or len(self._turns) >= self._concurrency:

@@ -109,13 +109,13 @@ class Reading(Positions):
             raise dispatch.error
 
     async def _dispatch_until_drained(self, dispatch: Dispatch) -> None:
-        while not dispatch.is_draining or dispatch.busy:
+        while not dispatch.is_over:
             try:
                 if not dispatch.is_draining:
                     await self._attend()
                     dispatch.start_turns()
                     self._fetcher.raise_error(dispatch.busy)
-                if not dispatch.is_draining or dispatch.busy:
+                if not dispatch.is_over:
                     await self._wait()
             except Exception as error:  # noqa: BLE001 - `run` raises it when the handlers have finished
                 dispatch.fail(error)

@@ -112,6 +112,24 @@ async def test_the_other_handlers_finish_before_a_failure_is_raised(topic, membe
     assert offsets(coordinator) == {T0: 0, T1: 1}
 
 
+async def test_an_exit_does_not_wait_for_the_other_handlers(topic, member_of, coordinator):
+    topic(partitions=2, records=1)
+    has_begun = asyncio.Event()
+
+    async def handle(record) -> None:
+        if record.partition == 0:
+            await has_begun.wait()
+            raise SystemExit
+        has_begun.set()
+        await asyncio.Event().wait()
+
+    async with member_of() as consumer:
+        consumer.subscribe(["t"])
+        with pytest.raises(SystemExit):
+            await consumer.run(handle, concurrency=2)
+    assert offsets(coordinator) == {T0: 0, T1: 0}
+
+
 async def test_a_handler_that_ignores_its_cancellation_has_not_finished(topic, member_of, coordinator):
     topic(records=2)
 
