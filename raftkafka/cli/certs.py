@@ -7,7 +7,6 @@ nodes reload it.
 
 from __future__ import annotations
 
-import os
 import re
 from collections.abc import Sequence
 from datetime import UTC, datetime
@@ -74,33 +73,19 @@ def client(name: str, directory: Path, days: int) -> None:
 
 def issue_into(directory: Path, name: str, *, hosts: Sequence[str] = (), days: int = DAYS) -> Path:
     """The file with key and certificate. Raises ConfigurationError, OSError."""
+    from raftkafka.cli.authority_files import ensure_authority, read_authority
+    from raftkafka.cli.private_files import replace_file
     from raftkafka.model.errors import ConfigurationError
-    from raftkafka.security.authority import Issued, issue, new_authority
+    from raftkafka.security.authority import issue
 
-    if not re.fullmatch(r"[\w.@ -]{1,64}", name) or name in {"ca", "ca-key"} or name.startswith("."):
+    # Some file systems ignore the letter case, so CA-KEY.pem would be the authority's key.
+    if not re.fullmatch(r"[\w.@ -]{1,64}", name) or name.lower() in {"ca", "ca-key"} or name.startswith("."):
         raise ConfigurationError(
             f"{name!r} cannot be the name of a certificate: use up to 64 letters, digits, spaces and . _ - @"
         )
     now = datetime.now(UTC)
-    directory.mkdir(mode=0o700, parents=True, exist_ok=True)
-    certificate, key = directory / "ca.pem", directory / "ca-key.pem"
-    if not certificate.exists():
-        authority = new_authority("raftkafka authority", now)
-        _write(key, authority.key)
-        _write(certificate, authority.certificate, mode=0o644)
-    authority = Issued(key=key.read_bytes(), certificate=certificate.read_bytes())
-    issued = issue(authority, name, now, hosts=hosts, days=days)
+    ensure_authority(directory, now)
+    issued = issue(read_authority(directory), name, now, hosts=hosts, days=days)
     path = directory / f"{name}.pem"
-    _write(path, issued.key + issued.certificate)
+    replace_file(path, issued.key + issued.certificate)
     return path
-
-
-def _write(path: Path, content: bytes, *, mode: int = 0o600) -> None:
-    """Replace the file atomically."""
-    new = path.with_name(f"{path.name}.new")
-    new.unlink(missing_ok=True)
-    # Created with its final mode: there is no moment at which others could read it.
-    with open(os.open(new, os.O_WRONLY | os.O_CREAT | os.O_EXCL, mode), "wb") as file:
-        file.write(content)
-        os.fsync(file.fileno())
-    new.replace(path)

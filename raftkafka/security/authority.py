@@ -12,6 +12,7 @@ from datetime import datetime, timedelta
 from typing import Final
 
 from cryptography import x509
+from cryptography.exceptions import UnsupportedAlgorithm
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.hazmat.primitives.hashes import SHA256
 from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat, load_pem_private_key
@@ -20,6 +21,7 @@ from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 from raftkafka.model.errors import ConfigurationError
 from raftkafka.model.frozen import frozen
 
+AUTHORITY_NAME: Final = "raftkafka authority"
 AUTHORITY_DAYS: Final = 3_650
 _EARLIER: Final = timedelta(minutes=10)
 """Certificates are backdated by this much, for hosts whose clock is slightly behind."""
@@ -43,6 +45,27 @@ def new_authority(name: str, now: datetime) -> Issued:
     return _written(key, builder.sign(key, SHA256()))
 
 
+def signing_pair(key: bytes, certificates: bytes) -> Issued:
+    """The key with its own certificate. During a change of the authority, `certificates` also has the other one.
+
+    Raises:
+        ConfigurationError: either cannot be read, or the key belongs to none of the certificates.
+    """
+    signer, found = _read(Issued(key=key, certificate=certificates))
+    own = [each for each in found if each.public_key() == signer.public_key()]
+    if not own:
+        raise ConfigurationError("the key belongs to another authority, so no node would trust what it signs")
+    return _written(signer, max(own, key=lambda each: each.not_valid_after_utc))
+
+
+def is_issued_by_us(content: bytes) -> bool:
+    """Whether this PEM text has a certificate from an authority with our name."""
+    try:
+        return any(each.issuer == _named(AUTHORITY_NAME) for each in x509.load_pem_x509_certificates(content))
+    except ValueError:
+        return False
+
+
 def issue(authority: Issued, name: str, now: datetime, *, hosts: Iterable[str] = (), days: int) -> Issued:
     """Issue a server and client certificate for a node at `hosts` (names and addresses), or a client certificate if
     there are none.
@@ -50,12 +73,7 @@ def issue(authority: Issued, name: str, now: datetime, *, hosts: Iterable[str] =
     Raises:
         ConfigurationError: the authority cannot be read, or a host is invalid.
     """
-    try:
-        signer = load_pem_private_key(authority.key, None)
-        issuer = x509.load_pem_x509_certificate(authority.certificate)
-    except (ValueError, TypeError) as error:
-        raise ConfigurationError(f"the authority cannot be read: {error}") from error
-    assert isinstance(signer, ec.EllipticCurvePrivateKey)
+    signer, (issuer, *_) = _read(authority)
     key = ec.generate_private_key(ec.SECP256R1())
     builder = _begun(_named(name), issuer.subject, key.public_key(), now, days)
     uses = [ExtendedKeyUsageOID.CLIENT_AUTH]
@@ -68,6 +86,17 @@ def issue(authority: Issued, name: str, now: datetime, *, hosts: Iterable[str] =
     builder = builder.add_extension(x509.ExtendedKeyUsage(uses), critical=False)
     signer_id = x509.AuthorityKeyIdentifier.from_issuer_public_key(signer.public_key())
     return _written(key, builder.add_extension(signer_id, critical=False).sign(signer, SHA256()))
+
+
+def _read(authority: Issued) -> tuple[ec.EllipticCurvePrivateKey, list[x509.Certificate]]:
+    try:
+        signer = load_pem_private_key(authority.key, None)
+        certificates = x509.load_pem_x509_certificates(authority.certificate)
+    except (ValueError, TypeError, UnsupportedAlgorithm) as error:
+        raise ConfigurationError(f"the authority cannot be read: {error}") from error
+    if not isinstance(signer, ec.EllipticCurvePrivateKey):
+        raise ConfigurationError("the authority's key is no elliptic-curve key: issue certificates with its own tools")
+    return signer, certificates
 
 
 def _named(name: str) -> x509.Name:

@@ -43,8 +43,57 @@ def test_another_certificate_takes_the_place_of_the_first(tmp_path: Path) -> Non
     assert not [each for each in tmp_path.iterdir() if each.suffix != ".pem"]
 
 
-@pytest.mark.parametrize("name", ["ca", "ca-key", "../evil", ".hidden", "", "a/b", "x" * 65])
+@pytest.mark.parametrize("name", ["ca", "ca-key", "CA-Key", "../evil", ".hidden", "", "a/b", "x" * 65])
 def test_names_that_are_refused(name: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["certs", "client", name, "--dir", str(tmp_path / "certs")]) == 1
     assert "cannot be the name of a certificate" in capsys.readouterr().err
     assert not (tmp_path / "certs").exists()
+
+
+def files(directory: Path) -> dict[str, bytes]:
+    return {path.name: path.read_bytes() for path in directory.iterdir()}
+
+
+@pytest.mark.parametrize(
+    ("lost", "said"),
+    [
+        (["ca.pem"], "ca.pem is missing"),
+        (["ca.pem", "alice.pem"], "ca.pem is missing"),
+        (["ca-key.pem"], "ca-key.pem is missing"),
+        (["ca.pem", "ca-key.pem"], "the authority that issued alice.pem"),
+    ],
+)
+def test_a_lost_file_makes_no_new_authority(
+    lost: list[str], said: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    command = ["certs", "client", "alice", "--dir", str(tmp_path)]
+    assert main(command) == 0
+    for name in lost:
+        (tmp_path / name).unlink()
+    before = files(tmp_path)
+    assert main(command) == 1
+    assert said in capsys.readouterr().err
+    assert files(tmp_path) == before
+
+
+def test_the_key_signs_only_for_its_own_certificate(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    ours, other = tmp_path / "ours", tmp_path / "other"
+    for each in (ours, other):
+        assert main(["certs", "client", "alice", "--dir", str(each)]) == 0
+    own = issued(ours / "ca.pem")
+    both = (other / "ca.pem").read_bytes() + (ours / "ca.pem").read_bytes()
+    (ours / "ca.pem").write_bytes((other / "ca.pem").read_bytes())
+    assert main(["certs", "client", "bob", "--dir", str(ours)]) == 1
+    assert "belongs to another authority" in capsys.readouterr().err
+    (ours / "ca.pem").write_bytes(both)
+    assert main(["certs", "client", "bob", "--dir", str(ours)]) == 0
+    issued(ours / "bob.pem").verify_directly_issued_by(own)
+
+
+def test_a_creation_that_died_after_the_key_is_finished(tmp_path: Path) -> None:
+    command = ["certs", "client", "alice", "--dir", str(tmp_path)]
+    assert main(command) == 0
+    before = files(tmp_path)
+    (tmp_path / "ca.pem").rename(tmp_path / "ca.pem.new")
+    assert main(command) == 0
+    assert [files(tmp_path)[name] for name in ("ca.pem", "ca-key.pem")] == [before["ca.pem"], before["ca-key.pem"]]
