@@ -42,6 +42,8 @@ FROM_DEPLOY: Final = (
     "README.md",
     "install.sh",
     "uninstall.sh",
+    "bundle.py",
+    "raftkafka-logins@.service",
     "raftkafka@.service",
     "raftkafka.target",
     "restart-steps.conf",
@@ -81,6 +83,8 @@ def build(output: Path) -> Path:
         version = version_of(wheels)
         for name in FROM_DEPLOY:
             shutil.copy(ROOT / "deploy" / name, content / name)
+        shutil.copytree(ROOT / "deploy" / "three-machines", content / "three-machines")
+        shutil.copy(ROOT / "docs" / "operations" / "deploying.md", content)
         shutil.copy(ROOT / "LICENSE", content / "LICENSE")
         return pack(content, output, version=version)
 
@@ -131,9 +135,10 @@ def version_of(wheels: Path, *, compiled: bool = True) -> str:
 
 
 def _files() -> set[str]:
-    """The files of the package apart from compiled modules: Python sources, type stubs and the console's pages."""
+    """The files of the package apart from compiled modules: Python sources, type stubs, the console's pages, the rules."""
     found = [path for path in (ROOT / "raftkafka").rglob("*") if path.is_file() and "__pycache__" not in path.parts]
-    return {path.relative_to(ROOT).as_posix() for path in found if path.suffix not in {".c", ".so", ".pyc"}}
+    rules = {f"raftkafka/cli/deploy/rules/{path.name}" for path in ROOT.glob("ops/prometheus/rules/*.yml")}
+    return rules | {path.relative_to(ROOT).as_posix() for path in found if path.suffix not in {".c", ".so", ".pyc"}}
 
 
 def tag() -> str:

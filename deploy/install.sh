@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Installs raftkafka for systemd: the program below /opt/raftkafka, units, the service user, directories, sample settings.
-# Rerun it to upgrade. It never overwrites settings, the secret or data. See README.md.
+# With a bundle of `rk deploy`, it installs that node's files in place of the samples, and starts the node.
+# Rerun it to upgrade. It restarts no node, and never overwrites edited settings, the secret or data unasked. See README.md.
 set -euo pipefail
 umask 022 # the service user reads what root writes here
 
@@ -9,13 +10,19 @@ readonly here opt=/opt/raftkafka etc=/etc/raftkafka units=/usr/local/lib/systemd
 
 usage() {
   cat <<END
-usage: install.sh [--from archive|checkout|registry] [--version X] [--python PATH] [--dry-run]
+usage: install.sh [BUNDLE] [--from archive|checkout|registry] [--version X] [--python PATH] [--dry-run]
 
+  BUNDLE      this machine's directory from 'rk deploy': install its node, start it, and enable it at boot
   --from      install from the wheels beside this script, the enclosing checkout, or pip's registry
               (default: the first that is available)
   --version   the version to install from the registry
   --python    the interpreter to use: 3.11 or newer, with venv (default: the first that fits)
   --dry-run   only print what would be done
+
+With a bundle:
+  --edited keep|replace   what happens to a file that was edited here and that the bundle changes (default: refuse)
+  --replace-secrets       accept another secret or authority than this machine has, or an older certificate
+  --skip-host-check       accept a bundle whose host is no address of this machine, as behind NAT
 END
 }
 
@@ -23,19 +30,30 @@ fail() { echo "install.sh: $1" >&2; exit 1; }
 say() { echo "$*"; }
 run() { if [[ $dry ]]; then printf '+'; printf ' %q' "$@"; echo; else "$@"; fi; }
 
-dry='' from='' version='' python=''
+dry='' from='' version='' python='' bundle='' edited='' choices=()
 while (($#)); do
   case $1 in
     --dry-run) dry=1 ;;
-    --from | --version | --python)
+    --replace-secrets | --skip-host-check) choices+=("$1") ;;
+    --from | --version | --python | --edited)
       (($# >= 2)) || fail "$1 needs a value"
       printf -v "${1#--}" %s "$2"
       shift ;;
     --help | -h) usage; exit 0 ;;
-    *) fail "unknown option $1 (--help lists them)" ;;
+    -*) fail "unknown option $1 (--help lists them)" ;;
+    *)
+      [[ $1 ]] || fail "the name of the bundle is empty"
+      [[ ! $bundle ]] || fail "a machine takes one bundle, not $bundle and $1"
+      bundle=$1 ;;
   esac
   shift
 done
+case $edited in
+  '') ;;
+  keep | replace) choices+=(--edited "$edited") ;;
+  *) fail "--edited: '$edited' is not one of keep, replace" ;;
+esac
+[[ $bundle || ${#choices[@]} -eq 0 ]] || fail "${choices[0]} needs a bundle"
 
 [[ $dry || $(id -u) -eq 0 ]] || fail "must run as root (--dry-run shows what it would do)"
 for tool in systemctl systemd-sysusers systemd-tmpfiles sha256sum; do
@@ -58,7 +76,7 @@ case $from in
     source=$(cd "$here/.." && pwd)
     [[ -f $source/pyproject.toml && -f $source/raftkafka/__init__.py ]] || fail "--from checkout: $source is not a raftkafka checkout"
     version=$(sed -n 's/^__version__ = "\(.*\)"$/\1/p' "$source/raftkafka/__init__.py")
-    id=$version-$(cd "$source" && find pyproject.toml setup.py raftkafka -type f ! -name '*.so' ! -name '*.py[cod]' -print0 |
+    id=$version-$(cd "$source" && find pyproject.toml setup.py raftkafka ops/prometheus/rules -type f ! -name '*.so' ! -name '*.py[cod]' -print0 |
       sort -z | xargs -0 sha256sum | sha256sum | cut -c1-8) ;;
   registry)
     [[ $version ]] || fail "--from registry needs --version"
@@ -103,6 +121,19 @@ if [[ $from == archive ]]; then
   [[ $found == "$built" ]] || fail "this archive is for $built, and $python is $found: use --python, or build one with 'make dist' there"
 fi
 
+# A wrong bundle is refused before anything changes.
+
+if [[ $bundle ]]; then
+  plan=$("$python" -I "$here/bundle.py" check "$bundle" "${choices[@]}") || exit 1
+  read -r node due <<<"$plan"
+  # A renewal from last year's archive must not downgrade the program.
+  previous=$(readlink "$opt/bin") || true
+  current=${previous#versions/} && current=${current%%[-/]*}
+  if [[ $current =~ ^[0-9.]+$ ]] && ! printf '%s\n' "$current" "$version" | sort --version-sort --check=quiet; then
+    fail "this machine has raftkafka $current, and this script installs $version: use the install.sh of $current"
+  fi
+fi
+
 # The program
 
 place=$opt/versions/$id
@@ -121,6 +152,9 @@ else
   esac || fail "pip could not install raftkafka $version, see above"
   run touch "$place/.complete"
 fi
+if [[ $bundle && ! $dry ]]; then
+  said=$("$place/bin/rk" broker --check -- "$bundle/server-$node.properties" 2>&1) || fail "the node would not start: $said"
+fi
 # Switch the link atomically. Running nodes keep their version until they restart.
 run ln -sfn "versions/$id/bin" "$opt/bin.new"
 run mv -T "$opt/bin.new" "$opt/bin"
@@ -137,6 +171,7 @@ fi
 run install -D -m 0644 "$here/sysusers.conf" /usr/lib/sysusers.d/raftkafka.conf
 run install -D -m 0644 "$here/tmpfiles.conf" /usr/lib/tmpfiles.d/raftkafka.conf
 run install -D -m 0644 "$here/raftkafka@.service" "$units/raftkafka@.service"
+run install -D -m 0644 "$here/raftkafka-logins@.service" "$units/raftkafka-logins@.service"
 run install -D -m 0644 "$here/raftkafka.target" "$units/raftkafka.target"
 steps=$units/raftkafka@.service.d/10-restart-steps.conf
 if (($(systemctl --version | sed -n '1s/^systemd \([0-9]*\).*/\1/p') >= 254)); then
@@ -147,14 +182,23 @@ fi
 run systemd-sysusers raftkafka.conf
 run systemd-tmpfiles --create raftkafka.conf
 
-# Create the settings that are missing
-
-for number in 1 2 3; do
-  sample=server-$number.properties
-  [[ -e $etc/$sample ]] || run install -m 0640 -o root -g raftkafka "$here/$sample" "$etc/$sample"
+# Earlier releases linked an enabled node only to raftkafka.target, so it stayed down after a reboot without that target.
+for link in /etc/systemd/system/raftkafka.target.wants/raftkafka@*.service; do
+  if [[ -L $link && ! -L /etc/systemd/system/multi-user.target.wants/${link##*/} ]]; then
+    run systemctl enable --quiet "${link##*/}"
+  fi
 done
-if [[ ! -e $etc/cluster.secret ]]; then
-  if [[ $dry ]]; then
+
+# The settings: those of the bundle, or the samples that are missing
+
+create_samples() {
+  for number in 1 2 3; do
+    sample=server-$number.properties
+    [[ -e $etc/$sample ]] || run install -m 0640 -o root -g raftkafka "$here/$sample" "$etc/$sample"
+  done
+  if [[ -e $etc/cluster.secret ]]; then
+    return
+  elif [[ $dry ]]; then
     say "+ (write 32 random bytes to $etc/cluster.secret)"
   else
     (umask 077 && "$python" -c 'import secrets; print(secrets.token_hex(32))' >"$etc/cluster.secret.new")
@@ -162,6 +206,14 @@ if [[ ! -e $etc/cluster.secret ]]; then
     chmod 0640 "$etc/cluster.secret.new"
     mv -T "$etc/cluster.secret.new" "$etc/cluster.secret"
   fi
+}
+
+if [[ $bundle ]]; then
+  [[ ! $dry ]] || say "files to write to $etc: ${due:-none}"
+  run "$python" -I "$here/bundle.py" install "$bundle" "${choices[@]}"
+  run systemctl enable --quiet "raftkafka@$node" raftkafka.target
+elif [[ ! -e $etc/bundle.json ]]; then
+  create_samples
 fi
 
 if [[ -d /run/systemd/system ]]; then
@@ -170,6 +222,36 @@ else
   say "systemd is not running: it will load the units at the next boot"
 fi
 
-say "done. Settings: $etc/server-N.properties. The same $etc/cluster.secret has to be on every machine of the cluster."
-say "start:   systemctl enable --now raftkafka@1 raftkafka@2 raftkafka@3 raftkafka.target"
-say "upgrade: systemctl restart raftkafka@N, one after the other, each when 'rk topic describe' shows full ISRs"
+# The node
+
+shown() { systemctl show --value --property "$1" "$2"; }
+
+# Wait until the logins exist, so that the administrator's next command works. The first machine has to go on without.
+wait_for_logins() {
+  for ((tenths = 0; tenths < 300; tenths += 2)); do
+    [[ $(shown ActiveState "raftkafka-logins@$node") != inactive ]] || return 0
+    if ((tenths >= 30)) && [[ $(shown StatusText "raftkafka@$node") == "waiting for a majority"* ]]; then return 0; fi
+    sleep 0.2
+  done
+  say "the node does not serve yet: see 'journalctl -u raftkafka@$node -u raftkafka-logins@$node'"
+}
+
+if [[ ! $bundle && -e $etc/bundle.json ]]; then
+  say "done. Restart the node when 'rk cluster may-stop' allows it."
+elif [[ ! $bundle ]]; then
+  say "done. Settings: $etc/server-N.properties. The same $etc/cluster.secret has to be on every machine of the cluster."
+  say "start:   systemctl enable --now raftkafka@1 raftkafka@2 raftkafka@3 raftkafka.target"
+  say "upgrade: systemctl restart raftkafka@N, one after the other, each when 'rk topic describe' shows full ISRs"
+elif [[ $dry || ! -d /run/systemd/system ]]; then
+  [[ ! $dry ]] || run systemctl start "raftkafka@$node"
+  say "done. Node $node starts at boot."
+else
+  before=$(shown ActiveState "raftkafka@$node")
+  systemctl start "raftkafka@$node" || fail "node $node did not start: 'journalctl -u raftkafka@$node' says why"
+  systemctl start "raftkafka-logins@$node" raftkafka.target
+  wait_for_logins
+  say "done. Node $node runs, and starts at boot: $(shown StatusText "raftkafka@$node")"
+  if [[ $before == active && ($due == *.properties* || $due == *.secret* || $previous != "versions/$id/bin") ]]; then
+    say "It needs a restart for its new settings or program: 'systemctl restart raftkafka@$node', once 'rk cluster may-stop $node' allows it."
+  fi
+fi

@@ -25,11 +25,12 @@ for link in /etc/systemd/system/raftkafka.target.wants/raftkafka@*.service; do
 done
 if [[ -e $units/raftkafka.target ]]; then
   # Stop cleanly, so that nodes hand over leadership and sync their logs.
-  [[ ! -d /run/systemd/system ]] || run systemctl stop raftkafka.target 'raftkafka@*.service'
+  [[ ! -d /run/systemd/system ]] || run systemctl stop raftkafka.target 'raftkafka@*.service' 'raftkafka-logins@*.service'
   run systemctl disable --quiet "${enabled[@]}"
 fi
 run rm -rf "$opt" "$units/raftkafka@.service.d/10-restart-steps.conf"
-run rm -f "$units/raftkafka@.service" "$units/raftkafka.target" /usr/lib/tmpfiles.d/raftkafka.conf /usr/lib/sysusers.d/raftkafka.conf
+run rm -f "$units/raftkafka@.service" "$units/raftkafka-logins@.service" "$units/raftkafka.target"
+run rm -f /usr/lib/tmpfiles.d/raftkafka.conf /usr/lib/sysusers.d/raftkafka.conf
 [[ ! -d $units/raftkafka@.service.d ]] || run rmdir --ignore-fail-on-non-empty "$units/raftkafka@.service.d"
 [[ $(readlink /usr/local/bin/rk || true) != "$opt/bin/rk" ]] || run rm -f /usr/local/bin/rk
 if [[ -d /run/systemd/system ]]; then
@@ -38,6 +39,11 @@ if [[ -d /run/systemd/system ]]; then
 fi
 if [[ $purge ]]; then
   run rm -rf /etc/raftkafka /var/lib/raftkafka
+  for drop_in in /etc/systemd/system/raftkafka@*.service.d/10-bundle.conf; do
+    [[ -e $drop_in ]] || continue
+    run rm -f "$drop_in"
+    run rmdir --ignore-fail-on-non-empty "${drop_in%/*}"
+  done
   ! getent passwd raftkafka >/dev/null || run userdel raftkafka
   echo "done, nothing is left"
 else

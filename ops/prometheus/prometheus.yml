@@ -1,8 +1,8 @@
-# Prometheus for a cluster of three nodes on this machine. Copy it, list your nodes, and check it:
+# Prometheus for a cluster of three nodes on this machine, without security. Check it with:
 #   promtool check config prometheus.yml
 #
-# A node's http.listener uses loopback by default. Run a Prometheus agent beside each node, or give the nodes
-# an http.listener that Prometheus can reach.
+# For several machines, use the configuration that `rk deploy` writes, which has their addresses, TLS and a login:
+# docs/operations/deploying.md. The three targets below would fire alerts there.
 
 global:
   scrape_interval: 15s

@@ -19,6 +19,7 @@ from tests.pages.terminal import Machine, Terminal
 from tests.runbooks.pages import _commands, not_printed
 
 ELSEWHERE: Final = {
+    "docs/operations/deploying.md": "tests/machines",
     "docs/operations/kubernetes.md": "tests/chart/manual.py",
     "docs/operations/systemd.md": "tests/systemd/story.py",
     "docs/guides/testing.md": "tests/integration/test_testing_plugin.py",

@@ -17,6 +17,7 @@ from typing import Any
 
 import pytest
 
+from raftkafka.cli.main import main
 from raftkafka.model.settings.load import load
 
 DEPLOY = Path(__file__).parents[2] / "deploy"
@@ -120,6 +121,16 @@ def test_nothing_strands_a_node_but_its_settings() -> None:
     } <= set(unit)
 
 
+@pytest.mark.long
+@needs_systemd
+def test_an_enabled_node_starts_at_boot_without_the_target(tmp_path: Path) -> None:
+    units = tmp_path / "usr/lib/systemd/system"
+    units.mkdir(parents=True)
+    shutil.copy(DEPLOY / "raftkafka@.service", units)
+    subprocess.run(["systemctl", f"--root={tmp_path}", "enable", "raftkafka@2"], check=True, capture_output=True)
+    assert (tmp_path / "etc/systemd/system/multi-user.target.wants/raftkafka@2.service").is_symlink()
+
+
 # Installing
 
 
@@ -184,6 +195,24 @@ def test_a_dry_run_shows_every_step_and_takes_none() -> None:
     assert "+ rm -rf /opt/raftkafka" in undone.stdout
     assert "/var/lib/raftkafka" not in "".join(line for line in undone.stdout.splitlines() if line.startswith("+ "))
     assert "+ rm -rf /etc/raftkafka /var/lib/raftkafka" in script("uninstall.sh", "--dry-run", "--purge").stdout
+
+
+@pytest.mark.long
+@needs_systemd
+def test_a_wrong_bundle_is_refused_before_the_first_step(tmp_path: Path) -> None:
+    python = python_for_services()
+    if python is None:
+        pytest.skip("needs a Python 3.11 outside of home directories, with venv: python3 and python3-venv")
+    assert main(["deploy", "203.0.113.1", "203.0.113.2", "203.0.113.3", "--out", str(tmp_path)]) == 0
+    install = ("install.sh", "--dry-run", "--python", python, str(tmp_path / "203.0.113.2"))
+    refused = script(*install)
+    assert "the bundle is for 203.0.113.2" in one_line(refused, "install.sh")
+    assert refused.stdout == ""
+    steps = script(*install, "--skip-host-check").stdout.splitlines()
+    assert "+ systemctl enable --quiet raftkafka@2 raftkafka.target" in steps
+    assert not [each for each in steps if "server-1.properties" in each or "random bytes" in each]
+    assert "one bundle" in one_line(script(*install, "another"), "install.sh")
+    assert "needs a bundle" in one_line(script(*install[:-1], "--replace-secrets"), "install.sh")
 
 
 @pytest.mark.long

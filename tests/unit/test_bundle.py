@@ -1,0 +1,163 @@
+"""deploy/bundle.py installs a bundle of `rk deploy` into a directory that stands for a machine, or refuses it."""
+
+from __future__ import annotations
+
+import os
+import shutil
+from datetime import UTC, datetime, timedelta
+from pathlib import Path
+
+import pytest
+
+from deploy.bundle import Bundle, BundleError, Choices, Installation, Machine
+from raftkafka.cli.authority_files import read_authority
+from raftkafka.cli.main import main
+from raftkafka.security.authority import issue
+from tests.clusters import ROOT
+
+HOSTS = ("127.0.0.1", "127.0.0.2", "127.0.0.3")
+HOST = HOSTS[0]
+
+
+def deploy(directory: Path, *words: str) -> Path:
+    assert main(["deploy", *words, "--out", str(directory)]) == 0
+    return directory
+
+
+@pytest.fixture(scope="module")
+def originals(tmp_path_factory):
+    return [deploy(tmp_path_factory.mktemp("cluster"), *HOSTS) for _ in range(2)]
+
+
+@pytest.fixture
+def out(originals, tmp_path):
+    return shutil.copytree(originals[0], tmp_path / "cluster")
+
+
+@pytest.fixture
+def machine(tmp_path):
+    machine = Machine(etc=tmp_path / "etc", state=tmp_path / "state", units=tmp_path / "units")
+    machine.etc.mkdir()
+    return machine
+
+
+def install(bundle: Path, machine: Machine, **choices) -> list[str]:
+    installation = Installation(Bundle(bundle), machine, Choices(**choices))
+    installation.install(os.getuid(), os.getgid(), os.getuid())
+    return installation.due
+
+
+def refusal(bundle: Path, machine: Machine, **choices) -> str:
+    with pytest.raises(BundleError) as raised:
+        Installation(Bundle(bundle), machine, Choices(**choices))
+    return str(raised.value)
+
+
+def reissue(out: Path, *, host: str = HOST, age_days: int = 0, authority: Path | None = None) -> None:
+    now = datetime.now(UTC) - timedelta(days=age_days)
+    issued = issue(read_authority((authority or out) / "certs"), "node-1", now, hosts=[host], days=365)
+    (out / HOST / "node-1.pem").write_bytes(issued.key + issued.certificate)
+
+
+def test_a_renewal_swaps_only_the_certificate(out, machine):
+    assert "server-1.properties" in install(out / HOST, machine)
+    assert install(out / HOST, machine) == []
+    deploy(out, "--renew")
+    with (machine.etc / "node-1.pem").open("rb") as old:
+        assert install(out / HOST, machine) == ["node-1.pem"]
+        assert old.read() != (machine.etc / "node-1.pem").read_bytes() == (out / HOST / "node-1.pem").read_bytes()
+    assert {path.stat().st_mode & 0o777 for path in machine.etc.iterdir()} == {0o640}
+
+
+def test_a_bundle_of_another_node_cluster_or_host_is_refused(out, originals, machine, tmp_path):
+    elsewhere = deploy(tmp_path / "far", "203.0.113.1", "203.0.113.2", "203.0.113.3") / "203.0.113.1"
+    assert "does not resolve to an address of this machine" in refusal(elsewhere, machine)
+    assert Installation(Bundle(elsewhere), machine, Choices(skip_host_check=True)).due
+    assert "is no bundle" in refusal(out, machine)
+    install(out / HOST, machine)
+    assert "this machine has node 1" in refusal(out / HOSTS[1], machine, replace_secrets=True)
+    assert "another cluster" in refusal(originals[1] / HOST, machine, edited="replace")
+
+
+@pytest.mark.parametrize("name", ["bundle.json", "ca.pem", "node-1.pem", "cluster.secret", "logins.json"])
+def test_a_damaged_or_missing_file_is_named(name, out, machine):
+    path = out / HOST / name
+    path.write_bytes(path.read_bytes()[:40])
+    assert name in refusal(out / HOST, machine)
+    path.unlink()
+    assert str(out / HOST) in refusal(out / HOST, machine)
+
+
+def test_a_wrong_renewal_is_refused(out, originals, machine):
+    install(out / HOST, machine)
+    reissue(out, host="203.0.113.9")
+    assert "mismatch" in refusal(out / HOST, machine)
+    reissue(out, age_days=400)
+    assert "expired" in refusal(out / HOST, machine)
+    reissue(out, age_days=100)
+    assert "older than the installed" in refusal(out / HOST, machine)
+    reissue(out, authority=originals[1])
+    assert "cannot serve" in refusal(out / HOST, machine)
+    shutil.copy(originals[1] / "certs/ca.pem", out / HOST)
+    assert "another authority" in refusal(out / HOST, machine)
+
+
+def test_an_expired_certificate_can_be_renewed(out, machine):
+    install(out / HOST, machine)
+    reissue(out, age_days=400)
+    shutil.copy(out / HOST / "node-1.pem", machine.etc)
+    deploy(out, "--renew")
+    assert install(out / HOST, machine, edited="replace") == ["node-1.pem"]
+
+
+def test_the_authority_changes_in_three_steps(out, originals, machine):
+    install(out / HOST, machine)
+    old, new = ((each / "certs/ca.pem").read_bytes() for each in originals)
+    (out / "certs/ca.pem").write_bytes(old + new)
+    assert install(deploy(out) / HOST, machine) == ["ca.pem"]
+    shutil.copy(originals[1] / "certs/ca-key.pem", out / "certs")
+    assert install(deploy(out, "--renew") / HOST, machine) == ["node-1.pem"]
+    (out / "certs/ca.pem").write_bytes(new)
+    assert install(deploy(out) / HOST, machine) == ["ca.pem"]
+
+
+def test_another_secret_needs_consent(out, machine):
+    install(out / HOST, machine)
+    old = (machine.etc / "cluster.secret").read_bytes()
+    (out / "secrets/cluster.secret").write_text("another secret of enough bytes")
+    assert "another secret" in refusal(deploy(out) / HOST, machine, edited="replace")
+    assert install(out / HOST, machine, replace_secrets=True) == ["cluster.secret"]
+    assert (machine.etc / "cluster.secret.before-1").read_bytes() == old
+
+
+def test_an_edit_is_never_lost(out, machine):
+    install(out / HOST, machine)
+    path = machine.etc / "server-1.properties"
+    edited = path.read_text() + "broker.rack=east\n"
+    path.write_text(edited)
+    assert install(deploy(out, "--renew") / HOST, machine) == ["node-1.pem"]
+    assert "was edited" in refusal(deploy(out, "--registry") / HOST, machine)
+    assert install(out / HOST, machine, edited="keep") == []
+    assert path.read_text() == edited
+    assert install(out / HOST, machine, edited="replace") == [path.name]
+    assert (machine.etc / f"{path.name}.before-1").read_text() == edited
+
+
+def test_samples_give_way_only_if_no_node_has_run(out, machine):
+    for sample in ROOT.glob("deploy/server-*.properties"):
+        shutil.copy(sample, machine.etc)
+    (machine.etc / "cluster.secret").write_text("the random secret of install.sh")
+    for node, said in (("node-2", "this machine has node 2"), ("node-1", "another secret")):
+        (machine.state / node / "orders-0").mkdir(parents=True)
+        assert said in refusal(out / HOST, machine)
+        shutil.rmtree(machine.state)
+    assert {"cluster.secret", "server-1.properties"} <= set(install(out / HOST, machine))
+
+
+def test_other_directories_must_exist_and_become_writable(out, machine):
+    assert "create or mount it" in refusal(deploy(out, "--set", "log.dirs=/no/such/disk") / HOST, machine)
+    assert "cannot use" in refusal(deploy(out, "--set", "log.dirs=/root/logs") / HOST, machine)
+    # Any directory that exists and is not empty, so that its owner stays.
+    install(deploy(out, "--set", "log.dirs=/usr") / HOST, machine)
+    lines = (machine.units / "raftkafka@1.service.d/10-bundle.conf").read_text().splitlines()
+    assert {'ReadWritePaths="/usr"', 'RequiresMountsFor="/usr"', "Wants=raftkafka-logins@1.service"} <= set(lines)
