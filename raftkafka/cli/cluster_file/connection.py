@@ -1,0 +1,98 @@
+"""An admin client that uses only nodes with current metadata. Layer 5.
+
+A node answers from its own copy of the metadata, even if it is cut off from the controller. An export from such a node
+would be incomplete, and a comparison with it would miss a shorter retention.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable
+from functools import partial
+from typing import Final, TypeVar
+
+from raftkafka.cli.conflicts import was_typed
+from raftkafka.cli.options import CONNECT_TIMEOUT_MS_MAX
+from raftkafka.cli.security import client_options
+from raftkafka.cli.session import run, told_when_slow
+from raftkafka.client.admin.admin import Admin
+from raftkafka.client.admin.configs import ConfigResource, describe_request
+from raftkafka.client.connection.address import protocol_of
+from raftkafka.client.connection.connection import RequestTimedOutError
+from raftkafka.client.connection.first_contact import FirstContact
+from raftkafka.client.connection.pool import Channel, Connect
+from raftkafka.client.connection.security import SecurityOptions, client_security
+from raftkafka.client.types import NotReachableError
+from raftkafka.model.api.cluster import DescribeQuorum, DescribeQuorumResponse
+from raftkafka.model.api.configs import ResourceType
+from raftkafka.model.context import ANONYMOUS
+from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.frozen import frozen
+
+_Result = TypeVar("_Result")
+
+_CATCH_UP: Final = describe_request([ConfigResource(ResourceType.TOPIC, ".")], include_synonyms=False)
+"""No topic has this name. Before a node says so, it applies what the controller has committed."""
+
+
+@frozen
+class Operator:
+    """The user that runs the command. `user` is None if only the brokers know the name, as with a certificate."""
+
+    user: str | None = None
+    has_cluster_secret: bool = False
+
+
+def with_current_admin(
+    servers: str, timeout_ms: int, server_properties: str | None, call: Callable[[Admin, Operator], Awaitable[_Result]]
+) -> _Result:
+    """Run a call that may take long. The arguments are the options of the command."""
+    connect: Connect
+    if server_properties is not None:
+        from raftkafka.cli.as_node import as_node
+
+        servers, connect = as_node(server_properties, among=servers if was_typed("bootstrap_server") else None)
+        operator = Operator(has_cluster_secret=True)
+    else:
+        options: SecurityOptions = client_options()  # type: ignore[assignment]
+        security = client_security(options, protocol=protocol_of(servers))
+        connect = FirstContact(security, "rk-admin", min(timeout_ms, CONNECT_TIMEOUT_MS_MAX))
+        is_anonymous = security.tls is None and security.login is None
+        operator = Operator(user=ANONYMOUS if is_anonymous else options.get("sasl_plain_username"))
+
+    async def asked() -> _Result:
+        checked = partial(connect_if_current, connect, timeout_ms / 1000)
+        async with Admin(servers, connect=checked, default_api_timeout_ms=timeout_ms) as admin:
+            with told_when_slow(servers, timeout_ms):
+                await admin.known_topics(())
+            return await call(admin, operator)
+
+    return run(asked())
+
+
+async def connect_if_current(connect: Connect, timeout_s: float, host: str, port: int) -> Channel:
+    """Raises NotReachableError if the node cannot reach the controller, so that the client tries another one."""
+    channel = await connect(host, port)
+    try:
+        # A node without a controller waits for one. Give up early enough to report that.
+        code = await _quorum_error(channel, timeout_s / 2)
+        if code is ErrorCode.NONE:
+            await channel.request(_CATCH_UP, timeout_s=timeout_s)
+        elif code is not ErrorCode.CLUSTER_AUTHORIZATION_FAILED:  # the first call reports the missing right
+            raise NotReachableError("the node has no contact with a controller, so its metadata may be outdated")
+    except BaseException:
+        channel.abort()
+        raise
+    return channel
+
+
+async def _quorum_error(channel: Channel, timeout_s: float) -> ErrorCode:
+    try:
+        response = await channel.request(DescribeQuorum(), timeout_s=timeout_s)
+    except ApiError as error:
+        return error.code
+    except RequestTimedOutError:
+        return ErrorCode.REQUEST_TIMED_OUT
+    assert isinstance(response, DescribeQuorumResponse)
+    # A node that cannot ask the controller responds with its own view, which lacks the progress of other nodes.
+    is_from_leader = any(each.node_id == response.leader_id and each.log_end_index >= 0 for each in response.voters)
+    return response.error_code or (ErrorCode.NONE if is_from_leader else ErrorCode.NOT_CONTROLLER)

@@ -1,0 +1,84 @@
+"""Plans the changes of ACLs and quotas. Layer 5, pure."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import replace
+from typing import Final
+
+from raftkafka.cli.acl import sentence
+from raftkafka.cli.cluster_file.contents import Quota
+from raftkafka.cli.cluster_file.plan.changes import Change, Guard, Plan, Step, details_of, differing
+from raftkafka.cli.cluster_file.writing import number_text
+from raftkafka.cli.config.target import Target
+from raftkafka.metadata.idle_acls import why_idle
+from raftkafka.metadata.quotas import ENTITIES_MAX
+from raftkafka.metadata.rights import ACLS_MAX
+from raftkafka.model.api.quotas import IP, QuotaAlteration, QuotaOperation, QuotaSubject
+from raftkafka.model.rights import AclBinding, AclPermission, AclResourceType, PatternType
+from raftkafka.security.acls import Caller, Rights
+
+STRANGER: Final = Caller(principal="User:\0", host="\0")
+"""A client that no ACL names."""
+
+
+def plan_acls(
+    plan: Plan, wanted: Mapping[AclBinding, int], existing: Mapping[AclBinding, int] | None, *, is_open: bool
+) -> None:
+    """`is_open` is `allow.everyone.if.no.acl.found`."""
+    if existing is None:
+        if wanted:
+            plan.refuse(min(wanted.values()), "the cluster would not enforce ACLs: set authorizer.class.name first")
+        return
+    added = [acl for acl in wanted if acl not in existing]
+    # Denials go before rights. Rights on the cluster follow them at once, because the next request may need them.
+    for acl in sorted(added, key=lambda it: (_allows(it), it.resource_type != AclResourceType.CLUSTER)):
+        if why := why_idle(acl):
+            plan.refuse(wanted[acl], why)
+        plan.changes.append(Change(step=Step.ADD_ACLS, row=acl, text=f"+ acl {sentence(acl)}", line=wanted[acl]))
+    plan.check_limit(len(existing) + len(added), ACLS_MAX, "ACLs")
+    when_open, when_closed = Rights(wanted, allow_without_acls=True), Rights(wanted)
+    for acl in sorted(existing.keys() - wanted.keys(), key=sentence):
+        step, needs = Step.REMOVE_RIGHTS, {Guard.DELETION: "the file does not list it"}
+        if not _allows(acl):
+            step, needs = Step.REMOVE_DENIALS, {Guard.REMOVED_DENIAL: "a user may gain access"}
+        elif is_open and _lets_strangers(when_open, acl) and not _lets_strangers(when_closed, acl):
+            needs[Guard.REMOVED_DENIAL] = "allow.everyone.if.no.acl.found opens a resource without ACLs to all users"
+        plan.add_deletion(Change(step=step, row=acl, text=f"- acl {sentence(acl)}", needs=needs))
+
+
+def _allows(acl: AclBinding) -> bool:
+    return acl.permission_type == AclPermission.ALLOW
+
+
+def _lets_strangers(rights: Rights, acl: AclBinding) -> bool:
+    """Whether any user may do this on some resource of the ACL's pattern."""
+    name = acl.resource_name + ("\0" if acl.pattern_type == PatternType.PREFIXED else "")
+    return rights.allows(STRANGER, acl.operation, acl.resource_type, name)
+
+
+def plan_quotas(plan: Plan, wanted: Mapping[QuotaSubject, Quota], existing: Mapping[QuotaSubject, Quota]) -> None:
+    for subject, quota in wanted.items():
+        before = existing[subject].values if subject in existing else {}
+        if differing(before, quota.values):
+            plan.changes.append(replace(_quota_change(subject, before, quota.values), line=quota.line))
+    for subject, quota in existing.items():
+        if subject not in wanted:
+            needs = {Guard.DELETION: "the file does not list it"}
+            plan.add_deletion(replace(_quota_change(subject, quota.values, {}), needs=needs))
+    clients = [each for each in {*wanted, *existing} if each[0].entity_type != IP]
+    plan.check_limit(len(clients), ENTITIES_MAX, "quotas")
+
+
+def _quota_change(subject: QuotaSubject, before: Mapping[str, float], after: Mapping[str, float]) -> Change:
+    operations = [
+        QuotaOperation(key=key, value=after.get(key, 0.0), remove=key not in after) for key in differing(before, after)
+    ]
+    old, new = [{key: number_text(value) for key, value in each.items()} for each in (before, after)]
+    sign = "~" if before and after else "+" if after else "-"
+    return Change(
+        step=Step.QUOTAS,
+        row=QuotaAlteration(entity=subject, operations=tuple(operations)),
+        text=f"{sign} quota of {Target(parts=subject)}",
+        details=tuple(details_of(old, new)),
+    )
