@@ -9,7 +9,6 @@ from __future__ import annotations
 import asyncio
 import logging
 import secrets
-import socket
 from asyncio.tasks import sleep
 from collections.abc import Callable
 from functools import partial
@@ -23,11 +22,11 @@ from raftkafka.broker import background
 from raftkafka.broker.task_kinds import TaskKind, Unit
 from raftkafka.compiled.status import status as compiled_status
 from raftkafka.metadata.image import Image
-from raftkafka.model.api.broker_lifecycle import ListenerEndpoint
 from raftkafka.model.errors import InvariantViolationError, RaftKafkaError
 from raftkafka.model.features import SUPPORTED, FeatureRange
 from raftkafka.model.ids import BrokerEpoch
-from raftkafka.model.settings.values import Listener, Settings
+from raftkafka.model.settings.values import Settings
+from raftkafka.node.advertised import advertised
 from raftkafka.node.assembly import Parts, assemble
 from raftkafka.node.history_evidence import establish_history
 from raftkafka.node.parts.http import ONLY_METRICS, serves_console
@@ -178,7 +177,7 @@ class Node:
             raise
         parts.log_dirs.history.start()
         parts.reconciler.start()
-        parts.registration.start(_advertised(self.settings, [server.port for server in parts.servers]))
+        parts.registration.start(advertised(self.settings, [server.port for server in parts.servers]))
         parts.housekeeping.start()
         if parts.tiering is not None:
             parts.tiering.start()
@@ -326,18 +325,3 @@ async def _say_until(state: Callable[[], tuple[bool, str]], *, interval_s: float
             said = reason
             _log.info("%s", reason)
         await sleep(interval_s)
-
-
-def _advertised(settings: Settings, ports: list[int]) -> tuple[ListenerEndpoint, ...]:
-    """The endpoints for clients: `advertised.listeners` if set, or else the listeners with their bound ports."""
-    given = {listener.name: listener for listener in settings.advertised_listeners}
-    endpoints: list[ListenerEndpoint] = []
-    for listener, port in zip(settings.listeners, ports, strict=True):
-        shown = given.get(listener.name) or Listener(name=listener.name, host=listener.host, port=0)
-        endpoints.append(ListenerEndpoint(name=shown.name, host=_reachable(shown.host), port=shown.port or port))
-    return tuple(endpoints)
-
-
-def _reachable(host: str) -> str:
-    """The host to advertise. A listener on all interfaces advertises this machine's name."""
-    return socket.gethostname() if host in {"", "0.0.0.0", "::"} else host

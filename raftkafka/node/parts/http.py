@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import hashlib
-import socket
 from collections.abc import Callable
 from functools import cache
 from typing import TYPE_CHECKING, Final
@@ -20,8 +19,9 @@ from raftkafka.model.rights import (
     CredentialKey,
     ScramMechanism,
 )
-from raftkafka.model.settings.validate import is_every_interface, is_loopback
+from raftkafka.model.settings.validate import is_loopback
 from raftkafka.model.settings.values import Settings
+from raftkafka.node.advertised import endpoint_of
 from raftkafka.node.parts.given import Given
 from raftkafka.node.parts.security import Security
 from raftkafka.ports.access import Caller
@@ -32,6 +32,7 @@ if TYPE_CHECKING:
     from raftkafka.console.node import ConnectAs
     from raftkafka.listeners.http.app import Console
     from raftkafka.listeners.http.server import HttpServer
+    from raftkafka.node.parts.own_listener import OwnListener
 
 ONLY_METRICS: Final = (
     "metrics and health only (the console beyond loopback needs http.auth.token.file or authorizer.class.name)"
@@ -77,10 +78,6 @@ def http_port(
         listener=listener.name,
     )
 
-    def address() -> tuple[str, int]:
-        host = settings.listeners[0].host
-        return ("::1" if host == "::" else "127.0.0.1") if is_every_interface(host) else host, own_port()
-
     @cache
     def views() -> CallerViews:
         from raftkafka.broker.access.caller_view import CallerViews
@@ -94,7 +91,9 @@ def http_port(
         # Imported at the first request: most nodes never get one, and the console loads the client.
         from raftkafka.console.app import Console as RealConsole
         from raftkafka.console.node import ConsoleNode, NodeFacts
+        from raftkafka.node.parts.own_listener import OwnListener
 
+        own = OwnListener(settings, own_port)
         return RealConsole(
             ConsoleNode(
                 facts=NodeFacts(
@@ -104,8 +103,8 @@ def http_port(
                     sessions=access,
                     clock=given.clock,
                 ),
-                address=address,
-                connect_as=_connect_as(given, security),
+                address=own.address,
+                connect_as=_connect_as(given, security, own),
                 connect=_connect_plainly,
                 view_of=view_of,
             )
@@ -119,7 +118,7 @@ def http_port(
         hosts=allowed_hosts(
             listener,
             given=settings.http_allowed_hosts,
-            advertised=[each.host or socket.gethostname() for each in settings.advertised_listeners],
+            advertised=[endpoint_of(settings, each, each.port).host for each in settings.listeners],
         ),
         access=access,
         console=console if serves_console(settings) else None,
@@ -164,7 +163,7 @@ async def _connect_plainly(host: str, port: int) -> Channel:
     return await SlicedConnection.open(host, port, client_id="raftkafka-console", connect_timeout_s=CONNECT_TIMEOUT_S)
 
 
-def _connect_as(given: Given, security: Security) -> ConnectAs | None:
+def _connect_as(given: Given, security: Security, own: OwnListener) -> ConnectAs | None:
     """Connect on behalf of a caller, using the cluster secret. None if the listener is not secured."""
     settings = given.settings
     listener = settings.listeners[0].name
@@ -180,9 +179,10 @@ def _connect_as(given: Given, security: Security) -> ConnectAs | None:
         acting = Acting(user=caller.user or ANONYMOUS, host=caller.address)
 
         async def connect(host: str, port: int) -> Channel:
+            route = own.route(host, port, None if tls is None else tls.client_context())
             return await SlicedConnection.open(
-                host,
-                port,
+                route.host,
+                route.port,
                 client_id="raftkafka-console",
                 connect_timeout_s=CONNECT_TIMEOUT_S,
                 node_auth=NodeCredentials(
@@ -191,7 +191,7 @@ def _connect_as(given: Given, security: Security) -> ConnectAs | None:
                     cluster_id=given.store.image.cluster_id,
                     acting=acting,
                 ),
-                tls=None if tls is None else tls.client_context(),
+                tls=route.tls,
             )
 
         return connect

@@ -1,0 +1,26 @@
+"""The addresses that a node tells its clients and peers. Layer 5."""
+
+from __future__ import annotations
+
+import socket
+from collections.abc import Sequence
+
+from raftkafka.model.api.broker_lifecycle import ListenerEndpoint
+from raftkafka.model.settings.values import Listener, Settings
+
+
+def advertised(settings: Settings, ports: Sequence[int]) -> tuple[ListenerEndpoint, ...]:
+    """The endpoints of all listeners, which are bound to `ports`."""
+    return tuple([endpoint_of(settings, *each) for each in zip(settings.listeners, ports, strict=True)])
+
+
+def endpoint_of(settings: Settings, listener: Listener, port: int) -> ListenerEndpoint:
+    """The listener's entry in `advertised.listeners` if it has one, or else its host with the bound `port`."""
+    given = {each.name: each for each in settings.advertised_listeners}
+    shown = given.get(listener.name) or Listener(name=listener.name, host=listener.host, port=0)
+    return ListenerEndpoint(name=shown.name, host=_reachable(shown.host), port=shown.port or port)
+
+
+def _reachable(host: str) -> str:
+    """The host to advertise. A listener on all interfaces advertises this machine's name."""
+    return socket.gethostname() if host in {"", "0.0.0.0", "::"} else host
