@@ -1,7 +1,7 @@
 // A table that renders only the visible rows, so that 10,000 rows scroll smoothly.
 //
-// Columns fit their content up to a limit. A table wider than the page scrolls horizontally on its own.
-// All rows have the same height. An unchanged row keeps its element, and so its focus and typed input.
+// Columns fit their content. If the page is too narrow for that, the widest columns wrap their text, and such rows grow.
+// On phones the table scrolls horizontally instead. An unchanged row keeps its element, and so its focus and typed input.
 // Keys follow the WAI-ARIA grid pattern: arrows, Home, End, Page Up and Page Down move, Enter opens, Space selects.
 
 import { h, put } from "../dom.js";
@@ -9,11 +9,12 @@ import { t } from "../i18n/texts.js";
 
 const ROW_PX = 34; // --row of tokens.css
 const SPARE_ROWS = 6;
+const PASSES_MAX = 3; // rows that grow can bring a scroll bar, which makes others wrap
 const GAP_PX = 16; // between columns, and 12 at both ends
 const ENDS_PX = 24;
 const REST_MS = 80; // rows that scroll past are not completed
 const SELECT_PX = 18;
-const FITTED_PX_MAX = 480;
+const WRAPPED_PX_MIN = 140;
 const FITTED_CUT_PX_MAX = 640;
 const NARROW = matchMedia("(max-width: 640px)");
 const WIDTH = /^(?:minmax\()?(\d+)px(?:, (.+)\))?$/;
@@ -37,14 +38,16 @@ export class Table {
     this.active = 0;
     this.made = new Map();
     this.fitted = new Map();
+    this.heights = new Map(); // by key, of the rows that have been drawn
+    this.tops = [0]; // of each row, and the end of the last one
     this.head = h("div.grid-row.grid-head", { role: "row" });
     this.body = h("div.grid-body", { role: "rowgroup" });
     this.nothing = h("div.grid-empty", { hidden: true }, empty);
     this.element = h("div.grid", { role: "grid", "aria-label": label, class: short ? "short" : "", onscroll: () => this.#draw(), onkeydown: (event) => this.#onKey(event) },
       h("div", { role: "rowgroup" }, this.head), this.body, this.nothing);
     new ResizeObserver(() => {
-      this.#draw();
-      this.#fit();
+      this.#layOut();
+      this.#draw(true);
     }).observe(this.element);
     this.#restyle();
   }
@@ -78,7 +81,7 @@ export class Table {
     let wider = false;
     this.columns.forEach(({ name, cut }, index) => {
       const cells = (cut && !NARROW.matches ? [this.head] : rows).map((row) => row.children[index + first]).filter(Boolean);
-      const needed = Math.min(!NARROW.matches ? FITTED_PX_MAX : cut ? FITTED_CUT_PX_MAX : Infinity, Math.max(0, ...cells.filter((cell) => cell.scrollWidth > cell.clientWidth).map((cell) => cell.scrollWidth + 1)));
+      const needed = Math.min(cut ? FITTED_CUT_PX_MAX : Infinity, Math.max(0, ...cells.filter((cell) => cell.scrollWidth > cell.clientWidth).map((cell) => cell.scrollWidth + 1)));
       if (needed <= (this.fitted.get(name) ?? 0)) return;
       this.fitted.set(name, needed);
       wider = true;
@@ -87,16 +90,48 @@ export class Table {
   }
 
   #layOut() {
-    const widths = this.columns.map(({ name, width = "minmax(60px, 1fr)" }) => {
+    const columns = this.columns.map(({ name, width = "minmax(60px, 1fr)" }) => {
       const [, given, most] = WIDTH.exec(width);
-      const least = Math.max(Number(given), this.fitted.get(name) ?? 0);
-      return [least, most === undefined || parseFloat(most) <= least && most.endsWith("px") ? `${least}px` : `minmax(${least}px, ${most})`];
+      return { given: Number(given), needed: Math.max(Number(given), this.fitted.get(name) ?? 0), most };
     });
-    if (this.selects) widths.unshift([SELECT_PX, `${SELECT_PX}px`]);
-    this.template = widths.map(([, width]) => width).join(" ");
-    const whole = widths.reduce((sum, [least]) => sum + least, ENDS_PX + GAP_PX * (widths.length - 1));
-    for (const each of [this.head, this.body]) each.style.setProperty("min-width", `${whole}px`);
-    for (const row of [this.head, ...this.body.children]) row.style.setProperty("grid-template-columns", this.template);
+    if (this.selects) columns.unshift({ given: SELECT_PX, needed: SELECT_PX });
+    const spacing = ENDS_PX + GAP_PX * (columns.length - 1);
+    const widths = share(columns, NARROW.matches || !this.element.clientWidth ? Infinity : this.element.clientWidth - spacing);
+    this.wraps = columns.map(({ needed }, index) => widths[index] < needed);
+    this.template = columns.map(({ most }, index) => track(widths[index], most)).join(" ");
+    for (const each of [this.head, this.body]) each.style.setProperty("min-width", `${spacing + sum(widths)}px`);
+    for (const row of [this.head, ...this.body.children]) this.#shape(row);
+  }
+
+  #shape(row) {
+    row.style.setProperty("grid-template-columns", this.template);
+    if (row !== this.head) for (const [index, each] of [...row.children].entries()) each.classList.toggle("wraps", this.wraps[index]);
+    return row;
+  }
+
+  /** Notes the heights of the drawn rows, and returns whether one has changed. */
+  #measure() {
+    const changed = [...this.made].filter(([key, { element }]) => element.offsetHeight && element.offsetHeight !== (this.heights.get(key) ?? ROW_PX));
+    for (const [key, { element }] of changed) this.heights.set(key, element.offsetHeight);
+    return changed.length > 0;
+  }
+
+  #stack() {
+    const known = this.heights;
+    this.heights = new Map(); // forgets the rows that are gone
+    this.tops = [0];
+    for (const row of this.rows) {
+      const key = String(this.key(row));
+      if (known.has(key)) this.heights.set(key, known.get(key));
+      this.tops.push(this.tops.at(-1) + (known.get(key) ?? ROW_PX));
+    }
+    this.body.style.setProperty("height", `${this.tops.at(-1)}px`);
+  }
+
+  /** The number of rows that begin above this position. */
+  #above(position) {
+    const index = this.tops.findIndex((top) => top >= position);
+    return index < 0 ? this.rows.length : index;
   }
 
   #restyle() {
@@ -130,14 +165,14 @@ export class Table {
     this.nothing.hidden = this.rows.length > 0;
     this.active = Math.max(0, Math.min(this.active, this.rows.length - 1));
     this.element.setAttribute("aria-rowcount", String(this.rows.length + 1));
-    this.body.style.setProperty("height", `${this.rows.length * ROW_PX}px`);
+    this.#stack();
     this.#draw(true);
   }
 
-  #draw(changed = false) {
+  #draw(changed = false, passes = PASSES_MAX) {
     const height = this.element.clientHeight || 600;
-    const first = Math.max(0, Math.floor(this.element.scrollTop / ROW_PX) - SPARE_ROWS);
-    const end = Math.min(this.rows.length, Math.ceil((this.element.scrollTop + height) / ROW_PX) + SPARE_ROWS);
+    const first = Math.max(0, this.#above(this.element.scrollTop) - SPARE_ROWS);
+    const end = Math.min(this.rows.length, this.#above(this.element.scrollTop + height) + SPARE_ROWS);
     if (!changed && first === this.first && end === this.end) return;
     Object.assign(this, { first, end });
     const wanted = new Map();
@@ -157,6 +192,10 @@ export class Table {
     for (const each of [...this.body.children]) if (wanted.get(each.dataset.key)?.element !== each) each.remove();
     this.made = wanted;
     this.#fit();
+    if (passes > 0 && this.#measure()) {
+      this.#stack();
+      this.#draw(true, passes - 1);
+    }
     clearTimeout(this.resting);
     if (this.complete) this.resting = setTimeout(() => this.#complete(), REST_MS);
   }
@@ -178,7 +217,7 @@ export class Table {
       made = { print, element: this.#make(row, key) };
       if (hadFocus) this.focusedKey = key;
     }
-    made.element.style.setProperty("top", `${index * ROW_PX}px`);
+    made.element.style.setProperty("top", `${this.tops[index]}px`);
     made.element.setAttribute("aria-rowindex", String(index + 2));
     made.element.tabIndex = index === this.active ? 0 : -1;
     wanted.set(key, made);
@@ -188,7 +227,6 @@ export class Table {
     const mark = this.selects ? h("input", { type: "checkbox", tabindex: "-1", checked: this.selected.has(this.key(row)), "aria-label": t("table.select", { name: key }), onchange: () => this.#toggle(row) }) : null;
     const element = h("div.grid-row", {
       role: "row", "data-key": key, class: this.onOpen ? "opens" : "", "aria-selected": this.selects ? String(this.selected.has(this.key(row))) : undefined,
-      style: { "grid-template-columns": this.template },
       onfocus: () => this.#activate(key),
       onclick: (event) => {
         if (this.onOpen && !event.target.closest("a, button, input, select, label") && String(getSelection()) === "") this.onOpen(row);
@@ -197,7 +235,7 @@ export class Table {
       const content = cell(column, row);
       return h("div.cell", { role: "gridcell", class: [column.right && "right", column.mono && "mono"].filter(Boolean).join(" "), title: typeof content === "string" ? content : undefined }, content);
     }));
-    return element;
+    return this.#shape(element);
   }
 
   #activate(key) {
@@ -244,13 +282,29 @@ export class Table {
     const index = Math.max(0, Math.min(this.rows.length - 1, wanted));
     this.active = index;
     this.focusedKey = String(this.key(this.rows[index]));
-    const top = index * ROW_PX;
+    const [top, bottom] = this.tops.slice(index, index + 2);
     const view = this.element.clientHeight - ROW_PX; // the head covers one row
     if (top < this.element.scrollTop) this.element.scrollTop = top;
-    else if (top + ROW_PX > this.element.scrollTop + view) this.element.scrollTop = top + ROW_PX - view;
+    else if (bottom > this.element.scrollTop + view) this.element.scrollTop = bottom - view;
     this.#draw(true);
     this.made.get(this.focusedKey)?.element.focus({ preventScroll: true });
   }
+}
+
+/** The widths of the columns within `room` pixels: the widest ones give way first, and none gets less than it was given. */
+function share(columns, room) {
+  const limited = (limit) => columns.map(({ given, needed }) => Math.max(given, Math.min(needed, limit)));
+  let limit = Math.min(room, Math.max(...columns.map(({ needed }) => needed)));
+  while (limit > WRAPPED_PX_MIN && sum(limited(limit)) > room) limit -= 1;
+  return limited(Math.max(limit, WRAPPED_PX_MIN));
+}
+
+function track(least, most) {
+  return most === undefined || most.endsWith("px") && parseFloat(most) <= least ? `${least}px` : `minmax(${least}px, ${most})`;
+}
+
+function sum(numbers) {
+  return numbers.reduce((total, each) => total + each, 0);
 }
 
 /** A value that cannot be shown spoils its own cell, and not the page. */

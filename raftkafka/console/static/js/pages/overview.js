@@ -43,7 +43,7 @@ async function openCluster({ root, signal }) {
     if (cluster.throughput === null) setTimeout(() => line?.refresh(), FIRST_RATES_MS);
     put(raftNote, t("raft.note", { term: number(cluster.raft.term), index: number(cluster.raft.commit_index) }));
   });
-  put(root, head(t("overview.title")), line, verdict, tiles, charts(signal), h("div.columns", {},
+  put(root, head(t("overview.title")), line, verdict, tiles, charts(signal), h("div.columns.of-hosts", {},
     card(t("nav.brokers"), brokers.element, { inside: false }),
     card(t("raft"), raft.element, { inside: false, note: raftNote })));
 }
