@@ -12,10 +12,11 @@ import hashlib
 import hmac
 import secrets
 from collections import Counter
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from typing import Final, NamedTuple, Protocol
 
-from raftkafka.listeners.http.attempts import Attempts
+from raftkafka.listeners.http.attempts import Attempt, Attempts
 from raftkafka.listeners.http.refusals import HttpRefusals
 from raftkafka.ports.access import Caller, TooManyFailuresError
 from raftkafka.security.login import LoginState, session_of
@@ -24,6 +25,8 @@ SESSION_S: Final = 12 * 3_600.0
 SESSIONS_MAX: Final = 1_000
 USER: Final = "admin"
 """The user name of a caller that presents the token."""
+_TOKEN_USER: Final = b""
+"""Stands for the token in the limit on logins, where no user's hash equals it."""
 
 
 class Users(Protocol):
@@ -115,33 +118,39 @@ class Access:
         """
         if not self.login_required:
             return False
-        self._charge(address, "", "token")
         given = hashlib.sha256(text.encode("utf-8", "surrogateescape")).digest()
-        return self._settle(address, "", "token", is_right=hmac.compare_digest(given, self._token or b""))
+        attempt = Attempt(address, _TOKEN_USER, self._digest(b"token", text))
+        with self._auditing_limit(address, "", "token"):
+            self._attempts.charge(attempt)
+            return self._settle(attempt, "", "token", is_right=hmac.compare_digest(given, self._token or b""))
 
     async def is_password(self, user: str, password: str, address: str) -> bool:
         """Verify a password; False if user logins are disabled. Raises TooManyFailuresError like `is_token`."""
         if not self.login_required:
             return False
         async with self._attempts.turn(address):
-            self._charge(address, user, "password")
-            before = self._credential(user)
-            is_right = self._users is not None and await self._users.is_right(user, password)
-            # The password may have been changed during the check.
-            return self._settle(address, user, "password", is_right=is_right and before == self._credential(user))
+            before, name = self._credential(user), self._digest(b"user", user)
+            attempt = Attempt(address, name, self._digest(b"password" + name + before, password))
+            with self._auditing_limit(address, user, "password"):
+                self._attempts.charge(attempt)
+                is_right = self._users is not None and await self._users.is_right(user, password)
+                # The password may have been changed during the check.
+                return self._settle(attempt, user, "password", is_right=is_right and before == self._credential(user))
 
-    def _charge(self, address: str, user: str, mechanism: str) -> None:
+    @contextmanager
+    def _auditing_limit(self, address: str, user: str, mechanism: str) -> Iterator[None]:
         try:
-            self._attempts.charge(address)
+            yield
         except TooManyFailuresError:
             self.refusals.login(address, user=user, mechanism=mechanism, reason="too many failed logins")
             raise
 
-    def _settle(self, address: str, user: str, mechanism: str, *, is_right: bool) -> bool:
+    def _settle(self, attempt: Attempt, user: str, mechanism: str, *, is_right: bool) -> bool:
         if is_right:
-            self._attempts.refund(address)
+            self._attempts.refund(attempt)
         else:
-            self.refusals.login(address, user=user, mechanism=mechanism, reason="wrong credentials")
+            self._attempts.note_wrong(attempt)
+            self.refusals.login(attempt.address, user=user, mechanism=mechanism, reason="wrong credentials")
         return is_right
 
     def new_session(self, *, logged_in: bool, user: str | None = None) -> str:
@@ -190,5 +199,7 @@ class Access:
         )
 
     def _signed(self, purpose: bytes, text: str) -> str:
-        message = purpose + b"\0" + text.encode("utf-8", "surrogateescape")
-        return hmac.digest(self._key, message, "sha256").hex()
+        return self._digest(purpose, text).hex()
+
+    def _digest(self, purpose: bytes, text: str) -> bytes:
+        return hmac.digest(self._key, purpose + b"\0" + text.encode("utf-8", "surrogatepass"), "sha256")

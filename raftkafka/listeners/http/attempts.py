@@ -1,7 +1,13 @@
 """The limit on failed logins from one address. Layer 4.
 
-Invariant: only time restores a failed attempt. An attempt is charged before its credentials are checked, and a
-successful one gets back its own charge and nothing else.
+Several programs can share an address, and one of them may keep sending an outdated password. Two rules serve the others:
+
+- A user who has logged in from the address may borrow an attempt when none is left.
+- A wrong password that has run into the limit takes no further attempt, so the restored ones go to other logins.
+
+Invariant: only time restores a failed attempt, also a borrowed one. An attempt is charged before its credentials are
+checked, and a successful one gets back its own charge and nothing else. Borrowing therefore does not raise the rate of
+guesses. A correct password is never checked for free, because its success would tell it from the wrong ones.
 """
 
 from __future__ import annotations
@@ -9,7 +15,8 @@ from __future__ import annotations
 import asyncio
 from collections import OrderedDict
 from collections.abc import Callable
-from typing import Final
+from dataclasses import dataclass, field
+from typing import Final, NamedTuple
 from weakref import WeakValueDictionary
 
 from raftkafka.ports.access import TooManyFailuresError
@@ -17,44 +24,114 @@ from raftkafka.ports.access import TooManyFailuresError
 FAILURES_MAX: Final = 10
 """An address may fail this many times, and after that once every FAILURE_S seconds."""
 FAILURE_S: Final = 10.0
+BORROWED_MAX: Final = 10
+"""The most attempts that an address can owe."""
+WRONG_OF_BORROWER_MAX: Final = 3
+"""After this many different wrong passwords, a user cannot borrow: the password is being guessed."""
+WRONG_MAX: Final = FAILURES_MAX + BORROWED_MAX
+"""The wrong passwords that are remembered for one address."""
 ADDRESSES_MAX: Final = 10_000
+LOGINS_MAX: Final = 10_000
+
+
+class Attempt(NamedTuple):
+    """`user` and `secret` are keyed hashes. `secret` differs between users, and changes with the stored password."""
+
+    address: str
+    user: bytes
+    secret: bytes
+
+
+@dataclass(slots=True, kw_only=True)
+class _Failures:
+    """What is known of an address until all of its attempts are restored."""
+
+    left: float
+    """The remaining attempts at the time `at`; negative if some are borrowed."""
+    at: float
+    wrong: dict[bytes, bytes] = field(default_factory=dict)
+    """The user of each wrong secret, oldest first."""
+    stale: tuple[bytes, ...] = ()
+    """The wrong secrets that were sent again while no attempt was left."""
 
 
 class Attempts:
-    """`now` is the loop's clock."""
+    """`now` is the loop's clock. Call `charge`, check the credentials, and then call `refund` or `note_wrong`."""
 
     def __init__(self, now: Callable[[], float]) -> None:
         self._now = now
-        self._left: OrderedDict[str, tuple[float, float]] = OrderedDict()
-        """For each address, the remaining attempts and the time when they were computed."""
+        self._failures: OrderedDict[str, _Failures] = OrderedDict()
+        self._logins: OrderedDict[tuple[str, bytes], None] = OrderedDict()
+        """The addresses and users of successful logins, least recent first."""
         self._turns: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
 
     def __len__(self) -> int:
-        """The number of addresses that are remembered."""
-        return len(self._left)
+        """The number of addresses whose failures are remembered."""
+        return len(self._failures)
 
     def turn(self, address: str) -> asyncio.Lock:
         """Hold this during a check that suspends. Otherwise parallel requests with the right password would use up the limit."""
         return self._turns.setdefault(address, asyncio.Lock())
 
-    def charge(self, address: str) -> None:
-        """Raises TooManyFailuresError if the address has no attempt left."""
-        left = self._left_of(address)
-        if left < 1:
-            raise TooManyFailuresError((1 - left) * FAILURE_S)
-        self._left[address] = left - 1, self._now()
-        self._left.move_to_end(address)
-        if len(self._left) > ADDRESSES_MAX:
-            self._left.popitem(last=False)
+    def charge(self, attempt: Attempt) -> None:
+        """Raises TooManyFailuresError if the credentials must not be checked."""
+        failures = self._failures_of(attempt.address)
+        if attempt.secret in failures.stale:
+            raise TooManyFailuresError(FAILURE_S)
+        if failures.left < 1:
+            if attempt.secret in failures.wrong:
+                failures.stale = (*failures.stale, attempt.secret)[-WRONG_MAX:]
+                raise _limit_error(failures.left)
+            if not self._may_borrow(attempt, failures):
+                raise _limit_error(failures.left)
+        failures.left -= 1
+        self._failures[attempt.address] = failures
+        self._failures.move_to_end(attempt.address)
+        if len(self._failures) > ADDRESSES_MAX:
+            self._failures.popitem(last=False)
 
-    def refund(self, address: str) -> None:
+    def refund(self, attempt: Attempt) -> None:
         """The attempt that was charged has succeeded."""
-        left = self._left_of(address) + 1
-        if left >= FAILURES_MAX:
-            self._left.pop(address, None)
-        else:
-            self._left[address] = left, self._now()
+        failures = self._failures_of(attempt.address)
+        failures.left += 1
+        if failures.left >= FAILURES_MAX:
+            self._failures.pop(attempt.address, None)
+        login = attempt.address, attempt.user
+        self._logins[login] = None
+        self._logins.move_to_end(login)
+        if len(self._logins) > LOGINS_MAX:
+            self._logins.popitem(last=False)
 
-    def _left_of(self, address: str) -> float:
-        left, at = self._left.get(address, (float(FAILURES_MAX), self._now()))
-        return min(float(FAILURES_MAX), left + (self._now() - at) / FAILURE_S)
+    def note_wrong(self, attempt: Attempt) -> None:
+        """The attempt that was charged has failed.
+
+        Raises:
+            TooManyFailuresError: it was borrowed. Another response would show who has logged in from the address.
+        """
+        failures = self._failures_of(attempt.address)
+        failures.wrong[attempt.secret] = attempt.user
+        if len(failures.wrong) > WRONG_MAX:
+            del failures.wrong[next(iter(failures.wrong))]
+        if failures.left < 0:
+            raise _limit_error(failures.left)
+
+    def _may_borrow(self, attempt: Attempt, failures: _Failures) -> bool:
+        return (
+            (attempt.address, attempt.user) in self._logins
+            and failures.left - 1 >= -BORROWED_MAX
+            and sum(user == attempt.user for user in failures.wrong.values()) < WRONG_OF_BORROWER_MAX
+        )
+
+    def _failures_of(self, address: str) -> _Failures:
+        now, failures = self._now(), self._failures.get(address)
+        if failures is not None:
+            failures.left += (now - failures.at) / FAILURE_S
+            failures.at = now
+            if failures.left < FAILURES_MAX:
+                return failures
+            del self._failures[address]
+        return _Failures(left=FAILURES_MAX, at=now)
+
+
+def _limit_error(left: float) -> TooManyFailuresError:
+    return TooManyFailuresError((1 - left) * FAILURE_S)

@@ -10,8 +10,9 @@ from base64 import b64encode
 import pytest
 
 from raftkafka.listeners.http import access as access_module
+from raftkafka.listeners.http import attempts as attempts_module
 from raftkafka.listeners.http.access import Access
-from raftkafka.listeners.http.attempts import FAILURES_MAX
+from raftkafka.listeners.http.attempts import BORROWED_MAX, FAILURE_S, FAILURES_MAX
 from raftkafka.listeners.http.refusals import DETAILS_MAX, OMITTED
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.ports.access import TooManyFailuresError
@@ -41,8 +42,13 @@ def users():
 
 
 @pytest.fixture
-def access(users):
-    return Access(token=b"the token", cookie_name=COOKIE, now=lambda: 0.0, users=users)
+def clock():
+    return [0.0]
+
+
+@pytest.fixture
+def access(users, clock):
+    return Access(token=b"the token", cookie_name=COOKIE, now=lambda: clock[0], users=users)
 
 
 @pytest.fixture
@@ -65,6 +71,94 @@ async def test_good_logins_do_not_reset_the_limit(access):
         assert not await access.is_password("bob", "wrong", "a")
     with pytest.raises(TooManyFailuresError):
         await access.is_password("bob", "bob", "a")
+
+
+async def verdict(access, user, password, address="a"):
+    """The HTTP status of a login. The user None sends a token."""
+    try:
+        right = (
+            access.is_token(password, address) if user is None else await access.is_password(user, password, address)
+        )
+    except TooManyFailuresError:
+        return 429
+    return 200 if right else 401
+
+
+@pytest.mark.parametrize("stale", ["alice", "bob", "deleted", None])
+@pytest.mark.parametrize("good", [("alice", "alice"), (None, "the token")])
+async def test_a_stale_password_does_not_lock_out_users_who_have_logged_in(access, clock, good, stale):
+    assert await verdict(access, *good) == await verdict(access, "bob", "bob") == 200
+    refusals = set()
+    for _ in range(150):
+        refusals |= {await verdict(access, stale, "outdated") for _ in range(3)}
+        assert await verdict(access, *good) == 200
+        clock[0] += 1
+    assert refusals == {401, 429}
+
+
+async def test_a_new_password_works_while_the_old_one_is_still_sent(access, users):
+    assert await verdict(access, "alice", "alice") == 200
+    users.passwords["alice"] = "new"
+    assert [await verdict(access, "alice", "alice") for _ in range(12)] == [401] * 10 + [429] * 2
+    assert await verdict(access, "alice", "new") == 200
+    users.passwords["alice"] = "alice"
+    assert await verdict(access, "alice", "alice") == 200
+
+
+async def test_a_stale_password_leaves_the_restored_attempts_to_a_first_login(access, clock):
+    for _ in range(FAILURES_MAX + 1):
+        await verdict(access, "bob", "outdated")
+    assert await verdict(access, "alice", "alice") == 429
+    clock[0] += FAILURE_S
+    assert [await verdict(access, "bob", "outdated"), await verdict(access, "alice", "alice")] == [429, 200]
+
+
+async def test_a_login_counts_only_for_its_address(access):
+    assert await verdict(access, "alice", "alice", "elsewhere") == 200
+    for _ in range(FAILURES_MAX):
+        await verdict(access, "bob", "outdated")
+    assert await verdict(access, "alice", "alice") == 429
+
+
+async def test_the_password_of_a_user_who_has_logged_in_gets_no_more_guesses(access, users):
+    assert await verdict(access, "alice", "alice") == await verdict(access, "bob", "bob") == 200
+    users.checks = 0
+    assert [await verdict(access, "bob", f"guess-{each}") for each in range(30)] == [401] * 10 + [429] * 20
+    assert await verdict(access, "bob", "bob") == 429, "a success would end the search"
+    assert users.checks == FAILURES_MAX
+    assert await verdict(access, "alice", "alice") == 200
+
+
+async def test_borrowed_attempts_do_not_raise_the_rate_of_guesses(access, users, clock):
+    users.passwords = {f"user-{each}": "right" for each in range(15)}
+    for user in users.passwords:
+        assert await verdict(access, user, "right") == 200
+    guesses = 0
+    for restored in range(30):
+        for user in users.passwords:
+            before = users.checks
+            await verdict(access, user, f"guess-{restored}")
+            guesses += users.checks - before
+            await verdict(access, user, "right")
+        assert guesses <= FAILURES_MAX + BORROWED_MAX + restored
+        clock[0] += FAILURE_S
+    assert guesses > FAILURES_MAX + restored
+
+
+async def test_a_refusal_does_not_show_who_has_logged_in(access):
+    assert await verdict(access, "alice", "alice") == 200
+    for _ in range(FAILURES_MAX):
+        await verdict(access, "bob", "outdated")
+    assert await verdict(access, "alice", "guess") == await verdict(access, "carol", "guess") == 429
+
+
+async def test_remembered_logins_are_bounded(access, monkeypatch):
+    monkeypatch.setattr(attempts_module, "LOGINS_MAX", 2)
+    for address in "abc":
+        assert await verdict(access, "alice", "alice", address) == 200
+        for _ in range(FAILURES_MAX):
+            await verdict(access, "bob", "outdated", address)
+    assert [await verdict(access, "alice", "alice", address) for address in "abc"] == [429, 200, 200]
 
 
 async def test_parallel_attempts_count_like_sequential_ones(access, users):
