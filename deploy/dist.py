@@ -42,7 +42,6 @@ FROM_DEPLOY: Final = (
     "README.md",
     "install.sh",
     "uninstall.sh",
-    "bundle.py",
     "raftkafka-logins@.service",
     "raftkafka@.service",
     "raftkafka.target",
@@ -83,7 +82,8 @@ def build(output: Path) -> Path:
         version = version_of(wheels)
         for name in FROM_DEPLOY:
             shutil.copy(ROOT / "deploy" / name, content / name)
-        shutil.copytree(ROOT / "deploy" / "three-machines", content / "three-machines")
+        for name in ("bundle", "three-machines"):
+            shutil.copytree(ROOT / "deploy" / name, content / name, ignore=shutil.ignore_patterns("__pycache__"))
         shutil.copy(ROOT / "docs" / "operations" / "deploying.md", content)
         shutil.copy(ROOT / "LICENSE", content / "LICENSE")
         return pack(content, output, version=version)

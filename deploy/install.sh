@@ -123,8 +123,9 @@ fi
 
 # A wrong bundle is refused before anything changes.
 
+installer=(env "PYTHONPATH=$here" "$python" -P -s -B -m bundle)
 if [[ $bundle ]]; then
-  plan=$("$python" -I "$here/bundle.py" check "$bundle" "${choices[@]}") || exit 1
+  plan=$("${installer[@]}" check "$bundle" "${choices[@]}") || exit 1
   read -r node due <<<"$plan"
   # A renewal from last year's archive must not downgrade the program.
   previous=$(readlink "$opt/bin") || true
@@ -210,7 +211,7 @@ create_samples() {
 
 if [[ $bundle ]]; then
   [[ ! $dry ]] || say "files to write to $etc: ${due:-none}"
-  run "$python" -I "$here/bundle.py" install "$bundle" "${choices[@]}"
+  run "${installer[@]}" install "$bundle" "${choices[@]}"
   run systemctl enable --quiet "raftkafka@$node" raftkafka.target
 elif [[ ! -e $etc/bundle.json ]]; then
   create_samples

@@ -1,4 +1,4 @@
-"""deploy/bundle.py installs a bundle of `rk deploy` into a directory that stands for a machine, or refuses it."""
+"""deploy/bundle installs a bundle of `rk deploy` into a directory that stands for a machine, or refuses it."""
 
 from __future__ import annotations
 
@@ -9,11 +9,14 @@ from pathlib import Path
 
 import pytest
 
-from deploy.bundle import Bundle, BundleError, Choices, Installation, Machine
+from deploy.bundle.contents import Bundle, BundleError
+from deploy.bundle.installation import Choices, Installation, Machine
 from raftkafka.cli.authority_files import read_authority
 from raftkafka.cli.main import main
 from raftkafka.security.authority import issue
 from tests.clusters import ROOT
+
+pytestmark = pytest.mark.long
 
 HOSTS = ("127.0.0.1", "127.0.0.2", "127.0.0.3")
 HOST = HOSTS[0]
@@ -126,7 +129,7 @@ def test_another_secret_needs_consent(out, machine):
     old = (machine.etc / "cluster.secret").read_bytes()
     (out / "secrets/cluster.secret").write_text("another secret of enough bytes")
     assert "another secret" in refusal(deploy(out) / HOST, machine, edited="replace")
-    assert install(out / HOST, machine, replace_secrets=True) == ["cluster.secret"]
+    assert install(out / HOST, machine, replace_secrets=True) == ["cluster.secret", "logins.json"]
     assert (machine.etc / "cluster.secret.before-1").read_bytes() == old
 
 
@@ -139,8 +142,18 @@ def test_an_edit_is_never_lost(out, machine):
     assert "was edited" in refusal(deploy(out, "--registry") / HOST, machine)
     assert install(out / HOST, machine, edited="keep") == []
     assert path.read_text() == edited
+    deploy(out, "--set", "num.partitions=3")
     assert install(out / HOST, machine, edited="replace") == [path.name]
     assert (machine.etc / f"{path.name}.before-1").read_text() == edited
+
+
+def test_a_certificate_that_was_renewed_by_hand_is_replaced_without_other_edits(out, machine):
+    install(out / HOST, machine)
+    with (machine.etc / "server-1.properties").open("a") as file:
+        file.write("broker.rack=east\n")
+    shutil.copy(deploy(out, "--renew") / HOST / "node-1.pem", machine.etc)
+    assert "node-1.pem was edited" in refusal(deploy(out, "--renew") / HOST, machine)
+    assert install(out / HOST, machine, edited="replace") == ["node-1.pem"]
 
 
 def test_samples_give_way_only_if_no_node_has_run(out, machine):

@@ -18,7 +18,7 @@ from raftkafka.model.errors import ConfigurationError
 from raftkafka.model.frozen import frozen
 
 BUNDLE_FORMAT: Final = 1
-"""deploy/bundle.py reads the bundles."""
+"""deploy/bundle reads the bundles."""
 _RULES: Final = (Path(__file__).with_name("rules"), Path(__file__).parents[3] / "ops" / "prometheus" / "rules")
 """Where setup.py puts the rules in a wheel, and where a checkout has them."""
 
@@ -85,7 +85,7 @@ class File:
 
 def files_of(cluster: Cluster, sources: Sources, rules: Mapping[str, bytes]) -> Iterator[File]:
     """All files but the nodes' certificates."""
-    first_logins = logins.encode(sources.passwords, cluster.deployment).encode()
+    first_logins = logins.encode(sources.passwords, sources.cluster_secret).encode()
     for node in cluster.nodes:
         yield from _bundle(cluster, node, sources, first_logins)
     yield File(name="admin.properties", content=_admin(cluster, sources).encode(), is_secret=True)

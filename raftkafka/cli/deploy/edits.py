@@ -40,8 +40,8 @@ class Edits:
                 continue
             if found is None or found == recorded.get(file.name):
                 self._due.append(file)
-            elif choice is None and recorded.get(file.name) == _digest(file.content):
-                self.notes.append(f"{path} was edited, and stays as it is")
+            elif recorded.get(file.name) == _digest(file.content):
+                self.notes.append(f"{path} was edited, and stays as it is: delete it to have it written again")
             else:
                 self._conflicts.append(file)
         if self._conflicts and choice is None:

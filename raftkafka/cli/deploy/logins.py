@@ -31,8 +31,11 @@ _RIGHT_TO_LOOK: Final = rights.AclBinding(
 )
 
 
-def encode(passwords: Mapping[str, str], deployment: str) -> str:
-    """The same passwords give the same text, so all nodes store the same credentials."""
+def encode(passwords: Mapping[str, str], cluster_secret: bytes) -> str:
+    """The same passwords give the same text, so all nodes store the same credentials.
+
+    The salts are keyed with the secret: any client can ask for a salt, and must not be able to test a guess against it.
+    """
     rows = [
         {
             "user": each.name,
@@ -42,7 +45,7 @@ def encode(passwords: Mapping[str, str], deployment: str) -> str:
             "salted_password": each.salted_password.hex(),
         }
         for user, password in passwords.items()
-        for each in credentials(user, password, deployment.encode())
+        for each in credentials(user, password, cluster_secret)
     ]
     return json.dumps(rows, indent=2) + "\n"
 

@@ -44,7 +44,9 @@ def text_of(cluster: Cluster, node: Node, *, has_store_secret: bool) -> str:
     own = _own(cluster, node)
     if has_store_secret and "object.store.url" in cluster.settings:
         own["object.store.secret.key.file"] = f"{_ETC}/{STORE_SECRET}"
-    shared = {"log.dirs": f"/var/lib/raftkafka/node-{node.node_id}", **_PRODUCTION, **cluster.settings}
+    # log.dirs would override a given log.dir.
+    logs = {} if "log.dir" in cluster.settings else {"log.dirs": f"/var/lib/raftkafka/node-{node.node_id}"}
+    shared = {**logs, **_PRODUCTION, **cluster.settings}
     return (
         f"# Node {node.node_id} on {node.host}, written by rk deploy. docs/reference/configuration.md lists all keys.\n"
         f"{_lines(own)}\n"

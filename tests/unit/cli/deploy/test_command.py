@@ -154,6 +154,7 @@ def test_a_renewal_changes_only_the_certificates(out):
     assert changed(before, out) == {f"{host}/node-{number}.pem" for number, host in enumerate(HOSTS, start=1)}
 
 
+@pytest.mark.long
 def test_a_new_host_is_an_observer_with_an_unused_id(out):
     before = files(out)
     assert deploy(out, "d.example", *HOSTS) == 0
@@ -167,6 +168,7 @@ def test_a_new_host_is_an_observer_with_an_unused_id(out):
     assert settings_of(out / "e.example").node_id == 5
 
 
+@pytest.mark.long
 def test_a_host_leaves_only_if_asked(out, refused):
     assert "c.example is node 3" in refused(out, *HOSTS[:2], "x.example")
     assert "is a voter" in refused(out, *HOSTS[:2], "x.example", "--remove", "c.example")
@@ -180,12 +182,14 @@ def test_a_host_leaves_only_if_asked(out, refused):
 @pytest.mark.parametrize(
     "lost", ["certs/ca-key.pem", "certs/ca.pem", "secrets/cluster.secret", "secrets/admin.password", "cluster.json"]
 )
+@pytest.mark.long
 def test_a_lost_source_is_not_made_again(lost, out, refused):
     (out / lost).unlink()
     assert f"{lost} is missing" in refused(out, *HOSTS, "--renew")
     assert f"{lost} is missing" in refused(out, *HOSTS, "d.example")
 
 
+@pytest.mark.long
 def test_options_are_remembered(out, tmp_path):
     (tmp_path / "key").write_text("made-up-key\n")
     store = ["object.store.region=nowhere", "object.store.endpoint=http://127.0.0.1:1", "object.store.access.key=id"]
@@ -200,6 +204,7 @@ def test_options_are_remembered(out, tmp_path):
     assert settings_of(out / "a.example").schema_registry_listener is None
 
 
+@pytest.mark.long
 def test_an_edit_is_never_lost(out, refused):
     path = out / "a.example/server-1.properties"
     edited = path.read_text() + "broker.rack=east\n"
@@ -208,7 +213,7 @@ def test_an_edit_is_never_lost(out, refused):
     assert str(path) in refused(out, "--registry")
     assert deploy(out, "--registry", "--edited", "keep") == deploy(out) == 0
     assert path.read_text() == edited
-    assert deploy(out, "--edited", "replace") == 0
+    assert deploy(out, "--edited", "replace", "--set", "num.partitions=3") == 0
     assert "schema.registry.listener" in path.read_text()
     assert path.with_name(f"{path.name}.edited-1").read_text() == edited
 

@@ -1,41 +1,30 @@
-"""Checks a bundle of `rk deploy` against this machine, and installs its files. install.sh runs it.
+"""Decides what a bundle changes on this machine, and writes it.
 
-It uses only the standard library, so that a wrong bundle is refused before anything is installed. The installed
-`bundle.json` records the machine's node, and the digest of each file as its bundle had it. A file that differs from that
-digest was edited here.
+The installed `bundle.json` records the machine's node, and the digest of each file as its bundle had it. A file that
+differs from that digest was edited here.
 """
 
 from __future__ import annotations
 
-import argparse
 import contextlib
-import grp
 import hashlib
 import itertools
 import json
 import os
-import pwd
 import re
 import socket
 import ssl
-import sys
 import urllib.parse
 from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Final
 
-FORMAT: Final = 1
-USER: Final = "raftkafka"
-MANIFEST: Final = "bundle.json"
-SECRET: Final = "cluster.secret"  # noqa: S105 - the name of a file
-TRUSTED: Final = "ca.pem"
+from .certificates import handshake, is_truststore, reason_of
+from .contents import MANIFEST, SECRET, TRUSTED, Bundle, BundleError, properties_of, read_manifest
+
 _HIDDEN: Final = ("/home", "/root", "/run/user", "/tmp", "/var/tmp")  # noqa: S108 - the unit does not see these
 _IF_INTENDED: Final = "If you intend this, add --replace-secrets"
-
-
-class BundleError(Exception):
-    """The bundle is refused. The message is one line."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -54,37 +43,13 @@ class Choices:
     skip_host_check: bool = False
 
 
-class Bundle:
-    """A complete bundle. `files` are in the order of their installation: an authority goes before its certificate."""
-
-    def __init__(self, directory: Path) -> None:
-        self.directory = directory
-        if not (directory / MANIFEST).is_file():
-            raise BundleError(f"{directory} is no bundle: give the directory DIR/HOST that rk deploy has written")
-        self.manifest = _manifest(directory / MANIFEST)
-        self.node_id: int = self.manifest["node_id"]
-        self.host: str = self.manifest["host"]
-        self.keystore, self.settings = f"node-{self.node_id}.pem", f"server-{self.node_id}.properties"
-        self.files: dict[str, bytes] = {}
-        for name in (TRUSTED, self.keystore, *self.manifest["secrets"], self.settings):
-            if not (directory / name).is_file():
-                raise BundleError(f"{directory} lacks {name}: copy the whole bundle again")
-            self.files[name] = (directory / name).read_bytes()
-        for name, digest in self.manifest["secrets"].items():
-            if hashlib.sha256(self.files[name]).hexdigest() != digest:
-                raise BundleError(f"{directory / name} is not the file that rk deploy wrote: copy the bundle again")
-        found = _properties(self.files[self.settings])
-        if found.get("node.id", found.get("broker.id")) != str(self.node_id):
-            raise BundleError(f"{directory / self.settings} does not have the bundle's node id, {self.node_id}")
-
-
 class Installation:
     """The constructor only reads, and raises BundleError if the bundle must not be installed."""
 
     def __init__(self, bundle: Bundle, machine: Machine, choices: Choices) -> None:
         self._bundle, self._machine, self._choices = bundle, machine, choices
         record = machine.etc / MANIFEST
-        self._record = _manifest(record) if record.exists() else {}
+        self._record = read_manifest(record) if record.exists() else {}
         self._is_unused = not self._record and not self._node_ids() and self._has_only_samples()
         self.due: list[str] = []
         self.kept: list[str] = []
@@ -129,7 +94,7 @@ class Installation:
             self.due.append(name)
         elif name == SECRET and (self._is_unused or self._choices.replace_secrets):
             self._replace_and_save(name)
-        elif recorded == new and (name == SECRET or self._choices.edited != "replace"):
+        elif recorded == new:
             self.kept.append(name)
         elif name == SECRET:
             raise BundleError(f"the bundle has another secret than {path}, so the nodes may refuse it. {_IF_INTENDED}")
@@ -155,19 +120,19 @@ class Installation:
         host, etc = self._bundle.host, self._machine.etc
         keystore, trusted = self._result(self._bundle.keystore), self._result(TRUSTED)
         try:
-            new = _handshake(keystore, trusted, host)
+            new = handshake(keystore, trusted, host)
         except OSError as error:
-            raise BundleError(f"{keystore} cannot serve {host} with {trusted}: {_reason(error)}") from error
+            raise BundleError(f"{keystore} cannot serve {host} with {trusted}: {reason_of(error)}") from error
         if self._choices.replace_secrets or not (etc / TRUSTED).exists():
             return new
         try:
-            old = _handshake(etc / self._bundle.keystore, etc / TRUSTED, None)
+            old = handshake(etc / self._bundle.keystore, etc / TRUSTED, None)
         except OSError:
             old = None  # it is missing, damaged or expired: a renewal must still be possible
         try:
-            _handshake(keystore, etc / TRUSTED if _is_readable(etc / TRUSTED) else trusted, host)
+            handshake(keystore, etc / TRUSTED if is_truststore(etc / TRUSTED) else trusted, host)
             if old is not None:
-                _handshake(etc / self._bundle.keystore, trusted, None)
+                handshake(etc / self._bundle.keystore, trusted, None)
         except OSError as error:
             raise BundleError(
                 f"the bundle has another authority than this machine, so nodes and clients would refuse it. {_IF_INTENDED}"
@@ -178,7 +143,7 @@ class Installation:
 
     def _outside_directories(self) -> tuple[list[Path], list[Path]]:
         """The directories of logs, and of an object store, that the unit does not make writable by itself."""
-        found = _properties(self._result(self._bundle.settings).read_bytes())
+        found = properties_of(self._result(self._bundle.settings).read_bytes())
         logs = f"{found.get('log.dirs', found.get('log.dir', ''))},{found.get('metadata.log.dir', '')}".split(",")
         url = urllib.parse.urlsplit(found.get("object.store.url", ""))
         stores = [urllib.parse.unquote(url.path)] if url.scheme == "file" else []
@@ -213,7 +178,7 @@ class Installation:
                 os.chown(etc / name, owner, group)
                 os.chmod(etc / name, 0o640)
         for name in self.kept:
-            print(f"{etc / name} was edited, and stays as it is")
+            print(f"{etc / name} was edited, and stays as it is: delete it to get the bundle's file")
         for path in (*self._log_dirs, *self._store_dirs):
             if path.stat().st_uid == 0 and not {each.name for each in path.iterdir()} - {"lost+found"}:
                 os.chown(path, user, group)
@@ -239,32 +204,12 @@ class Installation:
         return "\n".join(lines) + "\n"
 
 
-def _manifest(path: Path) -> dict[str, Any]:
-    try:
-        found: dict[str, Any] = json.loads(path.read_bytes())
-        if found["format"] != FORMAT:
-            raise BundleError(f"{path} is from a newer release: use its install.sh")
-        kinds = {"deployment": str, "host": str, "node_id": int, "secrets": dict}
-        if not all(isinstance(found[key], kind) for key, kind in kinds.items()) or SECRET not in found["secrets"]:
-            raise ValueError
-        if not all(re.fullmatch(r"\w+\.\w+", name) for name in found["secrets"]):
-            raise ValueError
-    except (ValueError, KeyError, TypeError) as error:
-        raise BundleError(f"{path} is damaged") from error
-    return found
-
-
-def _properties(content: bytes) -> dict[str, str]:
-    text = re.sub(r"\\\r?\n\s*", "", content.decode("utf-8-sig", "replace"))
-    return {key: value.strip() for key, value in re.findall(r"^[ \t]*([\w.-]+)[ \t]*[=: \t](.*)", text, re.MULTILINE)}
-
-
 def _digest(content: bytes) -> str:
     return hashlib.sha256(content.replace(b"\r\n", b"\n")).hexdigest()
 
 
 def _is_sample(path: Path) -> bool:
-    sample = Path(__file__).with_name(path.name)
+    sample = Path(__file__).parents[1] / path.name
     return path.suffix == ".properties" and sample.exists() and sample.read_bytes() == path.read_bytes()
 
 
@@ -276,36 +221,6 @@ def _is_own(host: str) -> bool:
                 trial.bind(address)
                 return True
     return False
-
-
-def _is_readable(trusted: Path) -> bool:
-    with contextlib.suppress(OSError):
-        ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT).load_verify_locations(trusted)
-        return True
-    return False
-
-
-def _handshake(keystore: Path, trusted: Path, host: str | None) -> dict[str, Any]:
-    """Connect two nodes with these files in memory, and return the certificate. Raises OSError if either refuses."""
-    server, client = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER), ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-    client.check_hostname = host is not None
-    for context in (server, client):
-        context.verify_mode = ssl.CERT_REQUIRED
-        context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
-        context.load_cert_chain(keystore, password="")
-        context.load_verify_locations(trusted)
-    there, back = ssl.MemoryBIO(), ssl.MemoryBIO()
-    ends = client.wrap_bio(back, there, server_hostname=host), server.wrap_bio(there, back, server_side=True)
-    for end in ends * 3:
-        with contextlib.suppress(ssl.SSLWantReadError):
-            end.do_handshake()
-    return dict(ends[0].getpeercert() or {})
-
-
-def _reason(error: OSError) -> str:
-    if isinstance(error, ssl.SSLCertVerificationError):
-        return f"{error.verify_message.rstrip('.')} (check the bundle, and this machine's clock)"
-    return "a file is damaged, or the key does not fit" if isinstance(error, ssl.SSLError) else str(error)
 
 
 def _replace(path: Path, content: bytes, owners: tuple[int, int], mode: int) -> None:
@@ -324,31 +239,3 @@ def _replace(path: Path, content: bytes, owners: tuple[int, int], mode: int) -> 
         os.fsync(directory)
     finally:
         os.close(directory)
-
-
-def main() -> int:
-    parser = argparse.ArgumentParser(description="A part of install.sh.")
-    parser.add_argument("step", choices=["check", "install"], help="check prints the node id and the files to write")
-    parser.add_argument("bundle", type=Path)
-    parser.add_argument("--edited", default="")
-    parser.add_argument("--replace-secrets", action="store_true")
-    parser.add_argument("--skip-host-check", action="store_true")
-    options = parser.parse_args()
-    choices = Choices(
-        edited=options.edited, replace_secrets=options.replace_secrets, skip_host_check=options.skip_host_check
-    )
-    try:
-        bundle = Bundle(options.bundle)
-        installation = Installation(bundle, Machine(), choices)
-        if options.step == "check":
-            print(bundle.node_id, *installation.due)
-        else:
-            installation.install(pwd.getpwnam(USER).pw_uid, grp.getgrnam(USER).gr_gid)
-    except (BundleError, OSError) as error:
-        print(f"install.sh: {error}", file=sys.stderr)
-        return 1
-    return 0
-
-
-if __name__ == "__main__":
-    sys.exit(main())
