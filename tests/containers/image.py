@@ -29,6 +29,7 @@ _SOURCES = (
     "requirements.lock",
     "deploy/Containerfile",
     "deploy/image",
+    "ops/prometheus/rules",
     "raftkafka",
 )
 _BUILDAH = ("buildah", "--root", str(CACHE / "storage"), "--runroot", str(CACHE / "run"))
