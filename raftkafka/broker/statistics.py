@@ -10,6 +10,7 @@ from dataclasses import replace
 
 from raftkafka.broker.groups.coordinator import GroupCoordinator
 from raftkafka.broker.logs.log_dirs import LogDirs
+from raftkafka.broker.membership.file_watch import FileWatch
 from raftkafka.broker.membership.metadata_store import MetadataStore
 from raftkafka.broker.membership.registration import Registration
 from raftkafka.broker.partitions.partition import Partition
@@ -17,6 +18,7 @@ from raftkafka.broker.partitions.replicas import ReplicaTable
 from raftkafka.broker.risks import Disks, assess_image, own_quorum
 from raftkafka.metadata.image import Image
 from raftkafka.model.api.links import DescribedLink
+from raftkafka.model.api.node_files import CheckNodeFilesResponse
 from raftkafka.model.ids import NO_NODE, NodeId, Offset, PartitionIndex, Term, TopicIdPartition
 from raftkafka.model.slices import sliced
 from raftkafka.ports.clock import Clock
@@ -56,6 +58,7 @@ class StatisticsReader:
         tiers: Callable[[], TierStatistics] | None = None,
         backup_interval_ms: int | None = None,
         certificates: Callable[[], tuple[tuple[str, float], ...]] = lambda: (),
+        files: FileWatch | None = None,
     ) -> None:
         self._consensus = consensus
         self._store = store
@@ -74,6 +77,7 @@ class StatisticsReader:
         self._tiers = tiers
         self._backup_interval_ms = backup_interval_ms
         self._certificates = certificates
+        self._files = files
         self._leader_changes = 0
         self._cluster: tuple[Image, ClusterStatistics] | None = None
         consensus.on_leader_change(self._leader_changed)
@@ -99,6 +103,7 @@ class StatisticsReader:
             tiers=None if self._tiers is None else self._tiers(),
             backup_s=(self._store.image.backup.saved.complete_ms / 1000, interval_ms / 1000) if interval_ms else None,
             certificates=self._certificates(),
+            file_problems=() if self._files is None else self._files.own_problems(),
             waiting_requests=sum(len(each.waiting_commits) for each in sliced(self._replicas)),
         )
 
@@ -144,6 +149,8 @@ class StatisticsReader:
             self._cluster = (image, _cluster(image))
         counts = self._cluster[1]
         found = assess_image(image, own_quorum(self._consensus), self._disks(), is_visible=lambda _: False)
+        if self._files is not None:
+            found = found.with_files(CheckNodeFilesResponse(problems=self._files.known_problems()))
         return replace(counts, risks=found.risks)
 
     def _lag(self, topic: str, partition: PartitionIndex, offset: Offset) -> int | None:

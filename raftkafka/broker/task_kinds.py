@@ -60,6 +60,7 @@ class TaskKind(StrEnum):
     RAFT_DIAL = "Raft connections", Unit.TASK, _RESTARTS
     METADATA_WATCH = "watcher of the metadata", Unit.REQUEST
     CONSOLE = "work for the console", Unit.TASK, _RESTARTS
+    FILE_WATCH = "check of certificates and secrets", Unit.TASK, _RESTARTS
     OTHER = "other", Unit.TASK
 
     # The controller

@@ -6,10 +6,12 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from collections.abc import Set as AbstractSet
 from enum import StrEnum
-from typing import Final, Literal, NamedTuple
+from typing import Final, Literal, NamedTuple, cast
 
 from raftkafka.model.api.backup import DescribeBackupResponse
+from raftkafka.model.api.node_files import CheckNodeFilesResponse, FileProblem
 from raftkafka.model.api.tiers import DescribeTiersResponse
 from raftkafka.model.frozen import frozen
 
@@ -65,6 +67,26 @@ class Action(StrEnum):
     CHECK_BACKUP = "check_backup"
 
 
+class _FileRiskKind(StrEnum):
+    """The kinds that the console has no wording for. It does not ask for them."""
+
+    CANNOT_RESTART = "cannot_restart"
+    FILES_UNCHECKED = "files_unchecked"
+    RENEWAL_REFUSED = "renewal_refused"
+
+    @property
+    def severity(self) -> Severity:
+        return _KINDS[cast(RiskKind, self)].severity
+
+
+class _FileAction(StrEnum):
+    MEND_FILES = "mend_files"
+
+
+CANNOT_RESTART, _FILES_UNCHECKED, _RENEWAL_REFUSED = cast(list[RiskKind], list(_FileRiskKind))
+_MEND_FILES: Final = cast(Action, _FileAction.MEND_FILES)
+
+
 class StopVerdict(StrEnum):
     """Whether a node may stop now."""
 
@@ -104,6 +126,7 @@ _KINDS: Final = {
         "If {any} stops, writes with acks=all stop on {what}: min.insync.replicas requires every replica.",
         lasting=True,
     ),
+    CANNOT_RESTART: _Kind("at_risk", "If {any} stops, it cannot return with its present files: {detail}", lasting=True),
     RiskKind.NODE_DOWN: _Kind("warning", "The cluster runs without {all}."),
     RiskKind.VOTER_WITHOUT_VOTE: _Kind("warning", "The quorum lacks the vote of {all}."),
     RiskKind.UNDER_REPLICATED: _Kind("warning", "Replicas are out of sync on {what}."),
@@ -113,6 +136,8 @@ _KINDS: Final = {
     ),
     RiskKind.DISKS_UNCHECKED: _Kind("warning", "The disks of {all} were not checked: no response."),
     RiskKind.TOPICS_UNCHECKED: _Kind("warning", "Some topics were not checked: they could not be described."),
+    _FILES_UNCHECKED: _Kind("warning", "The files of {all} were not checked: no response."),
+    _RENEWAL_REFUSED: _Kind("warning", "A new file needs a restart of {all}: {detail}", lasting=True),
     RiskKind.STORE_FAILING: _Kind("warning", "The object store fails on {all}: {detail}", lasting=True),
     RiskKind.BACKUP_OLD: _Kind("warning", "The backup is behind: {detail}", lasting=True),
 }
@@ -133,6 +158,7 @@ _REMEDIES: Final = {
     Action.GRANT: "Ask as a user with DESCRIBE and DESCRIBE_CONFIGS on all topics.",
     Action.CHECK_STORE: "Follow the runbook object-store.",
     Action.CHECK_BACKUP: "Run `rk backup status`, and follow the runbook backup-is-old.",
+    _MEND_FILES: "Correct the file on {all}, or put the previous one back. See the runbook certificate-expiring.",
 }
 
 _NAMES_SHOWN: Final = 3
@@ -214,6 +240,20 @@ class Assessment:
             risks.append(Risk(kind=RiskKind.BACKUP_OLD, action=Action.CHECK_BACKUP, detail=detail))
         return Assessment(risks=tuple(risks), by_node=self.by_node)
 
+    def with_files(self, files: CheckNodeFilesResponse | None) -> Assessment:
+        """Add the nodes that could not start again from their files. None means that no node was checked."""
+        down = {node for each in self.risks if each.kind is RiskKind.NODE_DOWN for node in each.waits_for}
+        mute = {node for each in self.risks if each.kind is RiskKind.DISKS_UNCHECKED for node in each.waits_for}
+        silent = (self.by_node.keys() if files is None else set(files.silent)) - down
+        found = [_file_risk(each) for each in (files.problems if files else ()) if each.node_id not in down]
+        by_node = {
+            node: _by_urgency(
+                *risks, *[each for each in found if node in each.nodes], *_unchecked((silent - mute) & {node})
+            )
+            for node, risks in self.by_node.items()
+        }
+        return Assessment(risks=_by_urgency(*self.risks, *found, *_unchecked(silent - mute)), by_node=by_node)
+
     def if_stops(self, node_id: int) -> tuple[Risk, ...]:
         return self.by_node.get(node_id, ())
 
@@ -222,6 +262,23 @@ class Assessment:
         if not risks:
             return StopVerdict.SAFE
         return StopVerdict.LASTING if all(each.lasting for each in risks) else StopVerdict.WAIT
+
+
+def _file_risk(problem: FileProblem) -> Risk:
+    kind = CANNOT_RESTART if problem.prevents_restart else _RENEWAL_REFUSED
+    node = (problem.node_id,)
+    nodes = node if problem.prevents_restart else ()
+    return Risk(kind=kind, action=_MEND_FILES, nodes=nodes, waits_for=node, detail=problem.text)
+
+
+def _unchecked(nodes: AbstractSet[int]) -> list[Risk]:
+    risk = Risk(kind=_FILES_UNCHECKED, action=Action.CHECK_NETWORK, waits_for=tuple(sorted(nodes)))
+    return [risk] if nodes else []
+
+
+def _by_urgency(*risks: Risk) -> tuple[Risk, ...]:
+    order = list(_KINDS)
+    return tuple(sorted(risks, key=lambda each: order.index(each.kind)))
 
 
 def last_point_text(backup: DescribeBackupResponse) -> str:

@@ -289,4 +289,5 @@ def _statistics(
         tiers=None if services.tiers is None else services.tiers.statistics,
         backup_interval_ms=store.backup_interval_ms if store.backup_enable else None,
         certificates=lambda: tuple([(name, each.expires_at) for name, each in security.tls.items()]),
+        files=services.files,
     )

@@ -33,7 +33,7 @@ from raftkafka.broker.access.audit import AUDIT_LOG
 from raftkafka.model.errors import ConfigurationError, RaftKafkaError
 from raftkafka.model.escaping import printable
 from raftkafka.model.settings.load import UnusableSettingsError
-from raftkafka.model.settings.values import Settings
+from raftkafka.model.settings.values import Origin, Settings
 from raftkafka.node.collector import Collector
 from raftkafka.node.descriptors import files_within, raise_limit, within_limit
 from raftkafka.node.disk_watchdog import DiskWatchdog
@@ -43,6 +43,7 @@ from raftkafka.node.loop_errors import LoopErrors
 from raftkafka.node.memory import within_memory
 from raftkafka.node.own_names import wait_for_own_names
 from raftkafka.node.refusals import blames_settings
+from raftkafka.node.secret_files import with_secrets
 from raftkafka.node.status_line import status_line
 from raftkafka.node.supervision import Supervision
 
@@ -50,7 +51,6 @@ _log = logging.getLogger("raftkafka.node")
 
 CONFIGURATION_EXIT: Final = 78
 """EX_CONFIG of sysexits.h. The systemd unit does not restart a node that exits with it."""
-SECRET_BYTES_MIN: Final = 16
 _STDERR: Final = 2
 
 Alongside = Callable[[Node], Coroutine[Any, Any, None]]
@@ -72,31 +72,6 @@ def load_settings(path: str, overrides: Mapping[str, str] = MappingProxyType({})
     return with_secrets(loaded.settings)
 
 
-def with_secrets(settings: Settings) -> Settings:
-    """`settings` with the contents of `cluster.secret.file` and `http.auth.token.file`, surrounding white space removed.
-
-    Raises:
-        ConfigurationError: one cannot be read, or is shorter than 16 bytes.
-    """
-    if settings.cluster_secret_file is not None:
-        secret = _secret("cluster.secret.file", settings.cluster_secret_file)
-        settings = replace(settings, cluster_secret=secret)
-    if settings.http_auth_token_file is not None:
-        token = _secret("http.auth.token.file", settings.http_auth_token_file)
-        settings = replace(settings, http_auth_token=token)
-    return settings
-
-
-def _secret(key: str, path: Path) -> bytes:
-    try:
-        secret = path.read_bytes().strip()
-    except OSError as error:
-        raise ConfigurationError(f"{key} {path}: cannot be read: {error.strerror}") from error
-    if len(secret) < SECRET_BYTES_MIN:
-        raise ConfigurationError(f"{key} {path}: has {len(secret)} bytes, at least {SECRET_BYTES_MIN} are needed")
-    return secret
-
-
 def run_broker(path: str, overrides: Mapping[str, str] = MappingProxyType({})) -> int:
     """Run the node configured in `path` until SIGTERM or SIGINT, and return the exit code. `overrides` take precedence."""
     configure_logging()
@@ -104,7 +79,8 @@ def run_broker(path: str, overrides: Mapping[str, str] = MappingProxyType({})) -
         settings = load_settings(path, overrides)
     except ConfigurationError as error:
         return refuse(error)
-    return run_settings(settings)
+    origin = Origin(path=Path(path), overrides=tuple(overrides.items()))
+    return run_settings(replace(settings, origin=origin))
 
 
 def run_settings(settings: Settings, *, alongside: Alongside | None = None) -> int:

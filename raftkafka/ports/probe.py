@@ -9,6 +9,7 @@ from collections.abc import Callable, Mapping
 from typing import Final, Protocol
 
 from raftkafka.model.api.links import DescribedLink
+from raftkafka.model.api.node_files import FileProblem
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.frozen import frozen
 from raftkafka.model.risks import Risk
@@ -362,7 +363,8 @@ class BrokerStatistics:
     backup_s: tuple[float, float] | None = None
     """The time of the backup's newest complete point, and its interval."""
     certificates: tuple[tuple[str, float], ...] = ()
-    """Each listener and the expiry time of its certificate, in seconds since the epoch."""
+    """Each listener and the expiry time of its certificate chain, in seconds since the epoch."""
+    file_problems: tuple[FileProblem, ...] = ()
 
 
 ReadStatistics = Callable[[], BrokerStatistics]

@@ -10,15 +10,20 @@ reflected or moved to another pair:
 The secret alone does not prove membership: if both know their cluster's id, it must be the same. The directory id names
 the disk of a voter (KIP-853) and is empty if not needed. Nonces are arguments: the caller draws 16 random bytes for
 each connection.
+
+While the secret is being changed, a node accepts two values, and the messages stay the same. The server proves the
+value that the client's nonce is marked with, or else the one that it uses. The client answers with the same value.
 """
 
 from __future__ import annotations
 
 import hashlib
 import hmac
+from dataclasses import replace
 from typing import Final
 
 from raftkafka.model import cbor
+from raftkafka.model.cluster_secret import accepted
 from raftkafka.model.errors import ProtocolError
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import NodeId
@@ -159,15 +164,18 @@ class NodeAuthClient:
         *fields, proof = _fields(message, *_SIDE, bytes)
         assert isinstance(proof, bytes)
         server = _Side.of(*fields)
-        if not hmac.compare_digest(proof, _proof(self._secret, b"server", self._own, server)):
+        for secret in accepted(self._secret):
+            if hmac.compare_digest(proof, _proof(secret, b"server", self._own, server)):
+                break
+        else:
             raise ProtocolError("the other node does not know this cluster's secret")
         _check_cluster(self._own, server)
         if self._expected is not None and server.node_id != self._expected:
             raise ProtocolError(f"reached node {server.node_id} where node {self._expected} was expected")
         self.peer_identity = server.identity
-        self.compares_histories = _compare_histories(self._secret, self._own, server)
+        self.compares_histories = _compare_histories(secret, self._own, server)
         acting = self._acting
-        own = _proof(self._secret, b"client", self._own, server, acting)
+        own = _proof(secret, b"client", self._own, server, acting)
         return server.node_id, cbor.encode([own] if acting is None else [own, acting.user, acting.host])
 
 
@@ -199,7 +207,17 @@ class NodeAuthServer:
         if self._client is not None:
             raise ProtocolError("malformed node authentication message")
         self._client = client
+        self._choose_secret(client)
         return cbor.encode([*self._own.fields(), _proof(self._secret, b"server", client, self._own)])
+
+    def _choose_secret(self, client: _Side) -> None:
+        """Marks count only under the secret of the proofs, so both ends agree on whether they compare histories."""
+        for secret in accepted(self._secret)[1:]:
+            marked = history_nonce(secret, client.nonce), address_check_nonce(secret, client.nonce)
+            if any(hmac.compare_digest(client.nonce, each) for each in marked):
+                if _compare_histories(self._secret, self._own):
+                    self._own = replace(self._own, nonce=history_nonce(secret, self._own.nonce))
+                self._secret = secret
 
     @property
     def is_address_check(self) -> bool:

@@ -5,6 +5,7 @@ from __future__ import annotations
 CLUSTER_ONLY = {
     "DescribeQuorum": "DESCRIBE",
     "DescribeCompiledCode": "DESCRIBE",
+    "CheckNodeFiles": "DESCRIBE",
     "DescribeReplicas": "DESCRIBE",
     "DescribeAcls": "DESCRIBE",
     "UpdateFeatures": "ALTER",

@@ -230,6 +230,7 @@ ROWS = [
     job("journal checkpoint", _release_journal, "journal checkpoint", "journal commit"),
     ordered("flush", "flush", before=_write_unsynced),
     ordered("Raft's directory"),
+    ordered("check of certificates and secrets"),
     job("Raft snapshot", _snapshot),
     ordered("garbage collection", "collect"),
     job("clients leave", _clients_leave),

@@ -187,6 +187,14 @@ _REQUESTS: Final = Row(
             no_data="none",
         ),
         Panel(
+            title="Files that prevent a restart",
+            unit="short",
+            queries={"problems": 'raftkafka_file_problems{cluster="$cluster", instance="$node"}'},
+            description="The node could not return with its present settings, certificates or secret. "
+            "rk cluster status names the file.",
+            runbook="certificate-expiring",
+        ),
+        Panel(
             title="Throttled by quotas",
             unit="percentunit",
             queries={

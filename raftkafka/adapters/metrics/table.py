@@ -102,8 +102,14 @@ LOGIN_FAILURES: Final = _row("login_failures_total", "counter", "failed client a
 CERTIFICATE_EXPIRY: Final = _row(
     "certificate_expiry_timestamp_seconds",
     "gauge",
-    "expiry time of a listener's certificate, in seconds since the epoch",
+    "earliest expiry time in a listener's certificate chain, with its trusted authority, in seconds since the epoch",
     "listener",
+)
+FILE_PROBLEMS: Final = _row(
+    "file_problems",
+    "gauge",
+    "faults in the node's settings file, certificates and secrets that it could not start again with, or would be "
+    "refused for; `rk cluster status` names them",
 )
 
 LOG_SYNC_SECONDS: Final = _row(

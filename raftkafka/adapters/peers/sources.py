@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Final
 from raftkafka.broker.turns import in_slices
 from raftkafka.model import cbor
 from raftkafka.model.api.links import SourceAccess, SourceTls
+from raftkafka.model.cluster_secret import accepted
 from raftkafka.model.errors import ApiError, ConfigurationError, ErrorCode
 from raftkafka.model.shape import Shape
 from raftkafka.ports.source import Source
@@ -39,7 +40,7 @@ class KafkaSources:
     """Implements `ports.source.Sources`. It imports the client and the cipher on first use."""
 
     def __init__(self, cluster_secret: bytes) -> None:
-        self._secrets = tuple(dict.fromkeys([cluster_secret, b""]))
+        self._secrets = tuple(dict.fromkeys([*accepted(cluster_secret), b""]))
 
     def seal(self, access: SourceAccess) -> bytes:
         return self.encrypt(cbor.encode(_shape().encode(access)))

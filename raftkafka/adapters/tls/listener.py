@@ -1,7 +1,8 @@
 """TLS for one listener: its certificate, its trusted clients, and the mapping from certificates to users. Layer 4.
 
 Stores are reloaded when their files change, so certificates can be rotated without a restart. Open connections keep the
-old certificate, and new handshakes use the new one. An unreadable store is logged, and the last good one stays in use.
+old certificate, and new handshakes use the new one. A store that would not work (`renewal`) is reported, and the last
+good one stays in use.
 
 Invariant: a session is resumed only with the stores that it began with. Each reload builds a new context, which has its
 own ticket keys and session cache.
@@ -14,15 +15,21 @@ import logging
 import socket
 import ssl
 from collections.abc import Sequence
-from pathlib import Path
-from typing import Final
+from dataclasses import replace
+from datetime import UTC, datetime
+from functools import partial
+from itertools import product
+from typing import Final, NamedTuple
 
 from cryptography import x509
 
 from raftkafka.adapters.tls import stream as tls_stream
+from raftkafka.adapters.tls.renewal import Duties, Peers, Stores, own_objection, peers_objection
+from raftkafka.adapters.tls.watched_store import WatchedStore
 from raftkafka.client.connection import openssl
 from raftkafka.client.connection.stores import anchors_of, keys_of
-from raftkafka.client.connection.tls import client_context_of, in_use, present, restrict, trust
+from raftkafka.client.connection.tls import client_context_of, present, restrict, trust
+from raftkafka.model.api.node_files import PublicStores
 from raftkafka.model.context import ANONYMOUS
 from raftkafka.model.errors import ConfigurationError, CorruptionError
 from raftkafka.model.settings.tls import ClientAuth, StoreSettings, TlsSettings
@@ -80,14 +87,25 @@ def _extensions(certificate: x509.Certificate) -> list[x509.ExtensionType]:
         raise ConfigurationError(f"the extensions of a certificate cannot be read: {error}") from error
 
 
+class _Refusal(NamedTuple):
+    text: str
+    harms: bool = True
+    """Whether a node that started with the files would fail too."""
+    waits_for_peers: bool = False
+
+
 class ListenerTls:
     """The TLS of one listener, and of connections to the same listener on other nodes.
+
+    A listener for clients cannot know what they trust. So it refuses a file that one of the `leaders` refuses.
 
     Raises:
         ConfigurationError: a store is unusable; the message names it and gives the reason.
     """
 
-    def __init__(self, name: str, settings: TlsSettings) -> None:
+    def __init__(
+        self, name: str, settings: TlsSettings, duties: Duties | None = None, leaders: Sequence[ListenerTls] = ()
+    ) -> None:
         if not settings.keystore.is_given:
             raise ConfigurationError("ssl.keystore.location: a listener with TLS needs a certificate")
         if settings.client_auth is not ClientAuth.NONE and not settings.truststore.is_given:
@@ -96,11 +114,20 @@ class ListenerTls:
             )
         self._name = name
         self._settings = settings
+        self._duties = duties or Duties()
+        self._leaders = leaders
         self._rules = parse_rules(settings.principal_mapping_rules)
-        self._keystore, self._truststore = _Watch(settings.keystore), _Watch(settings.truststore)
-        self._keys, self._anchors = keys_of(settings), anchors_of(settings)
-        self._server = _server_context(settings, self._keys, self._anchors)
+        self._keystore = WatchedStore(settings.keystore, "ssl.keystore", partial(keys_of, settings))
+        self._truststore = WatchedStore(settings.truststore, "ssl.truststore", partial(anchors_of, settings))
+        self._stores = Stores(self._keystore.content, self._truststore.content)
+        self._server = _server_context(settings, self._stores.keys, self._stores.anchors)
         self._client: ssl.SSLContext | None = None
+        self._peers: Peers = {}
+        self._refusals: dict[StoreSettings, _Refusal] = {}
+        self._waiting: Stores | None = None
+        """The stores in the files, if only other nodes object to them."""
+        self._grounds: object = None
+        """What the last refusal depended on, besides the files."""
 
     def open_stream(self, connection: socket.socket) -> TlsStream:
         return tls_stream.open_stream(connection, self.server_context())
@@ -109,6 +136,10 @@ class ListenerTls:
     def suits_workers(self) -> bool:
         return tls_stream.IS_COMPILED
 
+    @property
+    def serves_nodes(self) -> bool:
+        return self._duties.serves_nodes
+
     def server_context(self) -> ssl.SSLContext:
         self._renew()
         return self._server
@@ -116,37 +147,122 @@ class ListenerTls:
     def client_context(self) -> ssl.SSLContext:
         self._renew()
         if self._client is None:
-            self._client = client_context_of(self._settings, self._keys, self._anchors)
+            self._client = client_context_of(self._settings, self._stores.keys, self._stores.anchors)
         return self._client
 
     @property
     def expires_at(self) -> float:
-        """The earliest expiry time of the listener's certificates, in seconds since the epoch."""
+        """The earliest expiry in the listener's chains, with their trusted authorities, in seconds since the epoch."""
         self._renew()
-        return min(each.certificates[0].not_valid_after_utc.timestamp() for each in in_use(self._keys))
+        paths = self._stores.paths(datetime.now(UTC))
+        return min(each.not_valid_after_utc.timestamp() for path in paths for each in path.certificates)
+
+    @property
+    def waits_for_peers(self) -> bool:
+        self._renew()
+        return any(each.waits_for_peers for each in self._refusals.values())
+
+    def public_stores(self) -> list[PublicStores]:
+        """The stores in use, and then those that wait for other nodes."""
+        self._renew()
+        return [each.public(self._name) for each in (self._stores, self._waiting) if each is not None]
+
+    def compare_with(self, peers: Peers) -> None:
+        self._peers = peers if self.serves_nodes else {}
+
+    def problems(self) -> list[tuple[str, bool]]:
+        """What is wrong with the files, and whether it would harm a node that started with them."""
+        self._renew(retries=True)
+        found = [(each.text, each.harms) for each in self._refusals.values()]
+        if self.serves_nodes and not found and (dates := self._stores.out_of_date(datetime.now(UTC))):
+            return [(f"{self._keystore.source}: {dates}", True)]
+        return found
+
+    def check_as_successor(self, running: ListenerTls | None, keeps_addresses: bool) -> None:
+        """Raise ConfigurationError if a restart with this listener's settings would be worse than `running`."""
+        if running is not None:
+            now, old = datetime.now(UTC), running._stores
+            duties = running._duties if keeps_addresses else replace(running._duties, hosts=())
+            why = own_objection(self._settings, duties, old, self._stores, now)
+            if why := why or peers_objection(old, self._stores, running._peers, now):
+                raise ConfigurationError(f"{self._keystore.source}: {why}")
 
     def reload(self, *, validate_only: bool) -> None:
-        self._replace(keys_of(self._settings), anchors_of(self._settings), validate_only=validate_only)
-
-    def _renew(self) -> None:
-        """Reload each store separately: a damaged keystore must not keep a removed authority trusted."""
-        if self._keystore.has_changed():
-            try:
-                self._replace(keys_of(self._settings), self._anchors)
-            except ConfigurationError as error:
-                _log.error("%s keeps its certificate, because the new one cannot be used: %s", self._name, error)
-        if self._truststore.has_changed():
-            try:
-                self._replace(self._keys, anchors_of(self._settings))
-            except ConfigurationError as error:
-                _log.error("%s keeps its truststore, because the new one cannot be used: %s", self._name, error)
-
-    def _replace(self, keys: list[Store], anchors: list[bytes], *, validate_only: bool = False) -> None:
-        _check_names(self._settings, self._keys, keys)
-        server = _server_context(self._settings, keys, anchors)
+        new = Stores(keys_of(self._settings), anchors_of(self._settings))
+        for each in self._leaders:
+            each._renew(retries=True)
+        if refusal := self._refusal(new):
+            raise ConfigurationError(refusal.text)
         if not validate_only:
-            self._keys, self._anchors, self._server, self._client = keys, anchors, server, None
-            _log.info("%s has reloaded its certificates", self._name)
+            self._use(new)
+
+    def _renew(self, *, retries: bool = False) -> None:
+        """`retries` also reads unreadable files again, and asks whether a certificate has become valid."""
+        for each in self._leaders:
+            each._renew(retries=retries)
+        changes = [each.refresh(retries=retries) for each in (self._keystore, self._truststore)]
+        if not any(changes) and not (retries and self._refusals):
+            return
+        files = Stores(self._keystore.content, self._truststore.content)
+        grounds = self._peers, files.out_of_date(datetime.now(UTC)), [each._refusals for each in self._leaders]
+        if any(changes) or grounds != self._grounds:
+            self._grounds = grounds
+            self._take(files)
+
+    def _take(self, files: Stores) -> None:
+        """Use both stores, or else one of them: a wrong keystore must not keep a removed authority trusted."""
+        old = self._stores
+        # The last readable content of a file that is now unreadable may never have been accepted.
+        files = Stores(
+            old.keys if self._keystore.error else files.keys, old.anchors if self._truststore.error else files.anchors
+        )
+        whole = self._refusal(files)
+        self._waiting = files if whole and whole.waits_for_peers else None
+        parts = (Stores(old.keys, files.anchors), Stores(files.keys, old.anchors)) if whole else ()
+        usable = next((each for each in parts if each != old and not self._refusal(each)), old) if whole else files
+        if usable != old:
+            self._use(usable)
+            whole = whole and self._refusal(files)
+        said, self._refusals = self._refusals, {}
+        for store, used, what in (
+            (self._keystore, usable.keys, "certificate"),
+            (self._truststore, usable.anchors, "truststore"),
+        ):
+            if refusal := _Refusal(store.error) if store.error else whole if store.content != used else None:
+                self._refusals[store.settings] = refusal
+                if refusal != said.get(store.settings):
+                    _log.error(
+                        "%s keeps its %s, because the new one cannot be used: %s", self._name, what, refusal.text
+                    )
+
+    def _refusal(self, new: Stores) -> _Refusal | None:
+        settings, old, now = self._settings, self._stores, datetime.now(UTC)
+        pairs = (self._keystore, new.keys != old.keys), (self._truststore, new.anchors != old.anchors)
+        changed = [store for store, has_changed in pairs if has_changed]
+        if not changed:
+            return None
+        for leader, store in product(self._leaders, changed):
+            if not store.error and (refusal := leader._refusals.get(store.settings)) and refusal.harms:
+                return refusal
+        source = " with ".join([each.source for each in changed])
+        try:
+            _server_context(settings, new.keys, new.anchors)
+            if why := own_objection(settings, self._duties, old, new, now):
+                return _Refusal(f"{source}: {why}")
+        except ConfigurationError as error:
+            return _Refusal(str(error))
+        if why := peers_objection(old, new, self._peers, now):
+            return _Refusal(f"{source}: {why}", waits_for_peers=True)
+        try:
+            _check_names(settings, old.keys, new.keys)
+        except ConfigurationError as error:
+            return _Refusal(f"{source}: {error}", harms=False)
+        return None
+
+    def _use(self, stores: Stores) -> None:
+        self._server = _server_context(self._settings, stores.keys, stores.anchors)
+        self._stores, self._client = stores, None
+        _log.info("%s has reloaded its certificates", self._name)
 
     def principal_of(self, transport: asyncio.Transport) -> str | None:
         """Return ANONYMOUS for a client without a certificate, and None if no mapping rule matches."""
@@ -171,24 +287,3 @@ def _subjects(keys: Sequence[Store]) -> str:
 def _alternative_names(keys: Sequence[Store]) -> set[x509.GeneralName]:
     extensions = [extension for each in keys for extension in _extensions(each.certificates[0])]
     return {name for each in extensions if isinstance(each, x509.SubjectAlternativeName) for name in each}
-
-
-class _Watch:
-    """Tells whether the file of a store has changed. Create it before the file is read."""
-
-    def __init__(self, store: StoreSettings) -> None:
-        self._path = store.location
-        self._stamp = _stamp_of(self._path)
-
-    def has_changed(self) -> bool:
-        before, self._stamp = self._stamp, _stamp_of(self._path)
-        return before != self._stamp
-
-
-def _stamp_of(path: Path | None) -> tuple[int, ...] | None:
-    try:
-        found = None if path is None else path.stat()
-    except (OSError, ValueError):
-        return None
-    # The change time shows a copy that has kept the size and the modification time.
-    return None if found is None else (found.st_mtime_ns, found.st_ctime_ns, found.st_size, found.st_ino)

@@ -69,6 +69,7 @@ from raftkafka.model.api.links import (
 from raftkafka.model.api.log_dirs import DescribeLogDirs
 from raftkafka.model.api.member_software import DescribeMemberSoftware
 from raftkafka.model.api.mirrors import CopyOffsets, DescribeMirrors
+from raftkafka.model.api.node_files import CheckNodeFiles
 from raftkafka.model.api.offsets import (
     ListOffsets,
     ListOffsetsPartitionResponse,
@@ -219,6 +220,7 @@ RULES: Final[Mapping[type[Request], Rule]] = {
     DescribeCluster: unrestricted,
     DescribeQuorum: on_cluster(_O.DESCRIBE),
     DescribeCompiledCode: on_cluster(_O.DESCRIBE),
+    CheckNodeFiles: on_cluster(_O.DESCRIBE),
     DescribeReplicas: on_cluster(_O.DESCRIBE),
     DescribeTiers: topics.check_tiers,
     DescribeLogDirs: _check_log_dirs,

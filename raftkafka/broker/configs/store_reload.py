@@ -6,7 +6,7 @@ the metadata. A value must therefore be the one that is in force, and any other 
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import replace
 from pathlib import Path
 
@@ -16,6 +16,7 @@ from raftkafka.model.api.configs import AlterableConfig, AlterConfigsResource, A
 from raftkafka.model.errors import ApiError, ConfigurationError, ErrorCode
 from raftkafka.model.settings.tls import KEYS, TlsSettings, store_config
 from raftkafka.model.settings.values import Settings
+from raftkafka.model.slices import sliced
 from raftkafka.ports.tls import Tls
 
 
@@ -24,6 +25,12 @@ def without_stores(resource: AlterConfigsResource) -> AlterConfigsResource:
     if resource.resource_type != ResourceType.BROKER:
         return resource
     return replace(resource, configs=tuple([each for each in resource.configs if store_config(each.name) is None]))
+
+
+def names_stores(resources: Iterable[AlterConfigsResource]) -> bool:
+    """May pause."""
+    brokers = [each for each in sliced(resources) if each.resource_type == ResourceType.BROKER]
+    return any(store_config(config.name) for each in sliced(brokers) for config in sliced(each.configs))
 
 
 class StoreReload:

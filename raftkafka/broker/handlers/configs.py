@@ -15,12 +15,13 @@ from functools import cache, partial
 from typing import Final
 
 from raftkafka.broker.configs.loggers import alter_loggers, describe_loggers
-from raftkafka.broker.configs.store_reload import StoreReload, without_stores
+from raftkafka.broker.configs.store_reload import StoreReload, names_stores, without_stores
 from raftkafka.broker.configs.view import ConfigView, GroupConfigsView, TopicConfigs, documentation
 from raftkafka.broker.configs.voter_count import voter_count
 from raftkafka.broker.handlers.forwarding import forward
 from raftkafka.broker.handlers.metadata import APPLY_WAIT_S
 from raftkafka.broker.membership.controller_channel import ControllerChannel
+from raftkafka.broker.membership.file_watch import FileWatch
 from raftkafka.broker.membership.metadata_store import MetadataStore
 from raftkafka.broker.requests.services import Routes, Services
 from raftkafka.broker.turns import in_slices
@@ -64,7 +65,9 @@ class ConfigsHandler:
         channel: ControllerChannel,
         tls: Mapping[str, Tls] | None = None,
         voters: Callable[[], int | None] = lambda: None,
+        files: FileWatch | None = None,
     ) -> None:
+        self._files = files
         self._voters = voters
         self._stores = StoreReload(settings, tls or {})
         self._settings = settings
@@ -111,6 +114,8 @@ class ConfigsHandler:
         self, context: RequestContext, request: IncrementalAlterConfigs
     ) -> IncrementalAlterConfigsResponse:
         """Stores are checked first and reloaded last, so that a refused resource changes nothing."""
+        if self._files is not None and await in_slices(names_stores, request.resources):
+            await self._files.ask_others()  # a renewal job may have changed their truststores a moment ago
         checked, sound = await in_slices(self._checked, request)
         decided = iter((await self._forwarded(context, replace(request, resources=sound))).resources if sound else ())
 
@@ -306,6 +311,7 @@ def routes(services: Services) -> Routes:
         store=services.store,
         channel=services.channel,
         tls=services.tls,
+        files=services.files,
         voters=lambda: voter_count(services.settings, services.store.image, services.consensus),
     )
     return {

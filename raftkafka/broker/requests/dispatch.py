@@ -30,7 +30,7 @@ READS: Final = frozenset(
     | {"DescribeAcls", "DescribeCluster", "DescribeConfigs", "DescribeLogDirs", "DescribeProducers", "DescribeQuorum"}
     | {"DescribeUpkeep", "ConsumerGroupDescribe", "ShareGroupDescribe", "DescribeShareGroupOffsets"}
     | {"DescribeSharePartitions", "DescribeLinks", "CheckLink", "DescribeCompiledCode", "DescribeTiers"}
-    | {"DescribeReplicas"}
+    | {"DescribeReplicas", "CheckNodeFiles"}
     | {"DescribeBackup", "ListBackups"}
 )
 """The handlers of these APIs have no effects, so they are cancelled when their connection closes. All others finish."""

@@ -13,6 +13,7 @@ from raftkafka.broker.groups.coordinator import GroupCoordinator
 from raftkafka.broker.links.copiers import Copiers
 from raftkafka.broker.logs.log_dirs import LogDirs
 from raftkafka.broker.membership.controller_channel import ControllerChannel
+from raftkafka.broker.membership.file_watch import FileWatch
 from raftkafka.broker.membership.metadata_store import MetadataStore
 from raftkafka.broker.partitions.replicas import ReplicaTable
 from raftkafka.broker.replication.throttle import ReplicaThrottles
@@ -79,6 +80,7 @@ class Services:
     random: Random
     tls: Mapping[str, Tls] = field(default_factory=dict)
     """By the names of the listeners that encrypt."""
+    files: FileWatch | None = None
     ask_registry: Callable[[RequestContext, AskRegistry], Awaitable[AskRegistryResponse]] | None = None
     """None on a node that neither runs a schema registry nor knows another one."""
     unopened: Mapping[TopicIdPartition, CorruptionError | StorageError] = field(default_factory=dict)

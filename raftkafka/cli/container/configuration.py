@@ -26,7 +26,7 @@ from raftkafka.model.settings.validate import faults
 from raftkafka.model.settings.values import Settings
 from raftkafka.model.settings.variables import bitnami, defaults, guards
 from raftkafka.model.settings.variables.translation import Value, content_of, topics_of, translate
-from raftkafka.node.main import SECRET_BYTES_MIN, with_secrets
+from raftkafka.node.secret_files import SECRET_BYTES_MIN, with_secrets
 
 _log = logging.getLogger("raftkafka.container")
 

@@ -5,10 +5,13 @@ from __future__ import annotations
 import asyncio
 from collections import Counter
 from collections.abc import Awaitable, Callable, Mapping, Sequence
+from contextlib import suppress
 from typing import Final, Protocol, TypeVar
 
+from raftkafka.client.connection.router import Router
 from raftkafka.client.types import TopicPartition
 from raftkafka.metadata.risks import ClusterFacts, PartitionFacts, TopicFacts, assess
+from raftkafka.model.api import Request, Response
 from raftkafka.model.api.backup import DescribeBackupResponse
 from raftkafka.model.api.cluster import (
     DescribeClusterResponse,
@@ -18,12 +21,13 @@ from raftkafka.model.api.cluster import (
 )
 from raftkafka.model.api.configs import DescribeConfigs, DescribeConfigsResource, DescribeConfigsResponse, ResourceType
 from raftkafka.model.api.log_dirs import DescribedLogDir
+from raftkafka.model.api.node_files import CheckNodeFiles, CheckNodeFilesResponse
 from raftkafka.model.api.reassignments import OngoingReassignment
 from raftkafka.model.api.replicas import ReplicaState
 from raftkafka.model.api.tiers import DescribeTiersResponse
 from raftkafka.model.api.upkeep import DescribeUpkeepResponse
 from raftkafka.model.disk_room import DiskRoom
-from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.errors import ApiError, ErrorCode, RaftKafkaError
 from raftkafka.model.features import UPKEEP
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import NO_NODE, NodeId, PartitionIndex, TopicId
@@ -32,6 +36,7 @@ from raftkafka.model.risks import Assessment
 MIN_INSYNC: Final = "min.insync.replicas"
 _WAIT_S: Final = 5.0
 _T = TypeVar("_T")
+_Response = TypeVar("_Response", bound=Response)
 
 
 @frozen
@@ -48,6 +53,7 @@ class Survey:
     has_all_topics: bool
     tiers: DescribeTiersResponse | None = None
     backup: DescribeBackupResponse | None = None
+    files: CheckNodeFilesResponse | None = CheckNodeFilesResponse()
     offline: frozenset[tuple[TopicId, PartitionIndex, NodeId]] = frozenset()
 
     def is_led(self, topic: TopicMetadata, partition: PartitionMetadata) -> bool:
@@ -60,17 +66,21 @@ class Survey:
         return {each.node_id for each in (*self.upkeep.draining, *self.upkeep.removing)} if self.upkeep else set()
 
     def assessment(self) -> Assessment:
-        return assess(
-            ClusterFacts(
-                brokers={each.node_id for each in self.cluster.brokers},
-                fenced={each.node_id for each in self.cluster.brokers if each.fenced},
-                leaving=self.leaving,
-                quorum=self.quorum,
-                disks={node: [DiskRoom.of(each) for each in dirs] for node, dirs in self.log_dirs.items()},
-                topics=map(self._facts, self.topics),
-                has_all_topics=self.has_all_topics,
+        return (
+            assess(
+                ClusterFacts(
+                    brokers={each.node_id for each in self.cluster.brokers},
+                    fenced={each.node_id for each in self.cluster.brokers if each.fenced},
+                    leaving=self.leaving,
+                    quorum=self.quorum,
+                    disks={node: [DiskRoom.of(each) for each in dirs] for node, dirs in self.log_dirs.items()},
+                    topics=map(self._facts, self.topics),
+                    has_all_topics=self.has_all_topics,
+                )
             )
-        ).with_store(self.tiers, self.backup)
+            .with_store(self.tiers, self.backup)
+            .with_files(self.files)
+        )
 
     def _facts(self, topic: TopicMetadata) -> TopicFacts:
         partitions = []
@@ -102,6 +112,8 @@ def roomiest_disks(survey: Survey) -> dict[NodeId, DiskRoom]:
 class _Describes(Protocol):
     """The part of `Admin` that a survey uses."""
 
+    @property
+    def _router(self) -> Router: ...
     async def describe_cluster(self) -> DescribeClusterResponse: ...
     async def describe_quorum(self) -> DescribeQuorumResponse: ...
     async def describe_upkeep(self) -> DescribeUpkeepResponse: ...
@@ -110,6 +122,7 @@ class _Describes(Protocol):
     async def describe_tiers(self, topics: Sequence[str], /) -> DescribeTiersResponse: ...
     async def describe_replicas(self) -> Sequence[ReplicaState]: ...
     async def describe_backup(self) -> DescribeBackupResponse: ...
+    async def _read(self, request: Request, kind: type[_Response]) -> _Response: ...
     async def list_topics(self, *, include_internal: bool) -> Sequence[str]: ...
     async def known_topics(self, names: Sequence[str], /) -> Sequence[TopicMetadata]: ...
 
@@ -119,14 +132,17 @@ async def survey(
 ) -> Survey:
     cluster, quorum = await admin.describe_cluster(), await admin.describe_quorum()
     has_controller = quorum.leader_id != NO_NODE
-    upkeep, moves, tiers, backup, offline, answers = await asyncio.gather(
+    upkeep, moves, tiers, backup, offline, (files, answers) = await asyncio.gather(
         _if_told(admin.describe_upkeep() if has_controller and cluster.feature_level >= UPKEEP else None),
         _if_told(admin.list_partition_reassignments() if has_controller else None),
         _if_told(admin.describe_tiers(())),
         _if_told(admin.describe_backup() if has_controller else None),
         _if_told(admin.describe_replicas()),
         asyncio.gather(
-            *(_if_told(admin.describe_log_dirs([each.node_id])) for each in cluster.brokers if not each.fenced)
+            _if_told(_check_files(admin)),
+            asyncio.gather(
+                *(_if_told(admin.describe_log_dirs([each.node_id])) for each in cluster.brokers if not each.fenced)
+            ),
         ),
     )
     log_dirs = {node: dirs for answer in answers if answer for node, dirs in answer.items()}
@@ -156,8 +172,26 @@ async def survey(
         has_all_topics=(listed | stored) - deleted <= listed & least.keys(),
         tiers=tiers,
         backup=backup,
+        files=files,
         offline=frozenset([(each.topic_id, each.partition, each.node_id) for each in offline or ()]),
     )
+
+
+async def _check_files(admin: _Describes) -> CheckNodeFilesResponse:
+    """Releases up to 0.5.0 have nothing to report. During an upgrade, another broker may answer for the new nodes."""
+    try:
+        return await admin._read(CheckNodeFiles(), CheckNodeFilesResponse)
+    except ApiError as error:
+        if error.code is not ErrorCode.UNSUPPORTED_VERSION:
+            raise
+    router = admin._router
+    await router.updated()
+    for broker in list(router.view.brokers):
+        with suppress(RaftKafkaError):
+            answer = await (await router.channel(broker)).request(CheckNodeFiles(), timeout_s=_WAIT_S)
+            assert isinstance(answer, CheckNodeFilesResponse)
+            return answer
+    return CheckNodeFilesResponse()
 
 
 async def _if_told(asked: Awaitable[_T] | None) -> _T | None:

@@ -353,9 +353,18 @@ class ObjectStoreSettings:
 
 
 @frozen
+class Origin:
+    """The file from which a node has read its settings, and the values that took precedence."""
+
+    path: Path
+    overrides: tuple[tuple[str, str], ...] = field(default=(), repr=False)
+
+
+@frozen
 class Settings:
     """The complete configuration of a node."""
 
+    origin: Origin | None = None  # None: the next start does not depend on a file
     node_id: NodeId = NodeId(1)  # broker.id / node.id
     rack: str | None = None  # broker.rack
     machine: str | None = None  # broker.machine (ours)

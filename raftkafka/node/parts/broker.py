@@ -9,6 +9,7 @@ from raftkafka.adapters.system.allocator import release_free_memory
 from raftkafka.broker.fetch.memory import FetchMemory
 from raftkafka.broker.links.copiers import Copiers
 from raftkafka.broker.membership.catch_up import CatchUp
+from raftkafka.broker.membership.file_watch import FileWatch
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.partitions.replicas import ReplicaTable
 from raftkafka.broker.requests.readiness import Readiness
@@ -25,6 +26,7 @@ from raftkafka.node.parts.replication import Replication, build_replication
 from raftkafka.node.parts.security import Security
 from raftkafka.node.parts.shares import build_shares
 from raftkafka.node.parts.transactions import build_transactions
+from raftkafka.node.start_files import StartFiles
 
 if TYPE_CHECKING:
     from raftkafka.broker.tiering.tiering import Tiering
@@ -121,6 +123,13 @@ def build_broker(given: Given, member: Member, security: Security) -> Broker:
         clock=given.clock,
         random=given.new_random(),
         tls=security.tls,
+        files=FileWatch(
+            node_id=settings.node_id,
+            files=StartFiles(settings, security.tls, store),
+            store=store,
+            peers=raft.peers,
+            now=given.now,
+        ),
     )
     tiering: Tiering | None = None
     if settings.object_store.is_enabled:

@@ -6,6 +6,7 @@ from typing import Final
 
 from raftkafka.broker.logs.cleaner import LogCleaner
 from raftkafka.broker.logs.housekeeping import Duty, Housekeeping
+from raftkafka.broker.membership.file_watch import LOOK_INTERVAL_S
 from raftkafka.broker.replication.isr import IsrProposer
 from raftkafka.broker.requests.services import Services
 from raftkafka.broker.shares.shares import TIDY_INTERVAL_S
@@ -81,4 +82,6 @@ def build_housekeeping(given: Given, member: Member, services: Services, isr: Is
     if settings.log.flush_policy is FlushPolicy.INTERVAL:
         interval_s = settings.log.flush_interval_ms / 1000
         duties.append(Duty(name=TaskKind.FLUSH, interval_s=interval_s, work=log_dirs.flush_all))
+    if services.files is not None:
+        duties.append(Duty(name=TaskKind.FILE_WATCH, interval_s=LOOK_INTERVAL_S, work=services.files.look))
     return Housekeeping(duties)

@@ -6,12 +6,15 @@ Unused features are not imported: loading the certificate library takes longer t
 from __future__ import annotations
 
 import hmac
+import socket
 from collections.abc import Callable, Mapping
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from raftkafka.model.frozen import frozen
 from raftkafka.model.settings.sasl import OAUTHBEARER, SaslSettings
+from raftkafka.model.settings.validate import is_every_interface
+from raftkafka.model.settings.values import Settings
 from raftkafka.node.parts.given import Given
 
 if TYPE_CHECKING:
@@ -38,9 +41,7 @@ def build_security(given: Given) -> Security:
     settings = given.settings
     tls: dict[str, ListenerTls] = {}
     if settings.tls:
-        from raftkafka.adapters.tls.listener import ListenerTls
-
-        tls = {name: ListenerTls(name, each) for name, each in settings.tls}
+        tls = _listeners_tls(settings)
     authorizer: Authorizer | None = None
     if settings.authorizer.enabled:
         from raftkafka.broker.authorization.authorizer import Authorizer
@@ -48,6 +49,37 @@ def build_security(given: Given) -> Security:
         authorizer = Authorizer(settings=settings.authorizer, store=given.store, now=given.now)
     logins = {name: _logins(given, each) for name, each in settings.sasl}
     return Security(tls=tls, logins=logins, authorizer=authorizer, cover=partial(_cover, given))
+
+
+def _listeners_tls(settings: Settings) -> dict[str, ListenerTls]:
+    from raftkafka.adapters.tls.listener import ListenerTls
+    from raftkafka.adapters.tls.renewal import Duties
+
+    given, between_nodes = dict(settings.tls), (settings.listeners[0].name, CONTROLLER)
+    leaders = {
+        name: ListenerTls(
+            name, given[name], Duties(hosts=_hosts(settings, name), serves_nodes=True, names_users=name != CONTROLLER)
+        )
+        for name in between_nodes
+        if name in given
+    }
+    return {
+        name: leaders.get(name) or ListenerTls(name, each, Duties(hosts=_hosts(settings, name)), [*leaders.values()])
+        for name, each in given.items()
+    }
+
+
+def _hosts(settings: Settings, name: str) -> tuple[str, ...]:
+    """The host that the node announces for a listener. If it announces none, all the names that the node has."""
+    voters = [each.host for each in settings.voters if each.node_id == settings.node_id]
+    told = {each.name: each.host for each in (*settings.listeners, *settings.advertised_listeners)}
+    if name == CONTROLLER and voters:
+        hosts = voters
+    elif name in told and not is_every_interface(told[name]):
+        hosts = [told[name]]
+    else:
+        hosts = [*told.values(), *voters, *settings.http_allowed_hosts, socket.gethostname()]
+    return tuple(dict.fromkeys([each for each in hosts if not is_every_interface(each)]))
 
 
 def _logins(given: Given, settings: SaslSettings) -> ClientLogins:

@@ -16,6 +16,7 @@ from raftkafka.model.settings.values import Settings
 NOT_FROM_A_KEY = {
     "http_auth_token",
     "cluster_secret",
+    "origin",
     "election_timeout_max_ms",
     "log",
     "groups",

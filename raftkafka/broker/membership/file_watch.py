@@ -1,0 +1,100 @@
+"""Compares this node's certificates and secret with what the other nodes trust. Layer 3.
+
+A listener decides on a renewal when a connection arrives, and cannot wait for other nodes then. So their answers are
+fetched ahead. Invariant: a silent node keeps its last answer until it is fenced, so that a broken network lets no wrong
+renewal through, and a dead node prevents no right one.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+from collections.abc import Callable
+from typing import Final
+
+from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.model.api.node_files import CheckNodeFiles, CheckNodeFilesResponse, FileProblem
+from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.ids import NodeId
+from raftkafka.ports.node_files import NodeFiles
+from raftkafka.ports.peer import Peers, PeerUnavailableError
+
+_log = logging.getLogger("raftkafka.node")
+
+LOOK_INTERVAL_S: Final = 1.0
+ASK_INTERVAL_S: Final = 10.0
+WAIT_S: Final = 1.5
+"""The timeout for a node that answers by itself. One that asks the others first gets twice as long."""
+
+
+class FileWatch:
+    def __init__(
+        self, *, node_id: NodeId, files: NodeFiles, store: MetadataStore, peers: Peers, now: Callable[[], float]
+    ) -> None:
+        self._node_id = node_id
+        self._files = files
+        self._store = store
+        self._peers = peers
+        self._now = now
+        self._answers: dict[NodeId, CheckNodeFilesResponse] = {}
+        self._due_at = 0.0
+        self._is_scraped = False
+        self._said: tuple[FileProblem, ...] = ()
+
+    async def look(self) -> None:
+        """Call this every `LOOK_INTERVAL_S`."""
+        files = self._files
+        is_due = self._now() >= self._due_at or self._answers.keys() != self._others()
+        if files.depends_on_peers or (is_due and (files.has_tls_between_nodes or self._is_scraped)):
+            self._due_at, self._is_scraped = self._now() + ASK_INTERVAL_S, False
+            await self.ask_others()
+        said, self._said = self._said, files.problems()
+        for each in self._said:
+            if each.prevents_restart and each not in said:
+                _log.error("do not restart this node: %s", each.text)
+
+    def own_problems(self) -> tuple[FileProblem, ...]:
+        return self._files.problems()
+
+    def known_problems(self) -> tuple[FileProblem, ...]:
+        """The problems of all nodes, for metrics. Those of other nodes may be as old as the previous call."""
+        self._is_scraped = True
+        return (*self._files.problems(), *[each for answer in self._answers.values() for each in answer.problems])
+
+    async def check(self, request: CheckNodeFiles, *, for_node: bool) -> CheckNodeFilesResponse:
+        answers = {}
+        if request.all_nodes or (request.compares and self._files.depends_on_peers):
+            answers = await self.ask_others(compares=request.all_nodes and request.compares)
+        own = self._files.problems()
+        if not request.all_nodes and for_node:
+            return CheckNodeFilesResponse(problems=own, trust=self._files.trust())
+        told = answers if request.all_nodes else {}
+        return CheckNodeFilesResponse(
+            problems=(*own, *[each for answer in told.values() if answer for each in answer.problems]),
+            silent=tuple([node_id for node_id, answer in told.items() if answer is None]),
+        )
+
+    async def ask_others(self, *, compares: bool = False) -> dict[NodeId, CheckNodeFilesResponse | None]:
+        """None stands for a node that is silent."""
+        others = sorted(self._others())
+        answers = dict(zip(others, await asyncio.gather(*[self._ask(each, compares) for each in others]), strict=True))
+        self._answers = {each: last for each in others if (last := answers[each] or self._answers.get(each))}
+        self._files.compare_with({node_id: each.trust for node_id, each in self._answers.items()})
+        return answers
+
+    def _others(self) -> set[NodeId]:
+        return set(self._store.image.active()) - {self._node_id}
+
+    async def _ask(self, node_id: NodeId, compares: bool) -> CheckNodeFilesResponse | None:
+        # Responses on one connection keep their order, so a request that waits for others must not share it with them.
+        wait_s, purpose = (2 * WAIT_S, "check files") if compares else (WAIT_S, "compare files")
+        request = CheckNodeFiles(all_nodes=False, compares=compares)
+        try:
+            async with asyncio.timeout(wait_s):
+                answer = await self._peers.request(node_id, request, timeout_s=wait_s, purpose=purpose)
+        except ApiError as error:
+            return CheckNodeFilesResponse() if error.code is ErrorCode.UNSUPPORTED_VERSION else None
+        except (PeerUnavailableError, TimeoutError):
+            return None
+        assert isinstance(answer, CheckNodeFilesResponse)
+        return answer

@@ -1,0 +1,140 @@
+"""Could this node start again from its settings file, certificates and secrets, and would the others accept it?
+
+Layer 5. The running node reads the files itself, because only it has the user and the mounts of the service.
+"""
+
+from __future__ import annotations
+
+import hmac
+import os
+from collections.abc import Iterator, Mapping
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from raftkafka.adapters.peers.sources import KafkaSources
+from raftkafka.adapters.system.file_stamps import Stamp, stamp_of
+from raftkafka.adapters.system.settings_files import load_file
+from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.model.api.node_files import FileProblem, NodeTrust
+from raftkafka.model.cluster_secret import accepted
+from raftkafka.model.errors import ConfigurationError
+from raftkafka.model.ids import NodeId
+from raftkafka.model.settings.validate import validate
+from raftkafka.model.settings.values import Settings
+from raftkafka.node.secret_files import secret_files, with_secrets
+
+if TYPE_CHECKING:
+    from raftkafka.adapters.tls.listener import ListenerTls
+
+
+class StartFiles:
+    """Implements `ports.node_files.NodeFiles`."""
+
+    def __init__(self, settings: Settings, tls: Mapping[str, ListenerTls], store: MetadataStore) -> None:
+        self._running = settings
+        self._tls = tls
+        self._store = store
+        self._peers: Mapping[NodeId, NodeTrust] = {}
+        self._next = settings
+        """The settings of the next start, as far as they could be read."""
+        self._error = ""
+        self._stamps: list[Stamp] | None = None
+
+    @property
+    def has_tls_between_nodes(self) -> bool:
+        return any(each.serves_nodes for each in self._tls.values())
+
+    @property
+    def depends_on_peers(self) -> bool:
+        self._read()
+        return self._changes_secret or any(each.waits_for_peers for each in self._tls.values())
+
+    def trust(self) -> NodeTrust:
+        stores = [stores for each in self._tls.values() if each.serves_nodes for stores in each.public_stores()]
+        return NodeTrust(stores=tuple(stores), secrets=_hashes(self._running.cluster_secret))
+
+    def compare_with(self, peers: Mapping[NodeId, NodeTrust]) -> None:
+        self._peers = peers
+        for name, each in self._tls.items():
+            each.compare_with({node: [s for s in trust.stores if s.listener == name] for node, trust in peers.items()})
+
+    def problems(self) -> tuple[FileProblem, ...]:
+        self._read()
+        found = dict.fromkeys(filter(None, [self._error, *self._of_secret()]), True)
+        running, coming = dict(self._running.tls), dict(self._next.tls)
+        for name, each in self._tls.items():
+            for text, harms in each.problems():
+                # New settings, such as another password, may make a file right that this process cannot use.
+                found[text] = found.get(text, False) or (harms and running[name] == coming.get(name))
+        node_id = self._running.node_id
+        return tuple([FileProblem(node_id=node_id, text=text, prevents_restart=harms) for text, harms in found.items()])
+
+    def _read(self) -> None:
+        origin, coming = self._running.origin, self._next
+        stores = [store.location for _, each in coming.tls for store in (each.keystore, each.truststore)]
+        files = [*([origin.path] if origin else []), *secret_files(coming)]
+        stamps = [stamp_of(each) for each in (*files, *stores)]
+        # An error may pass without a change, like a lack of descriptors.
+        if stamps == self._stamps and not self._error:
+            return
+        self._stamps, self._error = stamps, ""
+        try:
+            if not any(map(_is_stream, files)):
+                self._next = with_secrets(self._settings())
+                self._check(self._next)
+        except ConfigurationError as error:
+            self._error = "; ".join(str(error).splitlines())
+
+    def _settings(self) -> Settings:
+        if (origin := self._running.origin) is None:
+            return self._running
+        try:
+            content = origin.path.read_bytes()
+        except OSError as error:
+            raise ConfigurationError(f"{origin.path}: cannot be read: {error.strerror}") from error
+        return load_file(content, source=str(origin.path), overrides=dict(origin.overrides)).settings
+
+    def _check(self, coming: Settings) -> None:
+        """Raises ConfigurationError. The running listeners judge the stores whose settings stay the same."""
+        validate(coming)
+        running = dict(self._running.tls)
+        for name, each in coming.tls:
+            if each != running.get(name):
+                from raftkafka.adapters.tls.listener import ListenerTls
+
+                ListenerTls(name, each).check_as_successor(self._tls.get(name), self._keeps_addresses)
+
+    @property
+    def _keeps_addresses(self) -> bool:
+        old, new = self._running, self._next
+        return all(getattr(old, each) == getattr(new, each) for each in ("listeners", "advertised_listeners", "voters"))
+
+    @property
+    def _changes_secret(self) -> bool:
+        return accepted(self._next.cluster_secret) != accepted(self._running.cluster_secret)
+
+    def _of_secret(self) -> Iterator[str]:
+        if not self._changes_secret:
+            return
+        coming, image = self._next, self._store.image
+        source, own = f"cluster.secret.file {coming.cluster_secret_file}", _hashes(coming.cluster_secret)
+        for node_id in sorted(image.active() - {self._running.node_id}):
+            # A node of an earlier release tells nothing. It has one secret, which this node uses too.
+            theirs = self._peers.get(node_id, NodeTrust()).secrets or _hashes(self._running.cluster_secret)[:1]
+            if own[0] not in theirs:
+                yield f"{source}: node {node_id} does not accept this secret"
+            elif theirs[0] not in own:
+                yield f"{source}: node {node_id} still uses a secret that this node would no longer accept"
+        old, new = KafkaSources(self._running.cluster_secret), KafkaSources(coming.cluster_secret)
+        for name, link in image.links.items():
+            if new.decrypt(link.sealed_access) is None and old.decrypt(link.sealed_access) is not None:
+                yield f"{source}: the link {name} needs the old secret; give its credentials again with rk link alter"
+
+
+def _is_stream(path: Path) -> bool:
+    """A pipe or a terminal can be read only once."""
+    return os.path.exists(path) and not os.path.isfile(path) and not os.path.isdir(path)
+
+
+def _hashes(secret: bytes) -> tuple[bytes, ...]:
+    return tuple([hmac.digest(each, b"raftkafka secret in use", "sha256") for each in accepted(secret)])
