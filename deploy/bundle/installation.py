@@ -61,9 +61,11 @@ class Installation:
         self._log_dirs, self._store_dirs = self._outside_directories()
 
     def _node_ids(self) -> set[int]:
-        """The nodes that have run here, or are installed."""
+        """The nodes that have run here, or are installed or enabled."""
         used = [each.name for each in self._machine.state.glob("node-*") if each.is_dir() and any(each.iterdir())]
-        found = {int(name[5:]) for name in used if name[5:].isdecimal()}
+        enabled = [each.stem for each in self._machine.units.glob("*.wants/raftkafka@*.service")]
+        numbers = [name.removeprefix("node-").removeprefix("raftkafka@") for name in (*used, *enabled)]
+        found = {int(each) for each in numbers if each.isdecimal()}
         return found | ({self._record["node_id"]} if self._record else set())
 
     def _has_only_samples(self) -> bool:

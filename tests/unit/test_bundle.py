@@ -167,6 +167,12 @@ def test_samples_give_way_only_if_no_node_has_run(out, machine):
     assert {"cluster.secret", "server-1.properties"} <= set(install(out / HOST, machine))
 
 
+def test_an_enabled_node_counts_before_its_first_start(out, machine):
+    (machine.units / "raftkafka.target.wants").mkdir(parents=True)
+    (machine.units / "raftkafka.target.wants/raftkafka@2.service").symlink_to(ROOT / "deploy/raftkafka@.service")
+    assert "this machine has node 2" in refusal(out / HOST, machine)
+
+
 def test_other_directories_must_exist_and_become_writable(out, machine):
     assert "create or mount it" in refusal(deploy(out, "--set", "log.dirs=/no/such/disk") / HOST, machine)
     assert "cannot use" in refusal(deploy(out, "--set", "log.dirs=/root/logs") / HOST, machine)
