@@ -15,7 +15,7 @@ from raftkafka.metadata.idle_acls import why_idle
 from raftkafka.metadata.quotas import ENTITIES_MAX
 from raftkafka.metadata.rights import ACLS_MAX
 from raftkafka.model.api.quotas import IP, QuotaAlteration, QuotaOperation, QuotaSubject
-from raftkafka.model.rights import AclBinding, AclPermission, AclResourceType, PatternType
+from raftkafka.model.rights import ANY_NAME, EVERYBODY, AclBinding, AclPermission, AclResourceType, PatternType
 from raftkafka.security.acls import Caller, Rights
 
 STRANGER: Final = Caller(principal="User:\0", host="\0")
@@ -35,6 +35,7 @@ def plan_acls(
     for acl in sorted(added, key=lambda it: (_allows(it), it.resource_type != AclResourceType.CLUSTER)):
         if why := why_idle(acl):
             plan.refuse(wanted[acl], why)
+        plan.notes += [f"line {wanted[acl]}: the * in {name!r} is no wildcard" for name in _with_ordinary_stars(acl)]
         plan.changes.append(Change(step=Step.ADD_ACLS, row=acl, text=f"+ acl {sentence(acl)}", line=wanted[acl]))
     plan.check_limit(len(existing) + len(added), ACLS_MAX, "ACLs")
     when_open, when_closed = Rights(wanted, allow_without_acls=True), Rights(wanted)
@@ -49,6 +50,13 @@ def plan_acls(
 
 def _allows(acl: AclBinding) -> bool:
     return acl.permission_type == AclPermission.ALLOW
+
+
+def _with_ordinary_stars(acl: AclBinding) -> list[str]:
+    """These names are valid, but an ACL with one of them probably never matches."""
+    is_every_resource = acl.resource_name == ANY_NAME and acl.pattern_type == PatternType.LITERAL
+    names = ("" if is_every_resource else acl.resource_name, "" if acl.principal == EVERYBODY else acl.principal)
+    return [each for each in names if "*" in each]
 
 
 def _lets_strangers(rights: Rights, acl: AclBinding) -> bool:

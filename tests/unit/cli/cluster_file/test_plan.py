@@ -153,6 +153,11 @@ def test_mistakes_that_depend_on_the_cluster(before, after, settings, words):
     assert words in text
 
 
+def test_a_star_within_a_name_gets_a_warning():
+    plan = planned(acls(), acls("* deny read group app*", "app* deny read group *"))
+    assert plan.notes == ["line 1: the * in 'app*' is no wildcard", "line 1: the * in 'User:app*' is no wildcard"]
+
+
 def test_denials_come_first_and_go_last():
     before = f"topics: {{old: {{}}}}\nusers: {{x: {BOTH}}}\n" + acls("x deny read topic a", "x allow read topic *")
     after = "topics: {new: {}}\nusers: {y: {password-env: P}}\n" + acls("y allow read topic *", "y deny read topic a")
