@@ -56,7 +56,7 @@ class _Profile(NamedTuple):
     strongest: ScramMechanism
 
 
-_OWN_SHAPE: Final = _Shape(_BYTES, 16, ITERATIONS_MIN)
+_OWN_SHAPE: Final = _Shape("alphanumeric", 22, ITERATIONS_MIN)
 _OWN_PROFILE: Final = _Profile(_OWN_SHAPE, _OWN_SHAPE, has_one_salt=False, strongest=ScramMechanism.SHA_512)
 """That of `rk user set`, for a cluster without users."""
 

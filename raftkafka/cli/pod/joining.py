@@ -14,7 +14,7 @@ from raftkafka.cli.admin import admin_of
 from raftkafka.cli.output import say
 from raftkafka.cli.pod.release import RAFT_PORT, Release, secret_files, write_whole
 from raftkafka.client.admin.admin import Admin
-from raftkafka.client.admin.passwords import SALT_BYTES, upsertion
+from raftkafka.client.admin.passwords import salt_of, upsertion
 from raftkafka.model import rights
 from raftkafka.model.api.scram import ScramUpsertion
 from raftkafka.model.errors import ApiError, ErrorCode
@@ -60,6 +60,9 @@ async def _store_users(admin: Admin, release: Release, key: bytes) -> None:
         if not password:
             say(f"user {user} cannot log in: the password in the Secret is empty or not UTF-8")
             continue
+        if password.startswith("\ufeff"):
+            # Clients that mount the same Secret send the mark, so dropping it would lock them out.
+            say(f"the password of user {user} begins with a byte-order mark: save it without one if logins fail")
         after[user] = hmac.new(key, f"record:{user}:{password}".encode(), "sha256").hexdigest()
         if before.get(user) != after[user]:
             await admin.alter_user_scram_credentials(upsertions=credentials(user, password, key))
@@ -77,7 +80,7 @@ async def _store_users(admin: Admin, release: Release, key: bytes) -> None:
 
 def credentials(user: str, password: str, key: bytes) -> list[ScramUpsertion]:
     def salt(mechanism: rights.ScramMechanism) -> bytes:
-        return hmac.digest(key, f"salt:{mechanism.name}:{user}:{password}".encode(), "sha256")[:SALT_BYTES]
+        return salt_of(hmac.digest(key, f"salt:{mechanism.name}:{user}:{password}".encode(), "sha256"))
 
     return [upsertion(user, password, each, rights.ITERATIONS_MIN, salt(each)) for each in rights.ScramMechanism]
 

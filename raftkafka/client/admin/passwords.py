@@ -3,13 +3,22 @@
 from __future__ import annotations
 
 import secrets
+import string
 from typing import Final
 
 from raftkafka.model.api.scram import ScramUpsertion
 from raftkafka.model.rights import ScramMechanism
 from raftkafka.security.scram import salted_password
 
-SALT_BYTES: Final = 16
+SALT_BYTES: Final = 22
+"""Letters and digits, as in Kafka's tools, because some clients read a salt as text. These hold 130 bits."""
+_LETTERS: Final = (string.digits + string.ascii_letters).encode()
+
+
+def salt_of(entropy: bytes) -> bytes:
+    """Make a salt from 32 random bytes, which is enough for evenly distributed letters."""
+    number = int.from_bytes(entropy)
+    return bytes([_LETTERS[number // len(_LETTERS) ** at % len(_LETTERS)] for at in range(SALT_BYTES)])
 
 
 def upsertion(
@@ -18,7 +27,7 @@ def upsertion(
     """Raises ValueError if the password is empty."""
     if not password:
         raise ValueError("a password must have at least one character")
-    salt = salt or secrets.token_bytes(SALT_BYTES)
+    salt = salt or salt_of(secrets.token_bytes(32))
     return ScramUpsertion(
         name=user,
         mechanism=mechanism,
