@@ -65,13 +65,16 @@ def delete(name: str, server_properties: str | None, bootstrap_server: str, time
 
 
 def _password(file: Path | None) -> str:
-    if file is None and sys.stdin.isatty():
-        text: str = click.prompt("Password", hide_input=True, confirmation_prompt=True, err=True)
-    elif file is None:
-        text = sys.stdin.readline()
+    from raftkafka.cli.password_files import password_in
+
+    if file is not None:
+        password = password_in(file.read_bytes(), str(file))
+    elif sys.stdin.isatty():
+        password = click.prompt("Password", hide_input=True, confirmation_prompt=True, err=True)
     else:
-        text = file.read_text(encoding="utf-8").partition("\n")[0]
-    password = text.rstrip("\r\n")
+        first = sys.stdin.buffer.readline()
+        # In UTF-16, the line feed has a second byte. Otherwise, the writer need not close the pipe.
+        password = password_in(first + sys.stdin.buffer.read() if b"\0" in first else first, "stdin")
     if not password:
         raise click.UsageError("the password is empty")
     return password

@@ -48,6 +48,7 @@ def source_of(url: str, path: str, cluster: str) -> BackupSource:
     from raftkafka.cli.scripts.settings import read_file
     from raftkafka.cli.security import client_properties
     from raftkafka.model.settings.keys.tiering import KEYS
+    from raftkafka.model.text_files import text_of
 
     given, known = client_properties(read_file(path)), {each.name for each in KEYS}
     if not (keys := [each for each in given.untaken if each.startswith(_STORE)]):
@@ -60,7 +61,9 @@ def source_of(url: str, path: str, cluster: str) -> BackupSource:
 
     def content(name: str) -> str:
         try:
-            text = value(name) and Path(value(name)).read_text("utf-8-sig", "replace").strip()
+            text = value(name) and text_of(Path(value(name)).read_bytes()).strip()
+        except ValueError as error:
+            raise given.error(_STORE + name, f"{value(name)} {error}") from None
         except OSError as error:
             raise given.error(_STORE + name, f"{value(name)} cannot be read: {error.strerror}") from None
         if value(name) and not text:

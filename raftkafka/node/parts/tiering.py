@@ -10,6 +10,7 @@ from raftkafka.broker.requests.services import Services
 from raftkafka.broker.tiering.tiering import Tiering
 from raftkafka.model.errors import ConfigurationError
 from raftkafka.model.settings.values import ObjectStoreSettings
+from raftkafka.model.text_files import text_of
 from raftkafka.node.parts.given import Given
 from raftkafka.ports.object_store import ObjectStore
 
@@ -29,7 +30,9 @@ def open_store(settings: ObjectStoreSettings, authorities: str = "") -> ObjectSt
 def _text(key: str, path: Path | None) -> str:
     """An empty file is refused, because an unfilled secret must not select the platform's credentials."""
     try:
-        text = "" if path is None else path.read_text("utf-8-sig", "replace").strip()
+        text = "" if path is None else text_of(path.read_bytes()).strip()
+    except ValueError as error:
+        raise ConfigurationError(f"{key} {path}: {error}") from None
     except OSError as error:
         raise ConfigurationError(f"{key} {path}: cannot be read: {error.strerror}") from None
     if path is not None and not text:
