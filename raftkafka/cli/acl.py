@@ -187,7 +187,9 @@ def remove(
 
     A name matches the entries for exactly that name. With --prefixed, it matches those for exactly that prefix.
     Without --literal or --prefixed, the command fails if an entry for that prefix still allows access.
+    With --user and no resource, a denial stays if the user would gain access without it.
     """
+    from raftkafka.cli.acl_removal import needed_denials, sparing
     from raftkafka.cli.session import run
     from raftkafka.model.rights import AclOperation, AclPermission, PatternType
 
@@ -205,21 +207,33 @@ def remove(
         for each in similar
     ]
 
-    async def ask() -> tuple[list[AclBinding], set[AclBinding]]:
+    retires = bool(given["user"]) and not (is_named or everything or permission)
+
+    async def ask() -> tuple[list[AclBinding], set[AclBinding], list[AclBinding]]:
         async with admin_of(
             given["bootstrap_server"], given["timeout_ms"], server_properties=given["server_properties"]
         ) as admin:
-            before = await _visible(admin)
+            visible = await _visible(admin)
+            before = visible or []
             matching = _matching(before, filters)
-            if not everything:
+            chosen, denials = filters, []
+            if retires:
+                denials = needed_denials([*matching], [each for each in before if each not in matching])
+                chosen = sparing(filters, matching, denials)
+                if visible is None:
+                    say("denials stay, because checking them needs DESCRIBE on the cluster: --deny removes them")
+            elif not everything:
                 _refuse_to_widen(before, matching)
-            return await admin.delete_acls(filters), set() if literal else _matching(before, similar) - matching
+            left = set() if literal else _matching(before, similar) - matching
+            return await admin.delete_acls(chosen), left, denials
 
-    removed, left = run(ask())
+    removed, left, denials = run(ask())
     if removed or json:
         _show(removed, json=json)
-    else:
+    elif not denials:
         line("There are no access control lists that match.")
+    for text in sorted(map(sentence, denials)):
+        say(f"this denial stays, because the user may gain access without it (--deny removes it): {text}")
     for text in sorted(map(sentence, left)):
         say(f"this entry stays, because only --prefixed removes it: {text}")
     if any(each.permission_type == AclPermission.ALLOW for each in left):
@@ -229,8 +243,8 @@ def remove(
     return 0
 
 
-async def _visible(admin: Admin) -> list[AclBinding]:
-    """All entries, or none if the user may not list them: that right is not needed to remove them."""
+async def _visible(admin: Admin) -> list[AclBinding] | None:
+    """All entries, or None if the user may not list them: that right is not needed to remove them."""
     from raftkafka.model.errors import ApiError, ErrorCode
 
     try:
@@ -238,7 +252,7 @@ async def _visible(admin: Admin) -> list[AclBinding]:
     except ApiError as error:
         if error.code is not ErrorCode.CLUSTER_AUTHORIZATION_FAILED:
             raise
-        return []
+        return None
 
 
 def _matching(acls: Sequence[AclBinding], filters: Sequence[AclFilter]) -> set[AclBinding]:

@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
+from dataclasses import asdict, replace
 
-from raftkafka.model.rights import ANY_NAME, EVERYBODY, AclBinding, AclOperation, AclPermission, PatternType
+from raftkafka.model.rights import ANY_NAME, EVERYBODY, AclBinding, AclFilter, AclOperation, AclPermission, PatternType
 
 _IMPLIED = (AclOperation.DESCRIBE, AclOperation.DESCRIBE_CONFIGS)
 
@@ -14,11 +15,25 @@ def lifted_denial(removed: Sequence[AclBinding], kept: Sequence[AclBinding]) -> 
 
     The operator most likely wants to withdraw access, and would grant some.
     """
-    denials = [each for each in removed if each.permission_type == AclPermission.DENY]
-    if len(denials) == len(removed):
+    if all(each.permission_type == AclPermission.DENY for each in removed):
         return None
+    return next(iter(needed_denials(removed, kept)), None)
+
+
+def needed_denials(matching: Sequence[AclBinding], kept: Sequence[AclBinding]) -> list[AclBinding]:
+    """The matching denials that may restrict an entry that stays."""
+    denials = [each for each in matching if each.permission_type == AclPermission.DENY]
     grants = [each for each in kept if each.permission_type == AclPermission.ALLOW]
-    return next((denial for denial in denials if any(_may_restrict(denial, grant) for grant in grants)), None)
+    return [denial for denial in denials if any(_may_restrict(denial, grant) for grant in grants)]
+
+
+def sparing(
+    filters: Sequence[AclFilter], matching: Iterable[AclBinding], denials: Sequence[AclBinding]
+) -> list[AclFilter]:
+    """Filters for the same allowing entries, and for the matching denials other than these."""
+    others = [each for each in matching if each.permission_type == AclPermission.DENY and each not in denials]
+    grants = [replace(each, permission_type=AclPermission.ALLOW) for each in filters]
+    return [*grants, *[AclFilter(**asdict(each)) for each in others]]
 
 
 def _may_restrict(denial: AclBinding, grant: AclBinding) -> bool:

@@ -110,6 +110,29 @@ def test_withdrawing_a_right_lifts_no_denial_unasked(stored, grant, choice, left
     assert len(stored.after(f"remove --user a --topic hr {choice}")) == left
 
 
+@pytest.mark.parametrize("options", ["", "--json", "--host *", "read write", "--user b"])
+def test_a_retired_user_loses_all_rights_and_gains_none_however_often_the_script_runs(stored, capsys, options):
+    staying = stored.after("allow read --user * --topic news", "deny read --user a --topic news")
+    stored.after("allow write --user a --topic pay --prefixed", "deny write --user a --topic payroll --group g")
+    for _ in range(2):
+        capsys.readouterr()
+        assert stored.after(f"remove --user a {options}") == staying
+        (notice,) = capsys.readouterr().err.splitlines()
+        assert "this denial stays" in notice
+        assert notice.endswith("User:a may not read topic news")
+    assert stored.after("remove --user a --deny") == {"User:* may read topic news"}
+
+
+def test_denials_that_cannot_be_checked_stay(stored, capsys, monkeypatch):
+    async def hidden(_):
+        return None
+
+    monkeypatch.setattr(acl, "_visible", hidden)
+    staying = stored.after("deny read --user a --topic news")
+    assert stored.after("allow write --user a --topic t", "remove --user a") == staying
+    assert "denials stay" in capsys.readouterr().err
+
+
 @pytest.mark.parametrize(
     ("options", "code"),
     [
