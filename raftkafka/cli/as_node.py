@@ -6,8 +6,9 @@ import ssl
 from typing import Final
 
 from raftkafka.client.connection.address import parse_bootstrap
-from raftkafka.client.connection.connection import Connection, NodeCredentials
+from raftkafka.client.connection.connection import Connection, ConnectionFailedError, NodeCredentials
 from raftkafka.client.connection.pool import Channel, Connect
+from raftkafka.client.connection.refused_certificates import refused_certificate
 from raftkafka.model.context import ANONYMOUS
 from raftkafka.model.errors import ConfigurationError
 from raftkafka.model.rights import USER_PREFIX
@@ -50,16 +51,21 @@ def as_node(
             context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
 
     async def connect(host: str, port: int) -> Channel:
-        return await Connection.open(
-            host,
-            port,
-            client_id=client_id,
-            connect_timeout_s=_CONNECT_TIMEOUT_S,
-            node_auth=NodeCredentials(
-                node_id=settings.node_id, secret=settings.cluster_secret, acting=Acting(user=user, host="127.0.0.1")
-            ),
-            tls=context,
-        )
+        acting = Acting(user=user, host="127.0.0.1")
+        try:
+            return await Connection.open(
+                host,
+                port,
+                client_id=client_id,
+                connect_timeout_s=_CONNECT_TIMEOUT_S,
+                node_auth=NodeCredentials(node_id=settings.node_id, secret=settings.cluster_secret, acting=acting),
+                tls=context,
+            )
+        except ConnectionFailedError as error:
+            # A node would keep trying, because its peer may renew the certificate.
+            if isinstance(error.__cause__, ssl.SSLCertVerificationError):
+                raise refused_certificate(host, port, error.__cause__) from error
+            raise
 
     host = f"[{listener.host}]" if ":" in listener.host else listener.host
     return f"{host}:{listener.port}", connect

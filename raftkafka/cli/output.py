@@ -5,6 +5,7 @@ Only results go to stdout. The JSON formats are documented in docs/reference/cli
 
 from __future__ import annotations
 
+import re
 import sys
 from collections.abc import Iterable, Sequence
 
@@ -24,6 +25,8 @@ __all__ = [
     "show",
     "table",
 ]
+
+_REFUSED_CERTIFICATE = r"certificate (of \S+ )?is refused: "
 
 
 def line(text: str) -> None:
@@ -85,7 +88,8 @@ def sentence(error: BaseException) -> str:
     lines = str(error.message if isinstance(error, ApiError) else error).split("\n")
     # Spaces within a line stay: they may belong to a name in a suggested command.
     text = printable(" ".join(filter(None, map(str.strip, lines))))
-    if isinstance(error, ApiError) and text != error.code.name:
+    # Kafka's protocol has no code for a refused certificate, and that of a failed login would mislead.
+    if isinstance(error, ApiError) and text != error.code.name and not re.search(_REFUSED_CERTIFICATE, text):
         return f"{error.code.name}: {text}"
     return text
 

@@ -4,20 +4,21 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Mapping, Sequence
-from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
 import click
 
 from raftkafka.cli.admin import client_of, with_admin
 from raftkafka.cli.conflicts import one_value_each
+from raftkafka.cli.ending import FAILED
 from raftkafka.cli.options import cluster_options
-from raftkafka.cli.output import as_json, line, say, table
+from raftkafka.cli.output import as_json, counted, line, say, table
 
 if TYPE_CHECKING:
     from raftkafka.client.admin.admin import Admin
     from raftkafka.model.api.cluster import TopicMetadata
 
+_LOOK_AGAIN_S = 0.05
 _TIER_COLUMNS = {"LOCAL-START": "local_start_offset", "REMOTE-BYTES": "remote_bytes", "TO-UPLOAD": "waiting_bytes"}
 
 
@@ -36,12 +37,14 @@ def topic() -> None:
     help="Default: the brokers' default.replication.factor.",
 )
 @click.option("--config", metavar="KEY=VALUE", multiple=True, help="A topic config; may be repeated.")
+@click.option("--if-not-exists", is_flag=True, help="Succeed if the topic exists, and leave it as it is.")
 @cluster_options
 def create(
     name: str,
     partitions: int | None,
     replication_factor: int | None,
     config: Sequence[str],
+    if_not_exists: bool,
     bootstrap_server: str,
     timeout_ms: int,
     json: bool,
@@ -50,14 +53,31 @@ def create(
 
     Its name has up to 249 characters: letters, digits, '.', '_' and '-'.
     """
+    from raftkafka.model.errors import ApiError, ErrorCode
+
     configs = _configs(config)
     shape = {"num_partitions": partitions or -1, "replication_factor": replication_factor or -1}
-    created = with_admin(bootstrap_server, timeout_ms, lambda admin: admin.create_topic(name, configs=configs, **shape))
+
+    async def ask(admin: Admin) -> tuple[bool, bytes, int, int]:
+        try:
+            made = await admin.create_topic(name, configs=configs, **shape)
+        except ApiError as error:
+            if not if_not_exists or error.code is not ErrorCode.TOPIC_ALREADY_EXISTS:
+                raise
+            found = await _existing(admin, name, timeout_ms)
+            return False, found.topic_id, len(found.partitions), len(found.partitions[0].replica_nodes)
+        return True, made.topic_id, made.num_partitions, made.replication_factor
+
+    is_new, topic_id, count, replicas = with_admin(bootstrap_server, timeout_ms, ask)
     if json:
-        counts = {"partitions": created.num_partitions, "replication_factor": created.replication_factor}
-        as_json({"topic": created.name, "topic_id": created.topic_id.hex(), **counts})
+        counts = {"partitions": count, "replication_factor": replicas}
+        as_json({"topic": name, "topic_id": topic_id.hex(), **counts, "created": is_new})
     else:
-        line(f"Created topic {created.name}.")
+        line(f"Created topic {name}." if is_new else f"Topic {name} exists already.")
+    if partitions not in (None, count) or replication_factor not in (None, replicas):
+        say(f"the topic keeps its {counted(count, 'partition')} with {counted(replicas, 'replica')} each")
+    if configs and not is_new:
+        say("--config is not applied to a topic that exists: use `rk config set`")
 
 
 @topic.command("list")
@@ -76,39 +96,34 @@ def list_(internal: bool, bootstrap_server: str, timeout_ms: int, json: bool) ->
 @topic.command("describe")
 @click.argument("topics", metavar="[TOPIC]...", nargs=-1)
 @cluster_options
-def describe(topics: Sequence[str], bootstrap_server: str, timeout_ms: int, json: bool) -> None:
+def describe(topics: Sequence[str], bootstrap_server: str, timeout_ms: int, json: bool) -> int:
     """Show leaders, replicas, in-sync replicas, offsets and sizes.
 
     Without an argument, shows all topics. BYTES is the size on disk. Tiered topics get columns for the object store.
+    The exit code is 1 if a leader does not answer.
     """
-    import asyncio
-
     from raftkafka.cli.session import run, told_when_slow
-    from raftkafka.client.admin.extents import offsets_of, sizes_of, tiers_of
-    from raftkafka.model.api.offsets import EARLIEST, LATEST
-    from raftkafka.model.backup import RestoreState
-    from raftkafka.model.errors import ApiError
+    from raftkafka.cli.topic_figures import Figures, figures_of
+    from raftkafka.client.admin.leaderless import named
 
-    async def describe_topics() -> list[dict[str, Any]]:
+    async def ask() -> Figures:
         servers, admin = client_of(bootstrap_server, timeout_ms)
         async with admin:
             with told_when_slow(servers, timeout_ms):
                 names = list(topics) or await admin.list_topics()
-                found, wait_s = await admin.describe_topics(names) if names else [], timeout_ms / 5_000
-            offsets = [offsets_of(admin, found, each, wait_s) for each in (EARLIEST, LATEST)]
-            sizes = sizes_of(admin, found, wait_s), tiers_of(admin, found, wait_s)
-            starts, ends, *figures = await asyncio.gather(*offsets, *sizes)
-            if len(ends) < len(starts):  # a topic that is being restored has no end, and hides those of its leaders
-                with suppress(ApiError, TimeoutError):
-                    last = (await asyncio.wait_for(admin.describe_backup(), wait_s)).restore
-                    if last is not None and last.state is RestoreState.RUNNING:
-                        say(f"{last.new_name or 'the cluster'} is being restored; see `rk backup status`")
-                        ends = await offsets_of(
-                            admin, [it for it in found if last.new_name not in ("", it.name)], LATEST, wait_s
-                        )
-            return [_described(each, starts, ends, *figures) for each in found]
+                described = await admin.describe_topics(names) if names else []
+            return await figures_of(admin, described, timeout_ms / 1000)
 
-    found = run(describe_topics())
+    figures = run(ask())
+    _show([_described(each, *figures.columns) for each in figures.topics], json=json)
+    if leaderless := sum(each.leader_id < 0 for it in figures.topics for each in it.partitions):
+        say(f"{counted(leaderless, 'partition')} without a leader: offsets are unknown there")
+    if figures.unanswered:
+        say(f"the result is incomplete: no answer in time about {named(figures.unanswered)}")
+    return FAILED if figures.unanswered else 0
+
+
+def _show(found: Sequence[dict[str, Any]], *, json: bool) -> None:
     if json:
         as_json({"topics": found})
         return
@@ -210,6 +225,23 @@ def delete_records(
     else:
         for tp, start in starts.items():
             line(f"{name}-{tp.partition} begins at offset {start}.")
+
+
+async def _existing(admin: Admin, name: str, timeout_ms: int) -> TopicMetadata:
+    """Another client may just have created the topic, and this broker learns that after the controller."""
+    import asyncio
+
+    from raftkafka.model.errors import ApiError
+
+    now = asyncio.get_running_loop().time
+    deadline = now() + timeout_ms / 1000
+    while True:
+        try:
+            return (await admin.describe_topics([name]))[0]
+        except ApiError as error:
+            if not error.code.retriable or now() >= deadline:
+                raise
+        await asyncio.sleep(_LOOK_AGAIN_S)
 
 
 def _configs(pairs: Sequence[str]) -> dict[str, str | None]:

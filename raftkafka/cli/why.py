@@ -65,7 +65,7 @@ def partition(name: str, bootstrap_server: str, timeout_ms: int, json: bool) -> 
                 line(each)
             sys.stdout.flush()
         found = None if told.leader in (NO_NODE, *(each.node for each in offline)) else await holder(admin)
-        tiers = await ask_tiers(admin, [topic], timeout_ms / 10_000)
+        tiers = await ask_tiers(admin, [topic], timeout_ms / 10_000, _no_tiers)
         failing = [row for row in tiers.problems if row.topic is None or (row.topic, row.partition) == place]
         if json:
             held = None if found is None else holder_document(found)
@@ -82,6 +82,13 @@ def partition(name: str, bootstrap_server: str, timeout_ms: int, json: bool) -> 
             line(f"The {row.work} has been failing on node {row.node_id} for {row.age_ms // 1000} s: {row.text}")
 
     with_admin(bootstrap_server, timeout_ms, tell)
+
+
+def _no_tiers(error: Exception) -> None:
+    from raftkafka.client.admin.refusals import is_silence
+
+    if is_silence(error):
+        say("failures of the object store are not shown: the brokers do not answer")
 
 
 async def _offline_replicas(
@@ -148,7 +155,7 @@ def group(name: str, bootstrap_server: str, timeout_ms: int, json: bool) -> None
             shared = await finding
             names = {each.partition.topic for each in shared.causes if each.partition}
             names |= {each for member in found.members for each in member.topics}
-            for row in (await ask_tiers(admin, names, wait_s / 5)).problems if names else ():
+            for row in (await ask_tiers(admin, names, wait_s / 5, _no_tiers)).problems if names else ():
                 if row.work == "read" and row.topic in names:
                     text = f"Node {row.node_id} cannot read it: {row.text}"
                     shared.causes.append(Cause("unreadable", TopicPartition(row.topic, row.partition), text))

@@ -164,6 +164,14 @@ class AuthenticationFailedError(ApiError):
         super().__init__(ErrorCode.SASL_AUTHENTICATION_FAILED, message)
 
 
+class CertificateRefusedError(AuthenticationFailedError):
+    """The client does not accept the broker's certificate. No login was tried, so the text omits the code."""
+
+    def __init__(self, message: str) -> None:
+        super().__init__(message)
+        self.args = (message,)
+
+
 class OtherBrokerError(ApiError):
     """The server speaks Kafka's protocol, but not the native one that these clients use. Retrying does not help."""
 

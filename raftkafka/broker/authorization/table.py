@@ -20,6 +20,7 @@ from raftkafka.broker.authorization import (
 )
 from raftkafka.broker.authorization.refusals import refused_election, refused_reassignment, refused_users
 from raftkafka.broker.authorization.rules import (
+    SENTENCES,
     Access,
     Rule,
     at_controller,
@@ -109,8 +110,9 @@ from raftkafka.model.api.transactions import (
 )
 from raftkafka.model.api.upkeep import AlterUpkeep, DescribeUpkeep, SetMachine, UnregisterBroker
 from raftkafka.model.api.znodes import AlterZkSession, ChangeZnodes, TouchZkSessions
-from raftkafka.model.errors import ErrorCode
+from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.rights import CLUSTER_NAME, AclOperation, AclResourceType
+from raftkafka.model.slices import sliced
 from raftkafka.model.topics import SCHEMAS_TOPIC
 
 _O: Final = AclOperation
@@ -144,6 +146,15 @@ def _check_schemas(access: Access, request: SyncSchemas, proceed: Proceed) -> Ou
 
 
 def _check_log_dirs(access: Access, request: DescribeLogDirs, proceed: Proceed) -> Outcome:
+    """`rk topic describe` asks for the sizes of its topics on the chance that it may, which is not worth an audit line."""
+    if (
+        request.topics
+        and access.context.kafka_version < 0
+        and not access.may(_O.DESCRIBE, AclResourceType.CLUSTER, CLUSTER_NAME)
+        and all(access.may(_O.DESCRIBE, AclResourceType.TOPIC, each) for each in sliced(request.topics))
+    ):
+        code = ErrorCode.CLUSTER_AUTHORIZATION_FAILED
+        raise ApiError(code, SENTENCES[code])
     access.demand(_O.ALTER if request.for_move else _O.DESCRIBE)
     return proceed(request)
 

@@ -147,9 +147,10 @@ def check_tiers(access: Access, request: DescribeTiers, proceed: Proceed) -> Out
     if not request.topics or access.may(AclOperation.DESCRIBE, _CLUSTER, CLUSTER_NAME):
         access.demand(AclOperation.DESCRIBE)
         return proceed(request)
-    names = set(sliced(request.topics))
+    names = {name for name in sliced(request.topics) if access.may(_READ, _TOPIC, name)}
     for name in sliced(request.topics):
-        access.demand(_READ, _TOPIC, name)
+        if name not in names:
+            access.demand(AclOperation.DESCRIBE, _TOPIC, name)
 
     def only_reads(response: DescribeTiersResponse) -> Response:
         told = [each for each in sliced(response.problems) if each.work == "read" and each.topic in names]

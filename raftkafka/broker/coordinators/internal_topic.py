@@ -19,8 +19,9 @@ from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.group.partition_of import partition_of
 from raftkafka.metadata.image import PartitionState
 from raftkafka.model.api.topics import CreateTopics, CreateTopicsResponse, NewTopic
+from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
-from raftkafka.model.ids import NodeId, TopicIdPartition
+from raftkafka.model.ids import NO_NODE, NodeId, TopicIdPartition
 
 _log = logging.getLogger("raftkafka.groups")
 
@@ -60,6 +61,11 @@ class InternalTopic:
         """How many partitions the image assigns to this leader. Each needs a loaded shard for a complete listing."""
         topic = self._store.image.topic_by_name(self.name)
         return 0 if topic is None else sum(each.leader == node_id for each in topic.partitions)
+
+    def listing_code(self, context: RequestContext) -> ErrorCode:
+        """Tells native clients that no broker can list the keys of some partition. Kafka's clients expect no error."""
+        is_short = context.kafka_version < 0 and self.count_led_by(NO_NODE)
+        return ErrorCode.COORDINATOR_NOT_AVAILABLE if is_short else ErrorCode.NONE
 
     async def create(self) -> None:
         """Try to create the topic with its own settings. A failure is logged, and the topic stays missing."""

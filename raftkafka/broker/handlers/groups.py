@@ -85,6 +85,7 @@ class GroupsHandler:
         was_complete = len(shards) >= self._coordinator.topic.count_led_by(self._node_id) and all(
             shard.is_loaded for shard in shards
         )
+        code = self._coordinator.topic.listing_code(context)
         groups = [group for shard in shards if shard.log.is_led for group in shard]
         listed = {
             each.group_id: each
@@ -92,7 +93,7 @@ class GroupsHandler:
             if (not states or each.group_state.lower() in states) and (not types or each.group_type in types)
         }
         return api.ListGroupsResponse(
-            error_code=ErrorCode.NONE if was_complete else ErrorCode.COORDINATOR_LOAD_IN_PROGRESS,
+            error_code=code if was_complete else ErrorCode.COORDINATOR_LOAD_IN_PROGRESS,
             groups=tuple([listed[each] for each in sliced(sorted(listed))]),
         )
 

@@ -26,7 +26,7 @@ class TransactionReports:
         self._node_id = node_id
         self._clock = clock
 
-    def list_transactions(self, _: RequestContext, request: api.ListTransactions) -> api.ListTransactionsResponse:
+    def list_transactions(self, context: RequestContext, request: api.ListTransactions) -> api.ListTransactionsResponse:
         shards = list(self._transactions)
         unopened = len(shards) < self._transactions.topic.count_led_by(self._node_id)
         if unopened or any(not shard.is_loaded for shard in shards):
@@ -46,6 +46,7 @@ class TransactionReports:
 
         known = [each for shard in shards if shard.log.is_led for each in shard]
         return api.ListTransactionsResponse(
+            error_code=self._transactions.topic.listing_code(context),
             unknown_state_filters=unknown,
             transactions=tuple(
                 [

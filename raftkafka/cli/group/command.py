@@ -111,6 +111,7 @@ def describe(
             }
             _show(reports, unfinished, accounts, what, json=json, again=watch is not None)
             if watch is None:
+                await group_reports.check_whole(admin, reports)
                 return
             await asyncio.sleep(watch)
 

@@ -10,6 +10,8 @@ from raftkafka.cli.scripts.entry import BOOTSTRAP_SERVER, COMMAND_CONFIG, run_as
 from raftkafka.cli.scripts.options import Parsed
 
 if TYPE_CHECKING:
+    from ssl import SSLContext
+
     from raftkafka.cli.scripts.kafka_versions import Served
     from raftkafka.model.api.cluster import DescribedBroker
 
@@ -35,23 +37,25 @@ def main(parsed: Parsed) -> int:
 async def show_versions(servers: str, config_file: str | None) -> int:
     """Print the versions of every unfenced broker and return the exit code. Raises ApiError if none responds."""
     from raftkafka.cli.scripts.admin import admin_at
+    from raftkafka.cli.scripts.kafka_versions import tls_of
 
     async with admin_at(servers, config_file, patience_ms=_PATIENCE_MS) as admin:
         brokers = [each for each in (await admin.describe_cluster()).brokers if not each.fenced]
-    answers = await asyncio.gather(*(_ask(each) for each in brokers))
+    tls = tls_of(config_file)
+    answers = await asyncio.gather(*(_ask(each, tls) for each in brokers))
     for broker, answer in zip(brokers, answers, strict=True):
         shown = f"ERROR: {answer}" if isinstance(answer, str) else f"(\n{table(answer)}\n)"
         sys.stdout.write(f"{_name(broker)} -> {shown}\n")
     return 1 if any(isinstance(each, str) for each in answers) else 0
 
 
-async def _ask(broker: DescribedBroker) -> Served | str:
+async def _ask(broker: DescribedBroker, tls: SSLContext | None) -> Served | str:
     """Return the broker's supported versions, or an error message."""
     from raftkafka.cli.scripts.kafka_versions import served_by
     from raftkafka.model.errors import ProtocolError
 
     try:
-        return await served_by(broker.host, broker.port, timeout_s=_PATIENCE_MS / 1000)
+        return await served_by(broker.host, broker.port, timeout_s=_PATIENCE_MS / 1000, tls=tls)
     except (OSError, ProtocolError) as error:
         return str(error) or type(error).__name__
 

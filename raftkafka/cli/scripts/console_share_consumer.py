@@ -19,6 +19,7 @@ from raftkafka.cli.scripts.entry import BOOTSTRAP_SERVER, run_async, start, tool
 from raftkafka.cli.scripts.options import Option, Parsed
 
 if TYPE_CHECKING:
+    from raftkafka.cli.scripts.idle import Source
     from raftkafka.client import ShareConsumer
 
 _NAME: Final = "console-share-consumer"
@@ -45,6 +46,7 @@ def run() -> NoReturn:
 
 
 def main(parsed: Parsed) -> int:
+    from raftkafka.cli.scripts.idle import Source
     from raftkafka.cli.scripts.settings import arguments_for, read_file, words
     from raftkafka.client import ShareConsumer
 
@@ -54,9 +56,10 @@ def main(parsed: Parsed) -> int:
     properties |= words((*parsed.many("consumer-property"), *parsed.many("command-property")))
     properties["group.id"] = chosen_group(parsed, properties) or _NAME
     arguments = arguments_for(ShareConsumer, properties, beside={"share.acknowledgement.mode"})
-    printing = _Printing(ShareConsumer(parsed.needed("bootstrap-server"), **arguments), parsed)
+    source = Source(parsed.needed("bootstrap-server"), arguments, topic=parsed.needed("topic"))
+    printing = _Printing(ShareConsumer(source.servers, **arguments), parsed)
     try:
-        run_async(printing.run(), until_reader_leaves=True)
+        run_async(printing.run(source), until_reader_leaves=True)
     except BrokenPipeError:
         os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())  # or the flush at exit fails again
         sys.stderr.write("Unable to write to standard out, closing consumer.\n")
@@ -72,7 +75,7 @@ class _Printing:
         self._parsed = parsed
         self._formatter = chosen_formatter(parsed)
 
-    async def run(self) -> None:
+    async def run(self, source: Source) -> None:
         """Raises ApiError, BrokenPipeError, FormatError."""
         from raftkafka.cli.scripts.console_consumer.formatter import FormatError
         from raftkafka.model.api.share_fetch import AcknowledgeType
@@ -91,6 +94,7 @@ class _Printing:
                 wanted = _POLL_RECORDS if most is None else min(_POLL_RECORDS, most - self.count)
                 records = await consumer.poll(_POLL_MS if timeout_ms is None else timeout_ms, wanted)
                 if not records and timeout_ms is not None:
+                    await source.check_answers()
                     break
                 for each in records:
                     record = Record(each.offset, each.timestamp_ms, each.key, each.value, tuple(each.headers))

@@ -16,6 +16,7 @@ from raftkafka.cli.scripts.options import Option, Parsed, UsageError
 from raftkafka.cli.scripts.topic_filter import pattern_of
 
 if TYPE_CHECKING:
+    from raftkafka.cli.scripts.idle import Source
     from raftkafka.client.consumer.consumer import Consumer
     from raftkafka.client.types import TopicPartition
 
@@ -60,6 +61,7 @@ def run() -> NoReturn:
 
 
 def main(parsed: Parsed) -> int:
+    from raftkafka.cli.scripts.idle import Source
     from raftkafka.cli.scripts.settings import arguments_for, read_file, words
     from raftkafka.client.consumer.consumer import Consumer
 
@@ -81,7 +83,9 @@ def main(parsed: Parsed) -> int:
         **words(parsed.many("command-property")),
     }
     test = _Test(parsed)
-    run_async(test.run(Consumer(servers or "", **arguments_for(Consumer, properties, beside={"check.crcs"}))))
+    arguments = arguments_for(Consumer, properties, beside={"check.crcs"})
+    source = Source(servers or "", arguments, topic=parsed.text("topic"), include=parsed.text("include"))
+    run_async(test.run(Consumer(source.servers, **arguments), source))
     return 0
 
 
@@ -113,7 +117,7 @@ class _Test:
         self._joined_ms = self.joined_ms(_now_ms())
         self._joining_since_ms = None
 
-    async def run(self, consumer: Consumer) -> None:
+    async def run(self, consumer: Consumer, source: Source) -> None:
         if self._header:
             first = "time, threadId" if self._detailed else "start.time, end.time"
             write_line(f"{first}, data.consumed.in.MB, MB.sec, data.consumed.in.nMsg, nMsg.sec{_FETCH_COLUMNS}")
@@ -122,6 +126,8 @@ class _Test:
             self._subscribe(consumer)
             count, size_bytes = await self._read(consumer, began_ms)
             ended_ms = _now_ms()
+            if count < self._wanted:
+                await source.check_answers()
         if not self._detailed:
             times = f"{_date(began_ms, self._date_format)}, {_date(ended_ms, self._date_format)}"
             write_line(

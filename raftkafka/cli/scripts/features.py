@@ -78,14 +78,14 @@ def _levels(command: str, arguments: argparse.Namespace) -> dict[str, int]:
 
 async def _describe(arguments: argparse.Namespace) -> int:
     from raftkafka.cli.scripts.admin import admin_at
-    from raftkafka.cli.scripts.kafka_versions import served_by
+    from raftkafka.cli.scripts.kafka_versions import served_by, tls_of
 
     async with admin_at(servers_of(arguments), arguments.command_config) as admin:
         brokers = [each for each in (await admin.describe_cluster()).brokers if not each.fenced]
     asked = [each for each in brokers if arguments.node_id in (None, each.node_id)]
     if not asked:
         raise UsageError(f"There is no broker {arguments.node_id}")
-    served = await served_by(asked[0].host, asked[0].port, timeout_s=5)
+    served = await served_by(asked[0].host, asked[0].port, timeout_s=5, tls=tls_of(arguments.command_config))
     for name, (low, high) in sorted(served.supported.items()):
         _, level = served.finalized.get(name, (0, 0))
         sys.stdout.write(

@@ -88,18 +88,19 @@ def main(parsed: Parsed) -> int:
                         f"Skip getting offsets for topic-partition {partition} due to error: it has no leader\n"
                     )
             led = [partition for partition, leader in found if leader >= 0]
+            code = int(len(led) < len(found))
             if not led:
-                return 0
+                return code
             try:
                 offsets = await admin.list_offsets(dict.fromkeys(led, time))
             except ApiError as error:
                 if error.code is not ErrorCode.INVALID_REQUEST or not -6 <= time <= -4:
                     raise
                 if time != -4:  # a node of a release without tiered storage has only local records
-                    return 0
+                    return code
                 offsets = await admin.list_offsets(dict.fromkeys(led, -2))
         _print((each, int(offsets[each].offset)) for each in led)
-        return 0
+        return code
 
     return run_async(show())
 

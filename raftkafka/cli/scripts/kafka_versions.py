@@ -7,8 +7,12 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Mapping
+from ssl import SSLCertVerificationError, SSLContext
 from typing import Final
 
+from raftkafka.cli.scripts.settings import read_file
+from raftkafka.cli.security import options_of
+from raftkafka.client.connection.refused_certificates import why_refused
 from raftkafka.model.errors import ProtocolError
 from raftkafka.model.frozen import frozen
 from raftkafka.model.kafka_types import FlexibleReader, FlexibleWriter, Writer
@@ -35,17 +39,24 @@ class Served:
     epoch: int | None
 
 
-async def served_by(host: str, port: int, *, timeout_s: float) -> Served:
+async def served_by(host: str, port: int, *, timeout_s: float, tls: SSLContext | None = None) -> Served:
     """Raises OSError (TimeoutError too) and ProtocolError; the message names the broker."""
     try:
         async with asyncio.timeout(timeout_s):
-            return await _ask(host, port)
+            return await _ask(host, port, tls)
+    except SSLCertVerificationError as error:
+        raise ProtocolError(f"the certificate of {host}:{port} is refused: {why_refused(error)}") from None
     except TimeoutError:
         raise TimeoutError(f"{host}:{port} has not answered within {timeout_s:g} s") from None
 
 
-async def _ask(host: str, port: int) -> Served:
-    reader, writer = await asyncio.open_connection(host, port)
+def tls_of(config_file: str | None) -> SSLContext | None:
+    """A broker tells its versions before the login, so the other settings are not needed."""
+    return options_of(read_file(config_file)).get("ssl_context")
+
+
+async def _ask(host: str, port: int, tls: SSLContext | None) -> Served:
+    reader, writer = await asyncio.open_connection(host, port, ssl=tls)
     try:
         writer.write(_request())
         size = int.from_bytes(await reader.readexactly(4), "big")
@@ -55,7 +66,7 @@ async def _ask(host: str, port: int) -> Served:
     except asyncio.IncompleteReadError:
         raise ProtocolError(f"{host}:{port} has closed the connection") from None
     finally:
-        writer.close()
+        writer.transport.abort()
 
 
 def decoded(body: bytes) -> Served:

@@ -214,14 +214,17 @@ async def _abort(admin: Admin, arguments: argparse.Namespace) -> str:
 
 
 async def _find_hanging(admin: Admin, arguments: argparse.Namespace) -> str:
-    from raftkafka.client.admin.open_transactions import all_partitions, open_transactions
+    from raftkafka.client.admin.leaderless import check_none
+    from raftkafka.client.admin.open_transactions import open_transactions, partitions_to_search
     from raftkafka.client.types import WallClock
 
     broker_id, now_ms = arguments.broker_id, WallClock().now_ms()
     if arguments.partition is not None:
         partitions = [await _partition(admin, arguments)]
     else:
-        partitions = await all_partitions(admin, [arguments.topic] if arguments.topic else (), broker_id=broker_id)
+        topics = [arguments.topic] if arguments.topic else []
+        partitions, leaderless = await partitions_to_search(admin, topics, broker_id=broker_id)
+        check_none(leaderless)
     before_ms = now_ms - arguments.max_transaction_timeout * _MINUTE_MS
     found = await open_transactions(admin, partitions, broker_id=broker_id, written_before_ms=before_ms)
     return tabbed(

@@ -13,7 +13,6 @@ from raftkafka.cli.output import as_json, line, say, table
 
 if TYPE_CHECKING:
     from raftkafka.client.admin.admin import Admin
-    from raftkafka.client.admin.open_transactions import OpenTransaction
     from raftkafka.client.admin.transaction_types import TransactionDescription
 
 OPEN_STATES: Final = ("Ongoing", "PrepareCommit", "PrepareAbort")
@@ -190,20 +189,22 @@ def find_hanging(topics: Sequence[str], open_for: str, bootstrap_server: str, ti
     """
     from raftkafka.cli.group.scope import duration_ms
     from raftkafka.cli.transaction import report
-    from raftkafka.client.admin.open_transactions import all_partitions, open_transactions
+    from raftkafka.client.admin.leaderless import check_none
+    from raftkafka.client.admin.open_transactions import open_transactions, partitions_to_search
     from raftkafka.client.types import WallClock
 
     before_ms = WallClock().now_ms() - duration_ms(open_for, "--open-for")
 
-    async def ask(admin: Admin) -> list[OpenTransaction]:
-        partitions = await all_partitions(admin, topics)
+    async def show(admin: Admin) -> None:
+        partitions, leaderless = await partitions_to_search(admin, topics)
         found = await open_transactions(admin, partitions, written_before_ms=before_ms)
-        return [each for each in found if each.is_hanging]
+        found = [each for each in found if each.is_hanging]
+        if json:
+            as_json({"hanging": [report.hanging_document(each) for each in found]})
+        else:
+            table(report.HANGING_HEAD, [report.hanging_row(each) for each in found])
+            if found:
+                say(f"to end one: {found[0].ending_command}")
+        check_none(leaderless)
 
-    found = with_admin(bootstrap_server, timeout_ms, ask)
-    if json:
-        as_json({"hanging": [report.hanging_document(each) for each in found]})
-        return
-    table(report.HANGING_HEAD, [report.hanging_row(each) for each in found])
-    if found:
-        say(f"to end one: {found[0].ending_command}")
+    with_admin(bootstrap_server, timeout_ms, show)

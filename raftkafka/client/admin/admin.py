@@ -345,7 +345,9 @@ class Admin(
     ) -> dict[NodeId, tuple[DescribedLogDir, ...]]:
         """Return the replicas and disk space of the log directories of these brokers, or of all live ones (KIP-113).
 
-        Brokers that do not respond are omitted. Sizes are in bytes.
+        Sizes are in bytes. Of the named brokers, those that do not respond are omitted.
+
+        Raises ApiError: BROKER_NOT_AVAILABLE if none of them responds, or if none is named and a live one does not.
         """
         from raftkafka.client.admin import log_dirs
 

@@ -1,4 +1,8 @@
-"""Asks every broker for its part of a list. Layer 3."""
+"""Asks every broker for its part of a list. Layer 3.
+
+Invariant: a list is whole, or the call fails. A broker that leaves hands its part to others, which may have answered
+already. So the answers count only if all brokers that any of them knows have answered in the same round.
+"""
 
 from __future__ import annotations
 
@@ -8,9 +12,10 @@ from random import Random
 from typing import Final, TypeVar
 
 from raftkafka.client.connection.backoff import Backoff
-from raftkafka.client.connection.router import Router
+from raftkafka.client.connection.router import METADATA_TIMEOUT_S, Router
 from raftkafka.client.consumer.group.coordinator import LATER
 from raftkafka.model.api import Request
+from raftkafka.model.api.cluster import Metadata, MetadataResponse
 from raftkafka.model.api.groups import ListGroupsResponse
 from raftkafka.model.api.transactions import ListTransactionsResponse
 from raftkafka.model.errors import ApiError, ErrorCode, ProtocolError, RaftKafkaError
@@ -23,44 +28,72 @@ _Response = TypeVar("_Response", ListGroupsResponse, ListTransactionsResponse)
 
 
 async def ask_every_broker(
-    router: Router, request: Request, kind: type[_Response], *, what: str, random: Random, timeout_s: float
+    router: Router,
+    request: Request,
+    kind: type[_Response],
+    *,
+    what: str,
+    random: Random,
+    timeout_s: float,
+    allow_offline: bool = False,
 ) -> dict[NodeId, _Response]:
-    """The answers by broker. A broker that leaves the cluster meanwhile is left out.
+    """The answers by broker. With `allow_offline`, they may lack the `what` whose coordinator's partition has no leader.
 
     Raises:
-        ApiError: refused, or REQUEST_TIMED_OUT: broker N did not list its `what`.
+        ApiError: refused, BROKER_NOT_AVAILABLE, COORDINATOR_NOT_AVAILABLE, or REQUEST_TIMED_OUT.
     """
-    if not router.view.brokers:
-        await router.wait_until(lambda: bool(router.view.brokers), timeout_s=timeout_s)
+    accepted = (ErrorCode.NONE, ErrorCode.COORDINATOR_NOT_AVAILABLE) if allow_offline else (ErrorCode.NONE,)
+    awaited: dict[NodeId, RaftKafkaError | None] = {}
+    named: set[NodeId] = set()
+
+    async def ask_once(node: NodeId) -> _Response:
+        channel = await router.channel(node)
+        known = await channel.request(Metadata(topics=()), timeout_s=METADATA_TIMEOUT_S)
+        response = await channel.request(request, timeout_s=timeout_s)
+        if not isinstance(known, MetadataResponse) or not isinstance(response, kind):
+            raise ProtocolError(f"{type(request).__name__} was answered by {type(response).__name__}")
+        if response.error_code not in accepted:
+            raise ApiError(response.error_code)
+        named.update(each.node_id for each in known.brokers)
+        return response
 
     async def ask(node: NodeId) -> _Response | None:
-        reason: RaftKafkaError | None = None
-        failures = 0
-        try:
-            async with asyncio.timeout(timeout_s):
-                while node in router.view.brokers:
-                    try:
-                        channel = await router.channel(node)
-                        response = await channel.request(request, timeout_s=timeout_s)
-                        if not isinstance(response, kind):
-                            raise ProtocolError(f"{type(request).__name__} was answered by {type(response).__name__}")
-                        if response.error_code is ErrorCode.NONE:
-                            return response
-                        reason = ApiError(response.error_code)
-                        if response.error_code not in LATER:
-                            raise reason
-                    except (ApiError, ProtocolError):
-                        raise
-                    except RaftKafkaError as error:
-                        reason = error
-                        router.request_update()  # it may have left the cluster
-                    failures += 1
-                    await sleep(_BACKOFF.delay_s(failures, random))
-        except TimeoutError:
-            text = f"broker {node} did not list its {what}" + (f": {reason}" if reason else "")
-            raise ApiError(ErrorCode.REQUEST_TIMED_OUT, text) from reason
-        return None
+        awaited[node], failures = None, 0
+        response = None
+        while response is None and node in router.view.brokers:
+            try:
+                response = await ask_once(node)
+            except RaftKafkaError as error:
+                if isinstance(error, ProtocolError) or (isinstance(error, ApiError) and error.code not in LATER):
+                    raise
+                awaited[node], failures = error, failures + 1
+                router.request_update()  # it may have left the cluster
+                await sleep(_BACKOFF.delay_s(failures, random))
+        del awaited[node]
+        return response
 
-    nodes = sorted(router.view.brokers)
-    answers = await asyncio.gather(*(ask(node) for node in nodes))
-    return {node: answer for node, answer in zip(nodes, answers, strict=True) if answer is not None}
+    try:
+        async with asyncio.timeout(timeout_s):
+            while True:
+                named.clear()
+                nodes = sorted(router.view.brokers)
+                found = zip(nodes, await asyncio.gather(*map(ask, nodes)), strict=True)
+                answers = {node: answer for node, answer in found if answer is not None}
+                if answers and answers.keys() >= {*nodes, *named}:
+                    return answers
+                await router.updated()  # includes the backoff
+    except TimeoutError:
+        if not router.view.brokers:
+            raise router.unanswered(timeout_s) from None
+        raise _incomplete(what, awaited) from None
+
+
+def _incomplete(what: str, awaited: dict[NodeId, RaftKafkaError | None]) -> ApiError:
+    for node, reason in awaited.items():
+        if not isinstance(reason, ApiError) or reason.code is not ErrorCode.COORDINATOR_NOT_AVAILABLE:
+            text = f"broker {node} did not list its {what}" + (f": {reason}" if reason else "")
+            return ApiError(ErrorCode.REQUEST_TIMED_OUT, text)
+    if awaited:
+        text = f"some {what} cannot be listed: their coordinator's partition has no leader; see `rk cluster status`"
+        return ApiError(ErrorCode.COORDINATOR_NOT_AVAILABLE, text)
+    return ApiError(ErrorCode.REQUEST_TIMED_OUT, f"the {what} cannot be listed while brokers join or leave")

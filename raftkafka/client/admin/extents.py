@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Iterable, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Sequence
 from dataclasses import asdict
 from typing import Any, TypeVar
 
@@ -14,6 +14,13 @@ from raftkafka.model.api.tiers import DescribeTiersResponse
 from raftkafka.model.errors import ApiError
 
 _T = TypeVar("_T")
+
+Failed = Callable[[Exception], None]
+"""Receives the ApiError or TimeoutError of each request whose figures are missing."""
+
+
+def _ignore(error: Exception) -> None:
+    """For callers that notice missing figures themselves."""
 
 
 async def offsets_of(
@@ -28,37 +35,48 @@ async def offsets_of(
     return {place: int(each.offset) for answer in answers for place, each in answer.items()}
 
 
-async def sizes_of(admin: Admin, topics: Sequence[TopicMetadata], wait_s: float) -> dict[TopicPartition, int]:
+async def sizes_of(
+    admin: Admin, topics: Sequence[TopicMetadata], wait_s: float, failed: Failed = _ignore
+) -> dict[TopicPartition, int]:
     """The bytes of each partition's largest replica. Needs DESCRIBE on the cluster."""
     names = [topic.name for topic in topics]
     rows = [each for topic in topics for each in topic.partitions]
     live = {node for each in rows for node in each.replica_nodes if node not in each.offline_replicas}
     sizes: dict[TopicPartition, int] = {}
-    for answer in await _answered([admin.describe_log_dirs([node], topics=names) for node in live], topics, wait_s):
+    for answer in await _answered(
+        [admin.describe_log_dirs([node], topics=names) for node in live], topics, wait_s, failed
+    ):
         for each in [each for dirs in answer.values() for directory in dirs for each in directory.partitions]:
             place = TopicPartition(each.topic, each.partition)
             sizes[place] = max(sizes.get(place, 0), each.size_bytes)
     return sizes
 
 
-async def tiers_of(admin: Admin, topics: Sequence[TopicMetadata], wait_s: float) -> dict[TopicPartition, Any]:
+async def tiers_of(
+    admin: Admin, topics: Sequence[TopicMetadata], wait_s: float, failed: Failed = _ignore
+) -> dict[TopicPartition, Any]:
     """The fields of each `TieredPartition`, other than its name. Needs DESCRIBE on the cluster."""
-    rows = map(asdict, (await ask_tiers(admin, [each.name for each in topics], wait_s)).partitions)
+    rows = map(asdict, (await ask_tiers(admin, [each.name for each in topics], wait_s, failed)).partitions)
     return {TopicPartition(row.pop("topic"), row.pop("partition")): row for row in rows}
 
 
-async def ask_tiers(admin: Admin, topics: Iterable[str], wait_s: float) -> DescribeTiersResponse:
+async def ask_tiers(
+    admin: Admin, topics: Iterable[str], wait_s: float, failed: Failed = _ignore
+) -> DescribeTiersResponse:
     asked = admin.describe_tiers(topics, wait_ms=min(30_000, int(wait_s * 800)))
-    return next(iter(await _answered([asked], (), wait_s)), DescribeTiersResponse())
+    return next(iter(await _answered([asked], (), wait_s, failed)), DescribeTiersResponse())
 
 
-async def _answered(calls: Iterable[Awaitable[_T]], topics: Sequence[TopicMetadata], wait_s: float) -> list[_T]:
+async def _answered(
+    calls: Iterable[Awaitable[_T]], topics: Sequence[TopicMetadata], wait_s: float, failed: Failed = _ignore
+) -> list[_T]:
     wait_s += sum(len(each.partitions) for each in topics) / 500  # thousands of partitions take a busy broker seconds
 
     async def answer(call: Awaitable[_T]) -> _T | None:
         try:
             return await asyncio.wait_for(call, wait_s)
-        except (TimeoutError, ApiError):
+        except (TimeoutError, ApiError) as error:
+            failed(error)
             return None
 
     return [each for each in await asyncio.gather(*map(answer, calls)) if each is not None]

@@ -32,14 +32,16 @@ class GroupAdministration:
 
         return Groups(router=self._router, random=self._random, timeout_s=self._timeout_s)
 
-    async def list_groups(self, *, states: Iterable[str] = (), types: Iterable[str] = ()) -> list[ListedGroup]:
+    async def list_groups(
+        self, *, states: Iterable[str] = (), types: Iterable[str] = (), allow_offline: bool = False
+    ) -> list[ListedGroup]:
         """Collect the groups from all brokers, sorted by name and optionally filtered by state and by type
-        (`classic`, `consumer`, `share`).
+        (`classic`, `consumer`, `share`). `allow_offline` omits the groups whose partition of `__consumer_offsets` has no leader.
 
         Raises:
-            ApiError: a broker did not respond, so the list would be incomplete.
+            ApiError: a broker did not respond or such a partition has no leader, so the list would be incomplete.
         """
-        return await self._groups.list_groups(states=states, types=types)
+        return await self._groups.list_groups(states=states, types=types, allow_offline=allow_offline)
 
     async def list_consumer_groups(self, *, states: Iterable[str] = (), types: Iterable[str] = ()) -> list[ListedGroup]:
         """As `list_groups`, without share groups."""

@@ -8,6 +8,7 @@ from typing import Final
 
 from raftkafka.client.admin.admin import Admin
 from raftkafka.client.admin.group_descriptions import SHARE, GroupDescription, MemberDescription
+from raftkafka.client.admin.leaderless import check_deleted
 from raftkafka.client.admin.share_groups import ShareOffset
 from raftkafka.client.types import TopicPartition
 from raftkafka.model.api.offsets import LATEST
@@ -102,6 +103,13 @@ async def report(admin: Admin, groups: Iterable[GroupDescription]) -> list[Group
                 await sleep(0)
         reports.append(GroupReport(group=group, partitions=tuple(rows)))
     return reports
+
+
+async def check_whole(admin: Admin, reports: Iterable[GroupReport]) -> None:
+    """Raises ApiError if a lag is unknown because its partition has no leader."""
+    await check_deleted(
+        admin, [it.partition for each in reports for it in each.partitions if it.log_end_offset is None]
+    )
 
 
 def _shared_report(partition: TopicPartition, offset: ShareOffset, end: int | None) -> SharePartitionReport:

@@ -46,10 +46,18 @@ _DESCRIBED_AS_CLASSIC: Final = frozenset({ErrorCode.GROUP_ID_NOT_FOUND, ErrorCod
 class Groups(CoordinatorCalls):
     """See `Admin` for the documentation of each method."""
 
-    async def list_groups(self, *, states: Iterable[str], types: Iterable[str]) -> list[ListedGroup]:
+    async def list_groups(
+        self, *, states: Iterable[str], types: Iterable[str], allow_offline: bool = False
+    ) -> list[ListedGroup]:
         request = ListGroups(states_filter=tuple(states), types_filter=tuple(types))
         answers = await ask_every_broker(
-            self._router, request, ListGroupsResponse, what="groups", random=self._random, timeout_s=self._timeout_s
+            self._router,
+            request,
+            ListGroupsResponse,
+            what="groups",
+            random=self._random,
+            timeout_s=self._timeout_s,
+            allow_offline=allow_offline,
         )
         groups = {group.group_id: group for answer in answers.values() for group in answer.groups}
         return [groups[name] for name in sorted(groups)]

@@ -7,7 +7,7 @@ from collections.abc import Iterable
 
 from raftkafka.client.connection.router import Router
 from raftkafka.model.api.log_dirs import DescribedLogDir, DescribeLogDirs, DescribeLogDirsResponse
-from raftkafka.model.errors import ApiError, RaftKafkaError
+from raftkafka.model.errors import ApiError, ErrorCode, RaftKafkaError
 from raftkafka.model.ids import NodeId
 
 Found = dict[NodeId, tuple[DescribedLogDir, ...]]
@@ -16,13 +16,9 @@ Found = dict[NodeId, tuple[DescribedLogDir, ...]]
 async def describe(
     router: Router, brokers: Iterable[NodeId] | None, topics: Iterable[str] | None, *, timeout_s: float
 ) -> Found:
-    """Query these brokers, or all live ones. Brokers that do not respond within `timeout_s` are omitted."""
+    """See `Admin.describe_log_dirs`."""
     if brokers is None or not router.view.brokers:
-        try:
-            async with asyncio.timeout(timeout_s):
-                await router.updated()
-        except TimeoutError:
-            return {}
+        await router.refreshed(timeout_s=timeout_s)
     wanted = sorted(router.view.brokers) if brokers is None else list(dict.fromkeys(brokers))
     request = DescribeLogDirs(topics=None if topics is None else tuple(topics))
 
@@ -44,4 +40,8 @@ async def describe(
             return None
 
     answers = await asyncio.gather(*(in_time(each) for each in wanted))
-    return {broker: answer for broker, answer in zip(wanted, answers, strict=True) if answer is not None}
+    found = {broker: answer for broker, answer in zip(wanted, answers, strict=True) if answer is not None}
+    if len(found) < len(wanted) and (brokers is None or not found):
+        silent = ", ".join([str(each) for each in wanted if each not in found])
+        raise ApiError(ErrorCode.BROKER_NOT_AVAILABLE, f"no answer about the log directories of broker {silent}")
+    return found

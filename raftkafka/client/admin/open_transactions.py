@@ -133,18 +133,24 @@ async def all_partitions(
     Raises:
         ApiError: a topic does not exist.
     """
+    return (await partitions_to_search(admin, topics, broker_id=broker_id))[0]
+
+
+async def partitions_to_search(
+    admin: Admin, topics: Iterable[str] = (), *, broker_id: int | None = None
+) -> tuple[list[TopicPartition], list[TopicPartition]]:
+    """The result of `all_partitions`, and the partitions that it omits because they have no leader."""
     names = list(dict.fromkeys(topics))
     described = (
         await admin.describe_topics(names)
         if names
         else await admin.known_topics(await admin.list_topics(include_internal=True))
     )
-    return [
-        TopicPartition(topic.name, each.partition)
-        for topic in described
-        for each in topic.partitions
-        if (each.leader_id != NO_NODE if broker_id is None else broker_id in each.replica_nodes)
-    ]
+    rows = {TopicPartition(topic.name, each.partition): each for topic in described for each in topic.partitions}
+    if broker_id is not None:
+        return [place for place, each in rows.items() if broker_id in each.replica_nodes], []
+    leaderless = [place for place, each in rows.items() if each.leader_id == NO_NODE]
+    return [place for place, each in rows.items() if each.leader_id != NO_NODE], leaderless
 
 
 async def _open_in(

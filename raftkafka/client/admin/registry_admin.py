@@ -5,8 +5,9 @@ from __future__ import annotations
 from typing import Final
 
 from raftkafka.client.admin.controller_calls import ControllerCalls
+from raftkafka.client.connection.connection import ConnectionFailedError
 from raftkafka.client.types import NotReachableError
-from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.errors import ApiError, ErrorCode, RaftKafkaError
 from raftkafka.model.ids import NodeId
 
 _PURPOSE: Final = "registry"
@@ -23,18 +24,16 @@ class RegistryAdministration(ControllerCalls):
 
         `target` is the encoded path with its query. Raises ApiError: UNSUPPORTED_VERSION if no node has a registry.
         """
-        from raftkafka.model.api.cluster import Metadata, MetadataResponse
         from raftkafka.model.api.registry import AskRegistry, AskRegistryResponse
 
         router, request = self._router, AskRegistry(method=method, target=target, body=body)
         if not router.view.brokers:
-            await self._read(Metadata(topics=()), MetadataResponse)
-            await router.wait_until(lambda: bool(router.view.brokers), timeout_s=self._timeout_s)
-        unreached: NotReachableError | None = None
+            await router.refreshed(timeout_s=self._timeout_s)
+        unreached: RaftKafkaError | None = None if router.view.brokers else router.unanswered(self._timeout_s)
         for node in sorted(router.view.brokers, key=lambda each: each != self._registry_node):
             try:
                 channel = await router.channel(node, purpose=_PURPOSE)
-            except NotReachableError as error:
+            except (NotReachableError, ConnectionFailedError) as error:
                 unreached = error
                 continue
             self._registry_node = None

@@ -5,12 +5,12 @@ The controller's planner does the work. Here it sees only the given partitions, 
 
 from __future__ import annotations
 
-import asyncio
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from types import MappingProxyType
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING
 
+from raftkafka.client.admin.refusals import is_silence
 from raftkafka.client.types import TopicPartition
 from raftkafka.model.api.cluster import DescribedBroker, TopicMetadata
 from raftkafka.model.errors import ApiError, RaftKafkaError
@@ -22,19 +22,21 @@ if TYPE_CHECKING:
 
 Replicas = Sequence[int]
 
-_MACHINES_WAIT_S: Final = 5.0
-
 
 class SpreadError(RaftKafkaError):
     """The partitions cannot be placed on these brokers; the message says why."""
 
 
 async def machines_of(admin: Admin) -> dict[int, str]:
-    """The machine of each broker. Empty if the controller is of an earlier release, refuses or does not respond."""
+    """The machine of each broker. Empty if the controller is of an earlier release or refuses.
+
+    Raises ApiError if it does not respond: a placement could otherwise put all replicas on one machine.
+    """
     try:
-        async with asyncio.timeout(_MACHINES_WAIT_S):
-            return {each.node_id: each.machine for each in (await admin.describe_upkeep()).machines}
-    except (ApiError, TimeoutError):
+        return {each.node_id: each.machine for each in (await admin.describe_upkeep()).machines}
+    except ApiError as error:
+        if is_silence(error):
+            raise
         return {}
 
 

@@ -144,7 +144,7 @@ class Transactions:
             return response.partitions
 
         if broker_id is not None:
-            await self._router.updated()
+            await self._router.refreshed(timeout_s=self._timeout_s)
             if broker_id not in self._router.view.brokers:
                 raise ApiError(ErrorCode.BROKER_NOT_AVAILABLE, f"there is no broker {broker_id}")
 

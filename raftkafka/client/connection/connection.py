@@ -16,6 +16,7 @@ from ssl import SSLCertVerificationError, SSLContext, SSLEOFError, SSLError
 from typing import TYPE_CHECKING, Final, cast
 
 from raftkafka.client.connection.names import connect
+from raftkafka.client.connection.refused_certificates import refused_certificate
 from raftkafka.client.types import AuthenticationFailedError
 from raftkafka.model.api import Request, Response
 from raftkafka.model.api.sasl import (
@@ -116,8 +117,6 @@ def _hint(received: memoryview) -> str:
 
 def _refusal(error: BaseException) -> str | None:
     """Describe a permanent TLS failure; None if a retry may succeed."""
-    if isinstance(error, SSLCertVerificationError):
-        return f"the broker's certificate is refused: {error.verify_message}"
     if isinstance(error, SSLError) and not isinstance(error, SSLEOFError):
         return f"the TLS handshake failed: {error.reason or error}"
     return error.message if isinstance(error, AuthenticationFailedError) else None
@@ -195,6 +194,8 @@ class Connection(asyncio.BufferedProtocol):
         except (OSError, TimeoutError, RaftKafkaError) as error:
             if connection is not None:
                 connection.abort()
+            if node_auth is None and isinstance(error, SSLCertVerificationError):
+                raise refused_certificate(host, port, error) from error
             if node_auth is None and (refusal := _refusal(error)) is not None:
                 raise AuthenticationFailedError(f"{host}:{port}: {refusal}") from error
             reason = str(error)

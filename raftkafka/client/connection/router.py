@@ -147,6 +147,19 @@ class Router:
             return condition()
         return True
 
+    async def refreshed(self, *, timeout_s: float) -> None:
+        """Like `updated`, with a timeout. Raises ApiError: BROKER_NOT_AVAILABLE, or an error of `PERMANENT`."""
+        try:
+            async with asyncio.timeout(timeout_s):
+                await self.updated()
+        except TimeoutError:
+            raise self.unanswered(timeout_s) from self._last_failure
+
+    def unanswered(self, timeout_s: float) -> ApiError:
+        """The error for a caller that has waited in vain for a refresh."""
+        silent = f"no broker answered within {timeout_s:g} s: {', '.join(map(str, self._candidates()))}"
+        return ApiError(ErrorCode.BROKER_NOT_AVAILABLE, str(self._last_failure or silent))
+
     @property
     def last_failure(self) -> RaftKafkaError | None:
         """Why the last refresh failed; None when it did not."""

@@ -19,6 +19,7 @@ from typing import Any, Final, Protocol, TypeVar
 from raftkafka.client.connection import names
 from raftkafka.client.connection.address import Address
 from raftkafka.client.connection.login import Login, next_message
+from raftkafka.client.connection.refused_certificates import why_refused
 from raftkafka.client.connection.security import ClientSecurity
 from raftkafka.client.source.frames import Frames, OversizedError
 from raftkafka.model.api.sasl import SaslAuthenticateResponse, SaslHandshakeResponse
@@ -200,7 +201,7 @@ class BrokerConnection:
             case ProtocolError():
                 return kind(ErrorCode.INVALID_REQUEST, f"{address} does not answer in Kafka's protocol: {error}")
             case ssl.SSLCertVerificationError():
-                text = f"the certificate of {address} is refused: {error.verify_message}"
+                text = f"the certificate of {address} is refused: {why_refused(error)}"
                 return kind(ErrorCode.SASL_AUTHENTICATION_FAILED, text)
             case EOFError() | ssl.SSLEOFError() | ConnectionResetError():
                 text = f"{address} closed the connection" + ("" if self._has_served else f"; {self._security_hint}")

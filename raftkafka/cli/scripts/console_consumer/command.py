@@ -60,6 +60,7 @@ def run() -> NoReturn:
 def main(parsed: Parsed) -> int:
     """Print records until a limit or a signal, and return the exit code."""
     from raftkafka.cli.scripts.console_consumer.consume import Following
+    from raftkafka.cli.scripts.idle import Source
     from raftkafka.cli.scripts.settings import arguments_for, read_file, words
     from raftkafka.client.consumer.consumer import Consumer
 
@@ -85,9 +86,12 @@ def main(parsed: Parsed) -> int:
         **properties,
     }
     offset = parsed.text("offset")
+    servers, arguments = parsed.needed("bootstrap-server"), arguments_for(Consumer, properties)
     following = Following(
-        Consumer(parsed.needed("bootstrap-server"), **arguments_for(Consumer, properties)),
-        servers=parsed.needed("bootstrap-server"),
+        Consumer(servers, **arguments),
+        source=Source(
+            servers, arguments, topic=parsed.text("topic"), include=include, partition=parsed.number("partition")
+        ),
         topic=parsed.text("topic"),
         include=include,
         partition=parsed.number("partition"),

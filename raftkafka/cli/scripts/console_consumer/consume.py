@@ -11,10 +11,12 @@ import re
 import signal
 import sys
 from collections.abc import Sequence
+from contextlib import suppress
 from typing import Final
 
 from raftkafka.cli.scripts.console_consumer.formatter import FormatError, Formatter
 from raftkafka.cli.scripts.entry import warn
+from raftkafka.cli.scripts.idle import Source
 from raftkafka.cli.scripts.options import UsageError
 from raftkafka.cli.scripts.topic_filter import pattern_of
 from raftkafka.client.consumer.consumer import Consumer
@@ -34,7 +36,7 @@ class Following:
         self,
         consumer: Consumer,
         *,
-        servers: str,
+        source: Source,
         topic: str | None,
         include: str | None,
         partition: int | None,
@@ -47,7 +49,7 @@ class Following:
     ) -> None:
         self.count = 0
         self._consumer = consumer
-        self._servers = servers
+        self._source = source
         self._topic = topic
         self._include = include
         self._partition = partition
@@ -78,9 +80,10 @@ class Following:
             asyncio.get_running_loop().add_signal_handler(number, end, number)
         async with self._consumer:
             try:
-                await self._print()
-            except TimeoutError:
-                pass
+                with suppress(TimeoutError):
+                    await self._print()
+                if self._left != 0:
+                    await self._source.check_answers()
             except asyncio.CancelledError:
                 if not self._code:
                     raise
@@ -117,7 +120,7 @@ class Following:
         if self._in_group:
             self._consumer.subscribe(pattern=self._pattern())
             return
-        slow = f"No answer from {self._servers}, or no matching topic; waiting"
+        slow = f"No answer from {self._source.servers}, or no matching topic; waiting"
         timer = asyncio.get_running_loop().call_later(_SLOW_S, warn, slow)
         try:
             partitions = await self._partitions()
@@ -161,11 +164,8 @@ class Following:
                 warn(f"Error while fetching metadata : {{{topic}={error.code.name}}}")
 
     async def _included(self) -> list[str]:
-        from raftkafka.client.admin.admin import Admin
-
-        matches = self._pattern()
-        async with Admin(self._servers) as admin:
-            return [name for name in await admin.list_topics() if matches.fullmatch(name)]
+        async with self._source.admin() as admin:
+            return await self._source.topics(admin)
 
     def _pattern(self) -> re.Pattern[str]:
         assert self._include is not None, "a topic or a pattern was asked for"

@@ -214,8 +214,10 @@ async def _describe(admin: Admin, parsed: Parsed) -> int:
         for each in there:
             sys.stdout.write(tables.state(each, brokers.get(each.coordinator, "-"), verbose=verbose))
     else:
-        for report in await group_reports.report(admin, there):
+        reports = await group_reports.report(admin, there)
+        for report in reports:
             sys.stdout.write(tables.offsets(report, verbose=verbose))
+        await group_reports.check_whole(admin, reports)
     return 0 if len(there) == len(described) else 1
 
 

@@ -15,6 +15,7 @@ from raftkafka.cli.scripts.options import Option, Parsed, UsageError
 
 if TYPE_CHECKING:
     from raftkafka.client.admin.admin import Admin
+    from raftkafka.client.types import TopicPartition
 
 _ACTIONS: Final = ("list", "describe", "delete", "reset-offsets", "delete-offsets")
 _TARGETS: Final = ("from-file", "to-current", "to-datetime", "to-earliest", "to-latest", "to-offset")
@@ -116,7 +117,10 @@ async def _list(admin: Admin, parsed: Parsed) -> int:
 
 async def _describe(admin: Admin, parsed: Parsed) -> int:
     from raftkafka.cli.scripts.share_groups import tables
+    from raftkafka.client.admin.group_lag import log_ends
+    from raftkafka.client.admin.leaderless import check_deleted
 
+    unknown: set[TopicPartition] = set()
     names, verbose = set(parsed.many("group") or await _names(admin)), parsed.has("verbose")
     code = 0
     for group in await admin.describe_share_groups(sorted(names), omit_forbidden=parsed.has("all-groups")):
@@ -134,8 +138,10 @@ async def _describe(admin: Admin, parsed: Parsed) -> int:
             sys.stdout.write(tables.state(group, brokers.get(group.coordinator, "-"), verbose=verbose))
         elif offsets := await admin.list_share_group_offsets(group.group_id):
             sys.stdout.write(tables.offsets(group.group_id, offsets, verbose=verbose))
+            unknown |= {place for place, each in offsets.items() if each.lag is None}
         else:
             sys.stdout.write(f"\nShare group '{name}' has no offset information.\n")
+    await check_deleted(admin, unknown - (await log_ends(admin, unknown)).keys())
     return code
 
 

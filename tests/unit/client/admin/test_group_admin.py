@@ -82,6 +82,27 @@ async def test_a_broker_that_leaves_does_not_hold_up_the_list_for_ever(admin, cl
     assert len(await listing) == 1
 
 
+async def test_the_list_has_the_groups_that_move_from_a_dead_broker_to_one_that_has_answered(
+    admin, cluster, coordinator
+):
+    coordinator.group()
+    coordinator.node = 3
+    await admin.list_groups()
+    cluster.kill(3)
+    answer, answered = coordinator.list, set()
+
+    def fail_over(node):
+        response = answer(node)
+        answered.add(node)
+        if answered == {1, 2}:
+            coordinator.node = 1
+            cluster.nodes.discard(3)
+        return response
+
+    coordinator.list = fail_over
+    assert [each.group_id for each in await admin.list_groups()] == ["g"]
+
+
 async def test_groups_with_members_are_neither_deleted_nor_altered(admin, member, coordinator):
     await member.commit({T0: 3})
     for ask in (
