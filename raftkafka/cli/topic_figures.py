@@ -47,13 +47,16 @@ async def figures_of(admin: Admin, topics: Sequence[TopicMetadata], timeout_s: f
 async def _ask(admin: Admin, topics: Sequence[TopicMetadata], wait_s: float) -> Figures:
     of_sizes: list[Exception] = []
     of_tiers: list[Exception] = []
-    starts, ends, sizes, tiers = await asyncio.gather(
-        offsets_of(admin, topics, EARLIEST, wait_s),
-        offsets_of(admin, topics, LATEST, wait_s),
-        sizes_of(admin, topics, wait_s, of_sizes.append),
-        tiers_of(admin, topics, wait_s, of_tiers.append),
+
+    async def sizes_and_tiers() -> tuple[dict[TopicPartition, int], dict[TopicPartition, Any], bool]:
+        """Both need DESCRIBE on the cluster, and a refusal of the second would reach the audit log."""
+        sizes = await sizes_of(admin, topics, wait_s, of_sizes.append)
+        is_refused = not all(map(is_silence, of_sizes))
+        return sizes, {} if is_refused else await tiers_of(admin, topics, wait_s, of_tiers.append), is_refused
+
+    starts, ends, (sizes, tiers, is_refused) = await asyncio.gather(
+        offsets_of(admin, topics, EARLIEST, wait_s), offsets_of(admin, topics, LATEST, wait_s), sizes_and_tiers()
     )
-    is_refused = not all(map(is_silence, of_sizes))
     ending = topics
     if len(ends) < len(starts) and not is_refused:
         # A topic that is being restored has no end, and hides those of its leaders.

@@ -147,10 +147,9 @@ def check_tiers(access: Access, request: DescribeTiers, proceed: Proceed) -> Out
     if not request.topics or access.may(AclOperation.DESCRIBE, _CLUSTER, CLUSTER_NAME):
         access.demand(AclOperation.DESCRIBE)
         return proceed(request)
-    names = {name for name in sliced(request.topics) if access.may(_READ, _TOPIC, name)}
+    names = set(sliced(request.topics))
     for name in sliced(request.topics):
-        if name not in names:
-            access.demand(AclOperation.DESCRIBE, _TOPIC, name)
+        access.demand(_READ, _TOPIC, name)
 
     def only_reads(response: DescribeTiersResponse) -> Response:
         told = [each for each in sliced(response.problems) if each.work == "read" and each.topic in names]

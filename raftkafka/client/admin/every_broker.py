@@ -76,7 +76,7 @@ async def ask_every_broker(
         async with asyncio.timeout(timeout_s):
             while True:
                 named.clear()
-                nodes = sorted(router.view.brokers)
+                nodes: list[NodeId] = sorted(router.view.brokers)
                 found = zip(nodes, await asyncio.gather(*map(ask, nodes)), strict=True)
                 answers = {node: answer for node, answer in found if answer is not None}
                 if answers and answers.keys() >= {*nodes, *named}:
