@@ -29,7 +29,7 @@ FILES: Final = {
     "offsets.json": '{"version": 1, "partitions": [{"topic": "orders", "partition": 0, "offset": 0}]}',
     "order.avsc": '"string"',
     "order.proto": 'syntax = "proto3"; message Order {}',
-    "cluster.yaml": "topics:\n  orders: {}\n",
+    "cluster.yaml": "version: 1\ntopics:\n  orders: {}\n",
     "failover.txt": '{"partitions": [{"topic": "orders", "partition": 0, "end_offset": 0, "aborted_transactions": 0}]}',
     "tasks.py": "def send_mail(job): ...",
 }
