@@ -247,6 +247,10 @@ async def test_a_broker_that_the_client_does_not_trust(fresh: SecureCluster) -> 
 
 async def test_a_certificate_for_another_host(fresh: SecureCluster) -> None:
     issue_into(fresh.certs, "node-1", hosts=["elsewhere.example"])
+    await serves(fresh)  # a running node keeps the certificate that works
+    await fresh.stop()
+    fresh.start()
+    await fresh.ready()
     async with Admin(fresh.bootstrap, **fresh.options()) as admin:
         with pytest.raises(AuthenticationFailedError, match="certificate is refused: IP address mismatch"):
             await admin.list_topics()
