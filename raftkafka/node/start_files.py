@@ -72,7 +72,7 @@ class StartFiles:
     def _read(self) -> None:
         origin, coming = self._running.origin, self._next
         stores = [store.location for _, each in coming.tls for store in (each.keystore, each.truststore)]
-        files = [*([origin.path] if origin else []), *secret_files(coming)]
+        files = [*([origin.path] if origin else []), *secret_files(coming), *_store_files(coming)]
         stamps = [stamp_of(each) for each in (*files, *stores)]
         # An error may pass without a change, like a lack of descriptors.
         if stamps == self._stamps and not self._error:
@@ -97,6 +97,10 @@ class StartFiles:
     def _check(self, coming: Settings) -> None:
         """Raises ConfigurationError. The running listeners judge the stores whose settings stay the same."""
         validate(coming)
+        if _store_files(coming):
+            from raftkafka.node.parts.tiering import open_store
+
+            open_store(coming.object_store)  # reads the files, and sends nothing
         running = dict(self._running.tls)
         for name, each in coming.tls:
             if each != running.get(name):
@@ -129,6 +133,11 @@ class StartFiles:
         for name, link in image.links.items():
             if new.decrypt(link.sealed_access) is None and old.decrypt(link.sealed_access) is not None:
                 yield f"{source}: the link {name} needs the old secret; give its credentials again with rk link alter"
+
+
+def _store_files(settings: Settings) -> list[Path]:
+    store = settings.object_store
+    return list(filter(None, [store.secret_key_file, store.ca_file])) if store.is_enabled else []
 
 
 def _is_stream(path: Path) -> bool:

@@ -5,6 +5,19 @@ rule_files:
 evaluation_interval: 15s
 
 tests:
+  - name: a node could not start again from its files
+    interval: 15s
+    input_series:
+      - series: 'raftkafka_cluster_risks{cluster="main", instance="n1:9644", job="raftkafka", kind="cannot_restart", severity="at_risk"}'
+        values: '1x80'
+      - series: 'raftkafka_cluster_brokers{cluster="main", instance="n1:9644", job="raftkafka", state="active"}'
+        values: '3x80'
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertname="RaftKafkaAtRisk", alertstate="firing"})
+        eval_time: 17m
+        exp_samples:
+          - labels: '{alertname="RaftKafkaAtRisk"}'
+            value: 1
   - name: a topic has one replica until it gets more
     interval: 15s
     input_series:
