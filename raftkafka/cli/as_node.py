@@ -15,6 +15,7 @@ from raftkafka.model.rights import USER_PREFIX
 from raftkafka.model.settings.validate import is_every_interface, is_loopback
 from raftkafka.model.settings.values import Listener, Settings
 from raftkafka.node.main import load_settings
+from raftkafka.node.parts.own_listener import OwnListener, Route
 from raftkafka.wire.node_auth import Acting
 
 _CONNECT_TIMEOUT_S: Final = 5.0
@@ -50,22 +51,30 @@ def as_node(
         if not checks_certificate:
             context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
 
+    acting = Acting(user=user, host="127.0.0.1")
+    credentials = NodeCredentials(node_id=settings.node_id, secret=settings.cluster_secret, acting=acting)
+    own = OwnListener(settings, lambda: settings.listeners[0].port)
+
     async def connect(host: str, port: int) -> Channel:
-        acting = Acting(user=user, host="127.0.0.1")
-        try:
-            return await Connection.open(
-                host,
-                port,
-                client_id=client_id,
-                connect_timeout_s=_CONNECT_TIMEOUT_S,
-                node_auth=NodeCredentials(node_id=settings.node_id, secret=settings.cluster_secret, acting=acting),
-                tls=context,
-            )
-        except ConnectionFailedError as error:
+        """The second route is for a certificate with the host name alone, or a name that does not lead to the node."""
+        failures: list[ConnectionFailedError] = []
+        for route in dict.fromkeys([Route(host, port, context), own.route(host, port, context)]):
+            try:
+                return await Connection.open(
+                    route.host,
+                    route.port,
+                    client_id=client_id,
+                    connect_timeout_s=_CONNECT_TIMEOUT_S,
+                    node_auth=credentials,
+                    tls=route.tls,
+                )
+            except ConnectionFailedError as error:
+                failures.append(error)
+        for failure in reversed(failures):
             # A node would keep trying, because its peer may renew the certificate.
-            if isinstance(error.__cause__, ssl.SSLCertVerificationError):
-                raise refused_certificate(host, port, error.__cause__) from error
-            raise
+            if isinstance(failure.__cause__, ssl.SSLCertVerificationError):
+                raise refused_certificate(host, port, failure.__cause__) from failure
+        raise failures[0]
 
     host = f"[{listener.host}]" if ":" in listener.host else listener.host
     return f"{host}:{listener.port}", connect
