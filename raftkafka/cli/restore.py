@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 
 import click
 
+from raftkafka.cli.file_owners import warn_if_root
 from raftkafka.cli.options import json_option
 from raftkafka.cli.output import as_json, line, say
 
@@ -60,6 +61,7 @@ def begin(properties: str, json: bool) -> int:
     from raftkafka.offline.restoring import begin as begin_cluster
 
     settings = load_settings(properties)
+    warn_if_root([*settings.log_dirs, settings.metadata_log_dir])
     begun = asyncio.run(begin_cluster(settings, cluster_id=uuid4().hex, directory_id=secrets.token_bytes(16)))
     if json:
         as_json(_document(begun))
@@ -85,6 +87,7 @@ def join(properties: str, cluster_id: str) -> int:
     if len(cluster_id) != 32 or set(cluster_id) - set("0123456789abcdef"):
         raise ConfigurationError("--cluster-id: must be the 32 hexadecimal digits that rk restore begin printed")
     settings = load_settings(properties)
+    warn_if_root([*settings.log_dirs, settings.metadata_log_dir])
     join_cluster(settings, cluster_id=cluster_id)
     line(f"node {settings.node_id} will join cluster {cluster_id}")
     return 0
@@ -102,6 +105,7 @@ def follow(properties: str) -> int:
     from raftkafka.offline.restoring import follow as follow_others
 
     settings = load_settings(properties)
+    warn_if_root([*settings.log_dirs, settings.metadata_log_dir])
     path = follow_others(settings)
     line(f"node {settings.node_id} will follow without a vote, with new Raft files in {path}")
     say(

@@ -11,6 +11,7 @@ from contextlib import aclosing
 
 import click
 
+from raftkafka.cli.file_owners import warn_if_root
 from raftkafka.cli.options import json_option
 from raftkafka.model.escaping import shell_command
 
@@ -112,6 +113,7 @@ def replay(directory: str) -> int:
     from raftkafka.cli.output import line, say
     from raftkafka.offline.replaying import replay_journal
 
+    warn_if_root([directory])
     replayed = asyncio.run(replay_journal(directory))
     if replayed is None:
         line(f"{directory}: there is no write journal to replay")
@@ -192,6 +194,7 @@ async def _adopt(properties: str, directories: Sequence[str], *, accepts_deletio
 
     refused = partitions = records = 0
     settings = load_settings(properties)
+    warn_if_root(settings.log_dirs)
     async with aclosing(adopt_each(settings, directories, accepts_deletion=accepts_deletion)) as results:
         async for each in results:
             if isinstance(each, Refused):
