@@ -43,7 +43,7 @@ from raftkafka.node.loop_errors import LoopErrors
 from raftkafka.node.memory import within_memory
 from raftkafka.node.own_names import wait_for_own_names
 from raftkafka.node.refusals import blames_settings
-from raftkafka.node.secret_files import with_secrets
+from raftkafka.node.secret_files import warn_of_byte_order_marks, with_secrets
 from raftkafka.node.status_line import status_line
 from raftkafka.node.supervision import Supervision
 
@@ -92,6 +92,7 @@ def run_settings(settings: Settings, *, alongside: Alongside | None = None) -> i
         if isinstance(handler, JournalHandler):
             handler.node_id = settings.node_id
     _open_audit_log(settings.audit_log_file)
+    warn_of_byte_order_marks(settings)
     if not faulthandler.is_enabled():
         # systemd's watchdog kills a stuck loop with SIGABRT; this prints where it was stuck.
         faulthandler.enable()

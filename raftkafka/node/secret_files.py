@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import codecs
+import logging
 import os
 from dataclasses import replace
 from pathlib import Path
@@ -10,6 +12,8 @@ from typing import Final
 from raftkafka.model.cluster_secret import ChangingSecret, also_accepted_file
 from raftkafka.model.errors import ConfigurationError
 from raftkafka.model.settings.values import Settings
+
+_log = logging.getLogger("raftkafka.node")
 
 SECRET_BYTES_MIN: Final = 16
 
@@ -35,6 +39,13 @@ def secret_files(settings: Settings) -> list[Path]:
     """The files that `with_secrets` may read."""
     secret = settings.cluster_secret_file
     return list(filter(None, [secret, secret and also_accepted_file(secret), settings.http_auth_token_file]))
+
+
+def warn_of_byte_order_marks(settings: Settings) -> None:
+    """The mark is not removed, because other nodes and running scrapers have it too."""
+    for key, secret in (("cluster.secret", settings.cluster_secret), ("http.auth.token", settings.http_auth_token)):
+        if secret.startswith((codecs.BOM_UTF8, codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
+            _log.warning("%s.file begins with a byte-order mark, which counts as part of the secret", key)
 
 
 def _secret(key: str, path: Path) -> bytes:

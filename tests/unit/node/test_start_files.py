@@ -11,6 +11,7 @@ from raftkafka.broker.membership.metadata_store import MetadataStore
 from raftkafka.model.features import SUPPORTED
 from raftkafka.model.settings.values import Origin
 from raftkafka.node.main import load_settings
+from raftkafka.node.secret_files import warn_of_byte_order_marks
 from raftkafka.node.start_files import StartFiles
 
 SETTINGS = """cluster.secret.file=secret
@@ -57,3 +58,12 @@ def test_a_pipe_is_not_read_again(files, tmp_path):
     (tmp_path / "secret").unlink()
     os.mkfifo("secret")
     assert files.problems() == ()
+
+
+@pytest.mark.usefixtures("files")
+def test_a_byte_order_mark_stays_in_a_secret_with_a_warning(tmp_path, caplog):
+    (tmp_path / "token").write_text("a made-up token from Notepad", encoding="utf-8-sig")
+    settings = load_settings("server.properties")
+    warn_of_byte_order_marks(settings)
+    assert settings.http_auth_token == (tmp_path / "token").read_bytes()
+    assert [each.split()[0] for each in caplog.messages if "byte-order mark" in each] == ["http.auth.token.file"]
