@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from collections.abc import Set as AbstractSet
 from enum import StrEnum
-from typing import Final, Literal, NamedTuple, cast
+from typing import Final, Literal, NamedTuple
 
 from raftkafka.model.api.backup import DescribeBackupResponse
 from raftkafka.model.api.node_files import CheckNodeFilesResponse, FileProblem
@@ -34,6 +34,7 @@ class RiskKind(StrEnum):
     TOO_FEW_VOTERS = "too_few_voters"
     SINGLE_REPLICA = "single_replica"
     TOO_FEW_REPLICAS = "too_few_replicas"
+    CANNOT_RESTART = "cannot_restart"
     NODE_DOWN = "node_down"
     VOTER_WITHOUT_VOTE = "voter_without_vote"
     UNDER_REPLICATED = "under_replicated"
@@ -41,6 +42,8 @@ class RiskKind(StrEnum):
     DISK_WITHOUT_ROOM = "disk_without_room"
     DISKS_UNCHECKED = "disks_unchecked"
     TOPICS_UNCHECKED = "topics_unchecked"
+    FILES_UNCHECKED = "files_unchecked"
+    RENEWAL_REFUSED = "renewal_refused"
     STORE_FAILING = "store_failing"
     BACKUP_OLD = "backup_old"
 
@@ -65,26 +68,7 @@ class Action(StrEnum):
     GRANT = "grant"
     CHECK_STORE = "check_store"
     CHECK_BACKUP = "check_backup"
-
-
-class _FileRiskKind(StrEnum):
-    """The kinds that the console has no wording for. It does not ask for them."""
-
-    CANNOT_RESTART = "cannot_restart"
-    FILES_UNCHECKED = "files_unchecked"
-    RENEWAL_REFUSED = "renewal_refused"
-
-    @property
-    def severity(self) -> Severity:
-        return _KINDS[cast(RiskKind, self)].severity
-
-
-class _FileAction(StrEnum):
     MEND_FILES = "mend_files"
-
-
-CANNOT_RESTART, _FILES_UNCHECKED, _RENEWAL_REFUSED = cast(list[RiskKind], list(_FileRiskKind))
-_MEND_FILES: Final = cast(Action, _FileAction.MEND_FILES)
 
 
 class StopVerdict(StrEnum):
@@ -126,7 +110,9 @@ _KINDS: Final = {
         "If {any} stops, writes with acks=all stop on {what}: min.insync.replicas requires every replica.",
         lasting=True,
     ),
-    CANNOT_RESTART: _Kind("at_risk", "If {any} stops, it cannot return with its present files: {detail}", lasting=True),
+    RiskKind.CANNOT_RESTART: _Kind(
+        "at_risk", "If {any} stops, it cannot return with its present files: {detail}", lasting=True
+    ),
     RiskKind.NODE_DOWN: _Kind("warning", "The cluster runs without {all}."),
     RiskKind.VOTER_WITHOUT_VOTE: _Kind("warning", "The quorum lacks the vote of {all}."),
     RiskKind.UNDER_REPLICATED: _Kind("warning", "Replicas are out of sync on {what}."),
@@ -136,8 +122,8 @@ _KINDS: Final = {
     ),
     RiskKind.DISKS_UNCHECKED: _Kind("warning", "The disks of {all} were not checked: no response."),
     RiskKind.TOPICS_UNCHECKED: _Kind("warning", "Some topics were not checked: they could not be described."),
-    _FILES_UNCHECKED: _Kind("warning", "The files of {all} were not checked: no response."),
-    _RENEWAL_REFUSED: _Kind("warning", "A new file needs a restart of {all}: {detail}", lasting=True),
+    RiskKind.FILES_UNCHECKED: _Kind("warning", "The files of {all} were not checked: no response."),
+    RiskKind.RENEWAL_REFUSED: _Kind("warning", "A new file needs a restart of {all}: {detail}", lasting=True),
     RiskKind.STORE_FAILING: _Kind("warning", "The object store fails on {all}: {detail}", lasting=True),
     RiskKind.BACKUP_OLD: _Kind("warning", "The backup is behind: {detail}", lasting=True),
 }
@@ -158,7 +144,7 @@ _REMEDIES: Final = {
     Action.GRANT: "Ask as a user with DESCRIBE and DESCRIBE_CONFIGS on all topics.",
     Action.CHECK_STORE: "Follow the runbook object-store.",
     Action.CHECK_BACKUP: "Run `rk backup status`, and follow the runbook backup-is-old.",
-    _MEND_FILES: "Correct the file on {all}, or put the previous one back. See the runbook certificate-expiring.",
+    Action.MEND_FILES: "Correct the file on {all}, or put the previous one back. See the runbook certificate-expiring.",
 }
 
 _NAMES_SHOWN: Final = 3
@@ -265,19 +251,19 @@ class Assessment:
 
 
 def _file_risk(problem: FileProblem) -> Risk:
-    kind = CANNOT_RESTART if problem.prevents_restart else _RENEWAL_REFUSED
+    kind = RiskKind.CANNOT_RESTART if problem.prevents_restart else RiskKind.RENEWAL_REFUSED
     node = (problem.node_id,)
     nodes = node if problem.prevents_restart else ()
-    return Risk(kind=kind, action=_MEND_FILES, nodes=nodes, waits_for=node, detail=problem.text)
+    return Risk(kind=kind, action=Action.MEND_FILES, nodes=nodes, waits_for=node, detail=problem.text)
 
 
 def _unchecked(nodes: AbstractSet[int]) -> list[Risk]:
-    risk = Risk(kind=_FILES_UNCHECKED, action=Action.CHECK_NETWORK, waits_for=tuple(sorted(nodes)))
+    risk = Risk(kind=RiskKind.FILES_UNCHECKED, action=Action.CHECK_NETWORK, waits_for=tuple(sorted(nodes)))
     return [risk] if nodes else []
 
 
 def _by_urgency(*risks: Risk) -> tuple[Risk, ...]:
-    order = list(_KINDS)
+    order = list(RiskKind)
     return tuple(sorted(risks, key=lambda each: order.index(each.kind)))
 
 

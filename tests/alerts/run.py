@@ -139,6 +139,12 @@ class Trial:
                     mend=lambda: asyncio.to_thread(certificate, days=365),
                 ),
                 Cause(
+                    alerts=("RaftKafkaCannotRestart",),
+                    text="the settings file of node 2 gets an invalid value",
+                    strike=lambda: asyncio.to_thread(self.cluster.configure, 2, {"num.partitions": "many"}),
+                    mend=lambda: asyncio.to_thread(self.cluster.configure, 2, {"num.partitions": "1"}),
+                ),
+                Cause(
                     alerts=("RaftKafkaSlowSync",),
                     text="every sync of node 3 takes 0.4 s longer (preloaded library)",
                     strike=lambda: self._fault(3, "slow", on=True),

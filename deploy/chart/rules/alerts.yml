@@ -327,6 +327,16 @@ groups:
           description: "The clock of {{ $labels.instance }} differs by {{ $value | humanizeDuration }} from that of the other nodes. This affects retention and record timestamps."
           runbook_url: ops/runbooks/clock-skew.md
 
+      - alert: RaftKafkaCannotRestart
+        expr: raftkafka_file_problems > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} could not start again from its files"
+          description: "{{ $labels.instance }} runs with its previous certificate, secret or settings, because the new ones would not work. Do not restart it. rk cluster status names the file."
+          runbook_url: ops/runbooks/certificate-expiring.md
+
       - alert: RaftKafkaCertificateExpiring
         expr: raftkafka_certificate_expiry_timestamp_seconds - time() < 14 * 86400
         for: 5m

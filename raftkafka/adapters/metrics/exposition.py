@@ -16,7 +16,7 @@ from raftkafka.adapters.metrics import table
 from raftkafka.adapters.metrics.histogram import Histogram
 from raftkafka.adapters.metrics.table import Metric
 from raftkafka.model.api.links import DescribedLink, LinkState, MirrorState
-from raftkafka.model.risks import CANNOT_RESTART, RiskKind
+from raftkafka.model.risks import RiskKind
 from raftkafka.model.slices import sliced
 from raftkafka.ports.probe import (
     BrokerStatistics,
@@ -139,8 +139,8 @@ def _cluster(statistics: BrokerStatistics) -> Iterator[str]:
     yield family(table.CLUSTER_LEADERLESS, [((), cluster.partitions_without_leader)] if cluster else [])
     yield family(table.CLUSTER_MOVED, [((), cluster.partitions_off_preferred_leader)] if cluster else [])
     found = [each.kind for each in cluster.risks] if cluster else []
-    with_own_metrics = (RiskKind.STORE_FAILING, RiskKind.BACKUP_OLD)
-    kinds = [kind for kind in (*RiskKind, CANNOT_RESTART) if kind not in with_own_metrics]
+    not_counted = (RiskKind.STORE_FAILING, RiskKind.BACKUP_OLD, RiskKind.FILES_UNCHECKED)
+    kinds = [kind for kind in RiskKind if kind not in not_counted]
     risks: list[Sample] = [((kind.value, kind.severity), found.count(kind)) for kind in kinds]
     yield family(table.CLUSTER_RISKS, risks if cluster else [])
 

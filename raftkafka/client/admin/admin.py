@@ -53,6 +53,7 @@ if TYPE_CHECKING:
     from raftkafka.model.api.configs import AlterableConfig, DescribedConfig, ResourceType
     from raftkafka.model.api.elections import ElectedPartition
     from raftkafka.model.api.log_dirs import DescribedLogDir
+    from raftkafka.model.api.node_files import CheckNodeFilesResponse
     from raftkafka.model.api.offsets import ListOffsetsPartitionResponse
     from raftkafka.model.api.partitions import CreatePartitionsResponse, NewPartitions
     from raftkafka.model.api.quotas import DescribedQuota, QuotaAlteration, QuotaFilter
@@ -429,6 +430,13 @@ class Admin(
             if error.code is not ErrorCode.UNSUPPORTED_VERSION:
                 raise
             return ()
+
+    async def check_node_files(self) -> CheckNodeFilesResponse:
+        """Return the files with which nodes could not start again. Needs DESCRIBE on the cluster. Raises ApiError."""
+        from raftkafka.client.admin.node_files import check
+        from raftkafka.model.api.node_files import CheckNodeFilesResponse
+
+        return await check(self._router, lambda request: self._read(request, CheckNodeFilesResponse))
 
     async def survey(self) -> Survey:
         """Return the brokers, voters, disks, topics and moves at once. Needs DESCRIBE on the cluster. Raises ApiError."""

@@ -5,13 +5,10 @@ from __future__ import annotations
 import asyncio
 from collections import Counter
 from collections.abc import Awaitable, Callable, Mapping, Sequence
-from contextlib import suppress
 from typing import Final, Protocol, TypeVar
 
-from raftkafka.client.connection.router import Router
 from raftkafka.client.types import TopicPartition
 from raftkafka.metadata.risks import ClusterFacts, PartitionFacts, TopicFacts, assess
-from raftkafka.model.api import Request, Response
 from raftkafka.model.api.backup import DescribeBackupResponse
 from raftkafka.model.api.cluster import (
     DescribeClusterResponse,
@@ -21,13 +18,13 @@ from raftkafka.model.api.cluster import (
 )
 from raftkafka.model.api.configs import DescribeConfigs, DescribeConfigsResource, DescribeConfigsResponse, ResourceType
 from raftkafka.model.api.log_dirs import DescribedLogDir
-from raftkafka.model.api.node_files import CheckNodeFiles, CheckNodeFilesResponse
+from raftkafka.model.api.node_files import CheckNodeFilesResponse
 from raftkafka.model.api.reassignments import OngoingReassignment
 from raftkafka.model.api.replicas import ReplicaState
 from raftkafka.model.api.tiers import DescribeTiersResponse
 from raftkafka.model.api.upkeep import DescribeUpkeepResponse
 from raftkafka.model.disk_room import DiskRoom
-from raftkafka.model.errors import ApiError, ErrorCode, RaftKafkaError
+from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.features import UPKEEP
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import NO_NODE, NodeId, PartitionIndex, TopicId
@@ -36,7 +33,6 @@ from raftkafka.model.risks import Assessment
 MIN_INSYNC: Final = "min.insync.replicas"
 _WAIT_S: Final = 5.0
 _T = TypeVar("_T")
-_Response = TypeVar("_Response", bound=Response)
 
 
 @frozen
@@ -112,8 +108,6 @@ def roomiest_disks(survey: Survey) -> dict[NodeId, DiskRoom]:
 class _Describes(Protocol):
     """The part of `Admin` that a survey uses."""
 
-    @property
-    def _router(self) -> Router: ...
     async def describe_cluster(self) -> DescribeClusterResponse: ...
     async def describe_quorum(self) -> DescribeQuorumResponse: ...
     async def describe_upkeep(self) -> DescribeUpkeepResponse: ...
@@ -122,7 +116,7 @@ class _Describes(Protocol):
     async def describe_tiers(self, topics: Sequence[str], /) -> DescribeTiersResponse: ...
     async def describe_replicas(self) -> Sequence[ReplicaState]: ...
     async def describe_backup(self) -> DescribeBackupResponse: ...
-    async def _read(self, request: Request, kind: type[_Response]) -> _Response: ...
+    async def check_node_files(self) -> CheckNodeFilesResponse: ...
     async def list_topics(self, *, include_internal: bool) -> Sequence[str]: ...
     async def known_topics(self, names: Sequence[str], /) -> Sequence[TopicMetadata]: ...
 
@@ -139,7 +133,7 @@ async def survey(
         _if_told(admin.describe_backup() if has_controller else None),
         _if_told(admin.describe_replicas()),
         asyncio.gather(
-            _if_told(_check_files(admin)),
+            _if_told(admin.check_node_files()),
             asyncio.gather(
                 *(_if_told(admin.describe_log_dirs([each.node_id])) for each in cluster.brokers if not each.fenced)
             ),
@@ -175,23 +169,6 @@ async def survey(
         files=files,
         offline=frozenset([(each.topic_id, each.partition, each.node_id) for each in offline or ()]),
     )
-
-
-async def _check_files(admin: _Describes) -> CheckNodeFilesResponse:
-    """Releases up to 0.5.0 have nothing to report. During an upgrade, another broker may answer for the new nodes."""
-    try:
-        return await admin._read(CheckNodeFiles(), CheckNodeFilesResponse)
-    except ApiError as error:
-        if error.code is not ErrorCode.UNSUPPORTED_VERSION:
-            raise
-    router = admin._router
-    await router.updated()
-    for broker in list(router.view.brokers):
-        with suppress(RaftKafkaError):
-            answer = await (await router.channel(broker)).request(CheckNodeFiles(), timeout_s=_WAIT_S)
-            assert isinstance(answer, CheckNodeFilesResponse)
-            return answer
-    return CheckNodeFilesResponse()
 
 
 async def _if_told(asked: Awaitable[_T] | None) -> _T | None:

@@ -111,9 +111,12 @@ async def get_cluster(call: Call[NoQuery, None]) -> Cluster:
     figures = await in_slices(context.broker.view.cluster)
     context.throughput.look(partial(log_sizes, context))
     described = or_none(asyncio.wait_for((await context.admin()).describe_backup(), GLANCE_S))
-    asked = quorum_of(context), _groups(context), log_dirs(context), tiers_of(context, ()), described
-    quorum, groups, dirs, tiers, backup = await asyncio.gather(*asked)
+    checked = or_none(asyncio.wait_for((await context.admin()).check_node_files(), GLANCE_S))
+    asked = quorum_of(context), _groups(context), log_dirs(context), tiers_of(context, ()), described, checked
+    quorum, groups, dirs, tiers, backup, files = await asyncio.gather(*asked)
     assessment = (await in_slices(context.broker.view.risks, quorum, dirs)).with_store(tiers, backup)
+    if files is not None:  # a silent node delays the answer beyond a glance, and has risks of its own
+        assessment = assessment.with_files(files)
     age_ms = backup.complete_age_ms if backup and backup.complete_age_ms >= 0 else None
     leader = figures.leader_id
     rate = context.throughput.total
