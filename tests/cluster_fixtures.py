@@ -43,8 +43,8 @@ def new_cluster(tmp_path: Path, request: pytest.FixtureRequest) -> Iterator[Clus
     made: list[Cluster] = []
     request.node.stash[_CLUSTERS] = made
 
-    def make(nodes: int = 3, properties: Mapping[str, str] | None = None) -> Cluster:
-        cluster = Cluster(tmp_path / f"cluster-{len(made)}", nodes, properties or {})
+    def make(nodes: int = 3, properties: Mapping[str, str] | None = None, kind: type[Cluster] = Cluster) -> Cluster:
+        cluster = kind(tmp_path / f"cluster-{len(made)}", nodes, properties or {})
         made.append(cluster)
         return cluster
 

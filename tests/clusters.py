@@ -14,6 +14,7 @@ import sys
 import time
 from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
 from pathlib import Path
+from types import MappingProxyType
 from typing import Any, Final
 
 from raftkafka.cli.up.layout import HOST, NodePlace, Ports, plan, prepare
@@ -92,6 +93,11 @@ class Cluster:
 
     program: Sequence[str] = PROGRAM
     """The interpreter arguments that start a node."""
+    host: str = HOST
+    """The name by which clients and peers reach the nodes."""
+    client_options: Mapping[str, Any] = MappingProxyType({})
+    """The security options of our clients."""
+    librdkafka_options: Mapping[str, str] = MappingProxyType({})
 
     def __init__(self, directory: Path, nodes: int, properties: Mapping[str, str]) -> None:
         self.directory = directory
@@ -112,7 +118,14 @@ class Cluster:
 
     @property
     def bootstrap(self) -> str:
-        return ",".join(place.address for place in self.places)
+        return ",".join(f"{self.host}:{place.ports.client}" for place in self.places)
+
+    def http_url(self, node_id: int) -> str:
+        return f"http://{self.host}:{self.place(node_id).ports.http}"
+
+    def readiness(self, node_id: int) -> str:
+        """Return "ready", or the reason why the node is not. The call blocks."""
+        return readiness(self.place(node_id))
 
     @property
     def node_ids(self) -> list[int]:
@@ -211,7 +224,7 @@ class Cluster:
             for node_id in node_ids or self.node_ids:
                 code = self._processes[node_id].poll()
                 assert code is None, f"node {node_id} ended with exit code {code}"
-                if await asyncio.to_thread(readiness, self.place(node_id)) != "ready":
+                if await asyncio.to_thread(self.readiness, node_id) != "ready":
                     return False
             return True
 
@@ -227,7 +240,7 @@ class Cluster:
 
     async def tidy(self) -> None:
         """Reset the state that clients can see, so that the next test can reuse the cluster."""
-        async with Admin(self.bootstrap) as admin:
+        async with Admin(self.bootstrap, **self.client_options) as admin:
 
             async def is_bare() -> bool:
                 # Members that were killed keep their group until their sessions end; a coordinator may be loading.
@@ -263,13 +276,16 @@ class Cluster:
     # Topics
 
     def load(self, topic: str, partitions: int = 1) -> Load:
-        return Load(self.bootstrap, topic, partitions)
+        return Load(self.bootstrap, topic, partitions, **self.client_options)
 
     async def read_all(self, topic: str, partitions: int = 1) -> dict[int, list[Entry]]:
         """Everything that consumers may read, per partition: (offset, value) in the order of the log."""
         wanted = [TopicPartition(topic, partition) for partition in range(partitions)]
         found: dict[int, list[Entry]] = {partition: [] for partition in range(partitions)}
-        async with Consumer(self.bootstrap, auto_offset_reset="none") as consumer, asyncio.timeout(PATIENCE_S):
+        async with (
+            Consumer(self.bootstrap, auto_offset_reset="none", **self.client_options) as consumer,
+            asyncio.timeout(PATIENCE_S),
+        ):
             ends = await consumer.end_offsets(wanted)
             consumer.assign(wanted)
             consumer.seek_to_beginning()
@@ -281,7 +297,7 @@ class Cluster:
     async def create_topic(self, name: str, *, partitions: int = 1, replicas: int = -1, **configs: str) -> None:
         async def made() -> bool:
             try:
-                async with Admin(self.bootstrap) as admin:
+                async with Admin(self.bootstrap, **self.client_options) as admin:
                     await admin.create_topic(
                         name,
                         num_partitions=partitions,
@@ -308,7 +324,7 @@ class Cluster:
             running = {each for each in self._processes if self.is_running(each) and each not in self.paused}
             wanted = {(node, each.partition) for each in topic.partitions for node in running & set(each.isr_nodes)}
             with contextlib.suppress(RaftKafkaError):
-                async with Admin(self.bootstrap) as admin:
+                async with Admin(self.bootstrap, **self.client_options) as admin:
                     described = await admin.describe_log_dirs({node for node, _ in wanted}, topics=[name])
                 return wanted <= {
                     (broker, log.partition)
@@ -321,7 +337,7 @@ class Cluster:
         await eventually(opened, f"the replicas of {name} have opened their logs")
 
     async def topic(self, name: str) -> TopicMetadata:
-        async with Admin(self.bootstrap) as admin:
+        async with Admin(self.bootstrap, **self.client_options) as admin:
             return (await admin.describe_topics([name]))[0]
 
     async def has_leaders(self, name: str) -> TopicMetadata:
@@ -350,7 +366,7 @@ class Cluster:
     async def controller(self) -> int:
         async def leader() -> int:
             with contextlib.suppress(RaftKafkaError):
-                async with Admin(self.bootstrap) as admin:
+                async with Admin(self.bootstrap, **self.client_options) as admin:
                     return max(0, int((await admin.describe_quorum()).leader_id))
             return 0
 
@@ -398,13 +414,13 @@ class Load:
 
     IN_FLIGHT: Final = 64
 
-    def __init__(self, bootstrap: str, topic: str, partitions: int = 1) -> None:
+    def __init__(self, bootstrap: str, topic: str, partitions: int = 1, **options: Any) -> None:
         self.topic = topic
         self.partitions = partitions
         self.failures: list[ApiError] = []
         self.changed = asyncio.Event()
         self._acked: dict[int, dict[int, Entry]] = {partition: {} for partition in range(partitions)}
-        self._producer = Producer(bootstrap, acks="all")
+        self._producer = Producer(bootstrap, acks="all", **options)
         self._tasks: list[asyncio.Task[None]] = []
         self._ending = False
 

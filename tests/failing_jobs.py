@@ -24,7 +24,7 @@ _CONFIGS: Final = {
 
 async def create_queue(cluster: Cluster) -> None:
     """The topic JOBS with one partition, and the configs of the group. The dead-letter topic is missing."""
-    async with Admin(cluster.bootstrap) as admin:
+    async with Admin(cluster.bootstrap, **cluster.client_options) as admin:
         changes = [AlterableConfig(name=name, value=value) for name, value in _CONFIGS.items()]
         await admin.alter_configs({ConfigResource(ResourceType.GROUP, QUEUE): changes})
     # A node that knows the topic knows the configs too.
@@ -36,7 +36,7 @@ async def create_letters(cluster: Cluster) -> None:
 
 
 async def send(cluster: Cluster, values: Sequence[bytes]) -> None:
-    async with Producer(cluster.bootstrap) as producer:
+    async with Producer(cluster.bootstrap, **cluster.client_options) as producer:
         for value in values:
             await producer.send_and_wait(JOBS, value)
 
@@ -44,13 +44,13 @@ async def send(cluster: Cluster, values: Sequence[bytes]) -> None:
 async def work(cluster: Cluster, values: Sequence[bytes] = (b"fail",)) -> None:
     """Send these jobs, and run a worker until it has acknowledged them."""
     await send(cluster, values)
-    await asyncio.to_thread(_work, cluster.bootstrap, list(values))
+    await asyncio.to_thread(_work, cluster, list(values))
 
 
 async def lose(cluster: Cluster) -> None:
     """The group gives up one record, and another expires."""
     await create_queue(cluster)
-    async with Admin(cluster.bootstrap) as admin:
+    async with Admin(cluster.bootstrap, **cluster.client_options) as admin:
         unset = AlterableConfig(name="errors.deadletterqueue.topic.name", value="")
         await admin.alter_configs({ConfigResource(ResourceType.GROUP, QUEUE): [unset]})
         await work(cluster)
@@ -58,10 +58,16 @@ async def lose(cluster: Cluster) -> None:
         await admin.delete_records({TopicPartition(JOBS, 0): -1})
 
 
-def _work(bootstrap: str, left: list[bytes]) -> None:
+def _work(cluster: Cluster, left: list[bytes]) -> None:
     kinds, deadline = confluent_kafka.AcknowledgeType, time.monotonic() + PATIENCE_S
     consumer = confluent_kafka.ShareConsumer(
-        {"bootstrap.servers": bootstrap, "group.id": QUEUE, "share.acknowledgement.mode": "explicit", "log_level": 3}
+        {
+            **cluster.librdkafka_options,
+            "bootstrap.servers": cluster.bootstrap,
+            "group.id": QUEUE,
+            "share.acknowledgement.mode": "explicit",
+            "log_level": 3,
+        }
     )
     try:
         consumer.subscribe([JOBS])

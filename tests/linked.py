@@ -6,7 +6,7 @@ import asyncio
 from dataclasses import replace
 
 from raftkafka.client import Admin, Producer
-from raftkafka.model.api.links import LinkSettings, MirrorState
+from raftkafka.model.api.links import LinkSettings, MirrorState, SourceAccess
 from tests.clusters import Cluster, eventually
 
 LINK = "old"
@@ -17,23 +17,28 @@ async def link_to(source: Cluster, cluster: Cluster, topics) -> None:
     """Start `source`, give it topics with records, and wait until the link of `cluster` has copied them."""
     source.start()
     await source.ready()
+    await follow(source, cluster, topics)
+
+
+async def follow(source: Cluster, cluster: Cluster, topics, access: SourceAccess | None = None) -> None:
+    """Like `link_to`, for a source that runs."""
     for topic in topics:
         await source.create_topic(topic)
         await write(source, topic, RECORDS)
-    async with Admin(cluster.bootstrap) as admin:
-        await admin.create_link(LINK, LinkSettings(bootstrap_servers=source.bootstrap))
+    async with Admin(cluster.bootstrap, **cluster.client_options) as admin:
+        await admin.create_link(LINK, LinkSettings(bootstrap_servers=source.bootstrap), access=access)
     for topic in topics:
         await caught_up(source, cluster, topic)
 
 
 async def write(cluster: Cluster, topic: str, count: int, *, size: int = 10) -> None:
-    async with Producer(cluster.bootstrap) as producer:
+    async with Producer(cluster.bootstrap, **cluster.client_options) as producer:
         await asyncio.gather(*[producer.send(topic, bytes(size)) for _ in range(count)])
 
 
 async def described(cluster: Cluster, topic: str):
     """The topic as its link describes it, or None."""
-    async with Admin(cluster.bootstrap) as admin:
+    async with Admin(cluster.bootstrap, **cluster.client_options) as admin:
         (link,) = await admin.describe_links(LINK)
     return next((each for each in link.topics if each.name == topic), None)
 
@@ -47,14 +52,14 @@ async def caught_up(source: Cluster, cluster: Cluster, topic: str) -> None:
 
 
 async def throttle(cluster: Cluster, bytes_per_s: int) -> None:
-    async with Admin(cluster.bootstrap) as admin:
+    async with Admin(cluster.bootstrap, **cluster.client_options) as admin:
         (link,) = await admin.describe_links(LINK)
         await admin.alter_link(LINK, settings=replace(link.settings, throttled_rate=bytes_per_s))
 
 
 async def stop_topic(source: Cluster, cluster: Cluster, topic: str) -> None:
     """Delete the topic at the source, and wait until the link has stopped it."""
-    async with Admin(source.bootstrap) as admin:
+    async with Admin(source.bootstrap, **source.client_options) as admin:
         await admin.delete_topics([topic])
 
     async def is_stopped() -> bool:

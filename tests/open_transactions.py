@@ -32,6 +32,7 @@ async def open_transaction(
     def write() -> Producer:
         made = Producer(
             {
+                **cluster.librdkafka_options,
                 "bootstrap.servers": cluster.bootstrap,
                 "transactional.id": transactional_id,
                 "transaction.timeout.ms": timeout_ms,
@@ -54,7 +55,7 @@ async def leave_hanging(
     from raftkafka.client import TopicPartition
 
     await open_transaction(cluster, "lost", topic, timeout_ms=timeout_ms, written_ms_ago=written_ms_ago)
-    async with Admin(cluster.bootstrap) as admin:
+    async with Admin(cluster.bootstrap, **cluster.client_options) as admin:
         await admin.delete_topics([TRANSACTIONS_TOPIC])
 
         async def is_forgotten() -> bool:

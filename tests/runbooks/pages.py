@@ -4,7 +4,8 @@ A `console` block holds commands, prefixed with `$ ` (`> ` for continuation line
 anything; lines may be omitted, but those given must appear in order. A command must exit with 0 unless a trailing
 comment says `# exits with 1`; `# repeat until it succeeds` retries it. `systemctl` controls the cluster's processes,
 and `journalctl` shows their logs. Page comments such as `<!-- test: kill 3 -->` break and repair the cluster. The steps
-between `<!-- test: for 1 2 3 -->` and `<!-- test: end -->` run once per node, with that node's names.
+between `<!-- test: for 1 2 3 -->` and `<!-- test: end -->` run once per node, with that node's names. Those between
+`<!-- test: if secured -->` and `<!-- test: end -->` run only on a cluster with logins.
 """
 
 from __future__ import annotations
@@ -24,9 +25,8 @@ from types import MappingProxyType
 from typing import Final
 
 from raftkafka import __version__
-from raftkafka.cli.up.layout import HOST
-from raftkafka.cli.up.processes import readiness
 from tests.clusters import ROOT, Cluster, eventually
+from tests.runbooks.secured import SecuredCluster
 
 NEXT_VERSION = f"{__version__}.post1"
 RUNBOOKS: Final = ROOT / "ops" / "runbooks"
@@ -119,8 +119,13 @@ class Runner:
         logs = " ".join(str(place.log) for place in cluster.places)
         (shims / "journalctl").write_text(f"#!/bin/sh\nexec cat {logs}\n")
         (shims / "journalctl").chmod(0o755)
+        # The nodes run as the user of the tests.
+        (shims / "runuser").write_text('#!/bin/sh\ntest "$1 $2 $3" = "-u raftkafka --" || exit 2\nshift 3\nexec "$@"\n')
+        (shims / "runuser").chmod(0o755)
         path = os.pathsep.join([str(shims), str(Path(sys.executable).parent), os.environ["PATH"]])
         self._environment = {**os.environ, "PATH": path, "RK_BOOTSTRAP_SERVER": cluster.bootstrap}
+        if isinstance(cluster, SecuredCluster):
+            self._environment |= cluster.shell_variables(directory)
         self.ran: list[str] = []
 
     async def run(self, page: str) -> None:
@@ -137,6 +142,11 @@ class Runner:
                     self._node_id = int(node)
                     await self._run(list(inner))
                 self._node_id = before
+            elif step == Step(("if", "secured")):
+                end = found.index(Step(("end",)))
+                found = (
+                    found[:end] + found[end + 1 :] if isinstance(self._cluster, SecuredCluster) else found[end + 1 :]
+                )
             elif isinstance(step, Step):
                 await self._prepare(step)
             elif step.repeats:
@@ -200,7 +210,7 @@ class Runner:
         cluster = self._cluster
         running = [place for place in cluster.places if cluster.is_running(place.node_id)]
         if 2 * len(running) <= len(cluster.places):
-            return await asyncio.to_thread(readiness, running[0]) != "ready"
+            return await asyncio.to_thread(cluster.readiness, running[0].node_id) != "ready"
         down = len(cluster.places) - len(running)
         status = await asyncio.to_thread(self._shell, "rk cluster status --json")
         brokers = json.loads(status.stdout)["brokers"] if status.returncode == 0 else []
@@ -234,12 +244,11 @@ def names(cluster: Cluster, node_id: int = 3) -> dict[str, str]:
     place = cluster.place(node_id)
     return {
         "NODE": str(node_id),
-        "HTTP": f"http://{HOST}:{place.ports.http}",
-        "RK_BOOTSTRAP_HTTP": f"{HOST}:{cluster.place(1).ports.http}",
-        "RAFT": f"{HOST}:{place.ports.raft}",
+        "HTTP": cluster.http_url(node_id),
+        "RAFT": f"{cluster.host}:{place.ports.raft}",
         "DATA": str(place.directory),
         "PROPERTIES": str(place.properties),
-        "VOTER": f"3@{HOST}:{cluster.places[:3][-1].ports.raft}",
+        "VOTER": f"3@{cluster.host}:{cluster.places[:3][-1].ports.raft}",
         "OPT": str(cluster.directory / "opt"),
         "OLD": __version__,
         "NEW": NEXT_VERSION,

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import shutil
 from pathlib import Path
 from typing import Any
@@ -10,16 +11,18 @@ import pytest
 import yaml
 
 from raftkafka.cli.certs import issue_into
+from raftkafka.cli.link.access import access_of
+from raftkafka.cli.scripts.settings import read_file
+from raftkafka.cli.security import client_properties as parsed
 from raftkafka.client import Admin, Consumer, TopicPartition
-from tests.cluster_fixtures import cluster, new_cluster, pytest_runtest_makereport
+from tests.cluster_fixtures import QUICK as QUICK_GROUPS
 from tests.clusters import Cluster
 from tests.failing_jobs import LETTERS, QUEUE, create_letters, create_queue, lose, work
-from tests.linked import LINK, caught_up, link_to, stop_topic, throttle, write
+from tests.linked import LINK, caught_up, follow, stop_topic, throttle, write
 from tests.open_transactions import HOUR_MS, leave_hanging
 from tests.prometheus_server import RULES
 from tests.runbooks.pages import RUNBOOKS, Command, Runner, names, not_printed, steps
-
-__all__ = ["cluster", "new_cluster", "pytest_runtest_makereport"]
+from tests.runbooks.secured import client_properties, found
 
 PAGES = sorted(
     {
@@ -64,10 +67,12 @@ def test_every_alert_has_a_page_of_one_form(name: str) -> None:
         pytest.param([page for page in PAGES if page not in (QUICK, LINKS, BACKUP, AT_RISK)], id="others"),
     ],
 )
-async def test_every_command_works(cluster: Cluster, tmp_path: Path, pages: list[str]) -> None:
+async def test_every_command_works(new_site, tmp_path: Path, pages: list[str]) -> None:
     for program in ("curl", "jq"):
         if shutil.which(program) is None:
             pytest.skip(f"{program} is missing")
+    cluster = new_site(3, QUICK_GROUPS)
+    await found(cluster)
     await prepare(cluster)
 
     async def hanging(topic: str) -> None:
@@ -81,7 +86,7 @@ async def test_every_command_works(cluster: Cluster, tmp_path: Path, pages: list
 
     async def blocked_letter() -> None:
         """Follows `dead_letter`."""
-        async with Admin(cluster.bootstrap) as admin:
+        async with Admin(cluster.bootstrap, **cluster.client_options) as admin:
             await admin.delete_topics([LETTERS])
         await work(cluster, [b"fail", b"good"])
 
@@ -104,13 +109,13 @@ async def test_every_command_works(cluster: Cluster, tmp_path: Path, pages: list
 
 @pytest.mark.integration
 @pytest.mark.timeout(300)
-async def test_every_command_for_links_works(new_cluster, tmp_path: Path) -> None:
+async def test_every_command_for_links_works(new_site, tmp_path: Path) -> None:
     if shutil.which("jq") is None:
         pytest.skip("jq is missing")
-    source, cluster = new_cluster(1, {}), new_cluster(1, {})
-    cluster.start()
-    await cluster.ready()
-    await link_to(source, cluster, ["orders", "payments"])
+    source, cluster = new_site(1, {}), new_site(1, {})
+    await found(source)
+    await found(cluster)
+    await follow(source, cluster, ["orders", "payments"], access_of(parsed(read_file(client_properties(source)))))
 
     async def lagging() -> None:
         await throttle(cluster, 1_000)
@@ -145,10 +150,22 @@ async def prepare(cluster: Cluster) -> None:
     async with cluster.load("orders", 3) as load:
         await load.more(50)
         await load.end()
-    async with Consumer(cluster.bootstrap, group_id="billing", enable_auto_commit=False) as consumer:
+    async with Consumer(
+        cluster.bootstrap, group_id="billing", enable_auto_commit=False, **cluster.client_options
+    ) as consumer:
         places: Any = [TopicPartition("orders", partition) for partition in range(3)]
         consumer.assign(places)
         await consumer.commit(dict.fromkeys(places, 20))
+
+
+@pytest.mark.long
+def test_commands_that_write_a_nodes_files_run_as_its_user() -> None:
+    """The service could not open files that root has created."""
+    writing = re.compile(r"rk (restore (begin|join)|log (adopt|replay|repair)) ")
+    every = [step for path in RUNBOOKS.glob("*.md") for step in steps(page(path.stem)) if isinstance(step, Command)]
+    commands = [each.text for each in every if writing.search(each.text)]
+    assert commands
+    assert [each for each in commands if not each.startswith("runuser -u raftkafka -- rk ")] == []
 
 
 @pytest.mark.long

@@ -11,33 +11,33 @@ import pytest
 
 from raftkafka.client import Admin, Producer
 from tests.backups import until_saved
-from tests.cluster_fixtures import ClusterFactory, new_cluster, pytest_runtest_makereport
+from tests.cluster_fixtures import ClusterFactory
 from tests.clusters import Cluster
 from tests.runbooks.pages import RUNBOOKS, Runner, names
+from tests.runbooks.secured import client_properties, found
 from tests.runbooks.test_planned_pages import PARTITIONS, PROPERTIES, commit, committed, prepared
-
-__all__ = ["new_cluster", "pytest_runtest_makereport"]
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(600)]
 
 
 async def write(cluster: Cluster, word: bytes) -> None:
-    async with Producer(cluster.bootstrap) as producer:
+    async with Producer(cluster.bootstrap, **cluster.client_options) as producer:
         for number in range(30):
             await producer.send("orders", b"%s %d" % (word, number), partition=number % PARTITIONS)
 
 
 async def saved(cluster: Cluster) -> int:
-    async with Admin(cluster.bootstrap) as admin:
+    async with Admin(cluster.bootstrap, **cluster.client_options) as admin:
         return await until_saved(admin)
 
 
-async def test_a_topic_and_a_lost_cluster_come_back(new_cluster: ClusterFactory, tmp_path: Path) -> None:
-    cluster, spare = new_cluster(3, {**PROPERTIES, "backup.interval.ms": "1000"}), new_cluster(1, PROPERTIES)
+async def test_a_topic_and_a_lost_cluster_come_back(new_site: ClusterFactory, tmp_path: Path) -> None:
+    cluster, spare = new_site(3, {**PROPERTIES, "backup.interval.ms": "1000"}), new_site(1, PROPERTIES)
     for place in cluster.places:
         place.properties.write_text(re.sub(r"(?m)^object\.store\.url=.*\n", "", place.properties.read_text()))
     (store := tmp_path / "store").mkdir()
     own = {"STORE": f"file://{store}", "SAVED": str(tmp_path / "saved.properties"), "SPARE": spare.bootstrap}
+    own["SPARE_CONFIG"] = client_properties(spare)
     await prepared(cluster)
     await write(cluster, b"good")
     await commit(cluster, 4)
@@ -50,8 +50,7 @@ async def test_a_topic_and_a_lost_cluster_come_back(new_cluster: ClusterFactory,
 
     async def first_point() -> None:
         await saved(cluster)
-        spare.start()
-        await spare.ready()
+        await found(spare)
 
     async def wrong_records() -> None:
         await has_the_good_state(spare)

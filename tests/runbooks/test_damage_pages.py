@@ -11,12 +11,9 @@ import pytest
 from raftkafka.client import Admin, Consumer, Producer, TopicPartition
 from raftkafka.storage.batches import walk
 from raftkafka.storage.directory.state_format import STATE_FILES
-from tests.cluster_fixtures import new_cluster, pytest_runtest_makereport
 from tests.integration.test_damage import flip_bit, journal
 from tests.runbooks.pages import Runner, names
 from tests.runbooks.test_planned_pages import PROPERTIES, prepared, run
-
-__all__ = ["new_cluster", "pytest_runtest_makereport"]
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(300)]
 
@@ -26,7 +23,9 @@ FOLLOW_ADVICE = """$ eval "$(rk why partition orders-0 --json | jq -er '.offline
 async def read(cluster, topic):
     """Unlike `Cluster.read_all`, it allows for offsets without a record."""
     place, found = TopicPartition(topic, 0), []
-    async with Consumer(cluster.bootstrap, auto_offset_reset="earliest", isolation_level="read_committed") as consumer:
+    async with Consumer(
+        cluster.bootstrap, auto_offset_reset="earliest", isolation_level="read_committed", **cluster.client_options
+    ) as consumer:
         end = (await consumer.end_offsets([place]))[place]
         consumer.assign([place])
         while not found or found[-1][0] < end - 1:
@@ -36,7 +35,7 @@ async def read(cluster, topic):
 
 
 async def fill(cluster, records=10):
-    async with Producer(cluster.bootstrap, acks="all") as producer:
+    async with Producer(cluster.bootstrap, acks="all", **cluster.client_options) as producer:
         for number in range(records):
             await producer.send("orders", b"order %d" % number, partition=0)
     return await read(cluster, "orders")
@@ -57,8 +56,8 @@ async def until_advised(cluster, tmp_path, words):
 
 
 @pytest.mark.parametrize("is_killed", [pytest.param(False, marks=pytest.mark.long), True])
-async def test_a_repair_loses_only_the_damaged_batch(new_cluster, tmp_path, is_killed):
-    cluster = new_cluster(1, PROPERTIES)
+async def test_a_repair_loses_only_the_damaged_batch(new_site, tmp_path, is_killed):
+    cluster = new_site(1, PROPERTIES)
     await prepared(cluster)
     before = await fill(cluster)
     await cluster.stop()
@@ -75,14 +74,14 @@ async def test_a_repair_loses_only_the_damaged_batch(new_cluster, tmp_path, is_k
     assert (await fill(cluster, 1))[:-1] == before[:4] + before[5:]
 
 
-async def test_the_advised_restore_brings_every_record_back(new_cluster, tmp_path):
+async def test_the_advised_restore_brings_every_record_back(new_site, tmp_path):
     backup = {"backup.enable": "true", "backup.interval.ms": "1000", "object.store.url": f"file://{tmp_path}/store"}
     (tmp_path / "store").mkdir()
-    cluster = new_cluster(1, PROPERTIES | backup)
+    cluster = new_site(1, PROPERTIES | backup)
     await prepared(cluster)
     before = await fill(cluster)
     await shell(cluster, tmp_path / "wait", "$ grep -rq 'order 9' ../store   # repeat until it succeeds")
-    async with Admin(cluster.bootstrap) as admin:
+    async with Admin(cluster.bootstrap, **cluster.client_options) as admin:
         uploaded = time.monotonic()
 
         async def has_later_point():
@@ -99,8 +98,8 @@ async def test_the_advised_restore_brings_every_record_back(new_cluster, tmp_pat
 
 
 @pytest.mark.parametrize("is_missing", [False, True])
-async def test_the_advised_election_loses_the_offsets_that_it_names(new_cluster, tmp_path, is_missing):
-    cluster = new_cluster(3, {**PROPERTIES, "min.insync.replicas": "1"})
+async def test_the_advised_election_loses_the_offsets_that_it_names(new_site, tmp_path, is_missing):
+    cluster = new_site(3, {**PROPERTIES, "min.insync.replicas": "1"})
     await prepared(cluster, replicas=2)
     last, other = (await cluster.topic("orders")).partitions[0].replica_nodes
     before = await fill(cluster)
@@ -123,11 +122,11 @@ async def test_the_advised_election_loses_the_offsets_that_it_names(new_cluster,
     assert not [*cluster.partition_dir(last, "orders").glob("*.before-repair")]
 
 
-async def test_a_single_node_imports_its_logs_after_it_has_lost_its_metadata(new_cluster, tmp_path):
-    cluster = new_cluster(1, PROPERTIES)
+async def test_a_single_node_imports_its_logs_after_it_has_lost_its_metadata(new_site, tmp_path):
+    cluster = new_site(1, PROPERTIES)
     await prepared(cluster)
     before = await fill(cluster)
-    async with Admin(cluster.bootstrap) as admin:
+    async with Admin(cluster.bootstrap, **cluster.client_options) as admin:
         await admin.delete_records({TopicPartition("orders", 0): 2})
     cluster.kill(1)
     flip_bit(journal(cluster, 1), 200)
@@ -138,16 +137,16 @@ async def test_a_single_node_imports_its_logs_after_it_has_lost_its_metadata(new
     assert await read(cluster, "orders") == before[2:]
 
 
-async def test_a_repair_of_a_directory_names_each_loss_and_reveals_no_aborted_record(new_cluster, tmp_path):
-    cluster = new_cluster(1, {"transaction.state.log.num.partitions": "1"})
+async def test_a_repair_of_a_directory_names_each_loss_and_reveals_no_aborted_record(new_site, tmp_path):
+    cluster = new_site(1, {"transaction.state.log.num.partitions": "1"})
     await prepared(cluster)
     gaps = {"first": 0, "middle": 1, "newest": 2}
-    async with Producer(cluster.bootstrap, acks="all") as producer:
+    async with Producer(cluster.bootstrap, acks="all", **cluster.client_options) as producer:
         for topic in gaps:
             await cluster.create_topic(topic, segment_bytes=str(1 << 20))
             for _ in range(3):
                 await producer.send(topic, bytes(700_000))
-    async with Producer(cluster.bootstrap, transactional_id="till") as producer:
+    async with Producer(cluster.bootstrap, transactional_id="till", **cluster.client_options) as producer:
         await producer.init_transactions()
         for end in (producer.abort_transaction, producer.commit_transaction) * 2:
             await producer.begin_transaction()
@@ -167,7 +166,7 @@ async def test_a_repair_of_a_directory_names_each_loss_and_reveals_no_aborted_re
     cluster.start()
     await cluster.ready()
     expected = {"first": [1, 2, 3], "middle": [0, 2, 3], "newest": [0, 1, 3], "orders": [2, 6, 8]}
-    async with Producer(cluster.bootstrap, acks="all") as producer:
+    async with Producer(cluster.bootstrap, acks="all", **cluster.client_options) as producer:
         for topic, offsets in expected.items():
             await producer.send(topic, b"after", partition=0)
             assert [offset for offset, _ in await read(cluster, topic)] == offsets
@@ -186,8 +185,8 @@ async def test_a_repair_of_a_directory_names_each_loss_and_reveals_no_aborted_re
     assert [offset for offset, _ in await read(cluster, "orders")] == expected["orders"]
 
 
-async def test_a_voter_repairs_its_raft_files_with_the_default_settings(new_cluster, tmp_path):
-    cluster = new_cluster(3, {**PROPERTIES, "controller.quorum.auto.rejoin.enable": "false"})
+async def test_a_voter_repairs_its_raft_files_with_the_default_settings(new_site, tmp_path):
+    cluster = new_site(3, {**PROPERTIES, "controller.quorum.auto.rejoin.enable": "false"})
     await prepared(cluster)
     before = await fill(cluster)
     await cluster.stop(1)

@@ -10,20 +10,17 @@ import pytest
 from raftkafka.client import Admin
 from raftkafka.node.main import load_settings
 from raftkafka.offline.restoring import begin
-from tests.cluster_fixtures import ClusterFactory, new_cluster, pytest_runtest_makereport
+from tests.cluster_fixtures import ClusterFactory
 from tests.runbooks.pages import RUNBOOKS
+from tests.runbooks.secured import found
 from tests.runbooks.test_planned_pages import PARTITIONS, PROPERTIES, are_equal_on_all_disks, prepared, run
-
-__all__ = ["new_cluster", "pytest_runtest_makereport"]
 
 pytestmark = [pytest.mark.integration, pytest.mark.release, pytest.mark.timeout(600)]
 
 
 @pytest.mark.parametrize("was_in_sync", [True, False])
-async def test_the_survivor_restores_the_cluster(
-    new_cluster: ClusterFactory, tmp_path: Path, was_in_sync: bool
-) -> None:
-    cluster = new_cluster(3, {**PROPERTIES, "initial.cluster.id": "shop"})
+async def test_the_survivor_restores_the_cluster(new_site: ClusterFactory, tmp_path: Path, was_in_sync: bool) -> None:
+    cluster = new_site(3, {**PROPERTIES, "initial.cluster.id": "shop"})
     await prepared(cluster)
     async with cluster.load("orders", PARTITIONS) as load:
         await load.more(50)
@@ -33,9 +30,8 @@ async def test_the_survivor_restores_the_cluster(
     cluster.kill(*filter(cluster.is_running, (3, 2, 1)))
     for node_id in (1, 2):
         shutil.rmtree(cluster.place(node_id).directory)
-    cluster.start(1, 2)
-    await cluster.ready(1, 2)
-    async with Admin(cluster.place(1).address) as admin:
+    await found(cluster, 1, 2)
+    async with Admin(cluster.bootstrap, **cluster.client_options) as admin:
         await admin.create_topic("orders", num_partitions=1, replication_factor=2)
     cluster.start(3)
     assert await cluster.exit_code(3) == 78
@@ -45,14 +41,13 @@ async def test_the_survivor_restores_the_cluster(
     await are_equal_on_all_disks(cluster)
 
 
-async def test_a_broker_restores_the_cluster_of_a_single_voter(new_cluster: ClusterFactory, tmp_path: Path) -> None:
-    cluster = new_cluster(3, {**PROPERTIES, "initial.cluster.id": "shop"})
-    raft = {each: f"127.0.0.1:{cluster.place(each).ports.raft}" for each in (1, 3)}
+async def test_a_broker_restores_the_cluster_of_a_single_voter(new_site: ClusterFactory, tmp_path: Path) -> None:
+    cluster = new_site(3, {**PROPERTIES, "initial.cluster.id": "shop"})
+    raft = {each: f"{cluster.host}:{cluster.place(each).ports.raft}" for each in (1, 3)}
     for node_id in raft:
         cluster.configure(node_id, {"controller.quorum.voters": f"1@{raft[1]}"})
-    cluster.start(1, 3)
-    await cluster.ready(1, 3)
-    async with Admin(cluster.bootstrap) as admin:
+    await found(cluster, 1, 3)
+    async with Admin(cluster.bootstrap, **cluster.client_options) as admin:
         await admin.create_topic("orders", num_partitions=1, replication_factor=2)
     async with cluster.load("orders") as load:
         await load.more(20)
@@ -73,8 +68,8 @@ async def test_a_broker_restores_the_cluster_of_a_single_voter(new_cluster: Clus
         cluster.configure(node_id, {"controller.quorum.voters": f"1@{raft[1]},3@{raft[3]}"})
         cluster.start(node_id)
         await cluster.ready(node_id)
-    async with Admin(cluster.bootstrap) as admin:
-        await admin.add_voter(1, "127.0.0.1", cluster.place(1).ports.raft)
+    async with Admin(cluster.bootstrap, **cluster.client_options) as admin:
+        await admin.add_voter(1, cluster.host, cluster.place(1).ports.raft)
         await admin.remove_voter(3)
     await cluster.wait_isr_full("orders")
     await load.assert_nothing_lost(cluster)

@@ -15,7 +15,7 @@ from typing import Final
 
 import pytest
 
-from tests.cluster_fixtures import ClusterFactory, new_cluster, pytest_runtest_makereport
+from tests.cluster_fixtures import ClusterFactory
 from tests.conformance.apache_kafka import JARS, JAVA
 from tests.conformance.links.commands import WITH_ACLS
 from tests.conformance.links.kafka_clusters import PASSWORD, Kafka44
@@ -23,9 +23,8 @@ from tests.conformance.links.observer import ISOLATION_LEVELS, PATIENCE_S, Obser
 from tests.conformance.test_mirror_maker import MIRROR_MAKER
 from tests.runbooks.pages import RUNBOOKS, Command, Runner
 from tests.runbooks.pages import steps as steps_of
+from tests.runbooks.secured import found
 from tests.runbooks.test_planned_pages import run
-
-__all__ = ["new_cluster", "pytest_runtest_makereport"]
 
 pytestmark = [
     pytest.mark.release,
@@ -99,8 +98,8 @@ def noise(size: int) -> str:
 
 async def wait_until_it_says(runner: Runner, *words: str) -> None:
     """Repeat the page's wait for MirrorMaker until it fails with these words."""
-    found = steps_of((RUNBOOKS / f"{PAGE}.md").read_text(encoding="utf-8"))
-    [wait] = [each.text for each in found if isinstance(each, Command) and "left.txt" in each.text]
+    every = steps_of((RUNBOOKS / f"{PAGE}.md").read_text(encoding="utf-8"))
+    [wait] = [each.text for each in every if isinstance(each, Command) and "left.txt" in each.text]
     greps = " && ".join(f"grep -q '{each}' said.txt" for each in words)
     lines = f"! {{ {wait}\n}} > said.txt && {greps}   # repeat until it succeeds".replace("\n", "\n> ")
     await runner.run(f"```console\n$ {lines}\n```")
@@ -125,10 +124,9 @@ def contents(side: Observer, topics: list[str]) -> dict[tuple[str, int], list[ob
     return {place: [each[1:] for each in log] for place, log in side.read(topics, "read_committed").items()}
 
 
-async def test_a_cluster_moves_in_and_back(new_cluster: ClusterFactory, home: KafkaHome, tmp_path: Path) -> None:
-    cluster = new_cluster(1, WITH_ACLS)
-    cluster.start()
-    await cluster.ready()
+async def test_a_cluster_moves_in_and_back(new_site: ClusterFactory, home: KafkaHome, tmp_path: Path) -> None:
+    cluster = new_site(1, WITH_ACLS)
+    await found(cluster)
     kafka = Kafka44(tmp_path / "kafka", 1)
     anns_right = right("ann", "READ", "TOPIC", "orders")
 
@@ -169,7 +167,7 @@ async def test_a_cluster_moves_in_and_back(new_cluster: ClusterFactory, home: Ka
         home.stop_mirror_maker()
 
     with kafka.running():
-        old, new = Observer(kafka.bootstrap), Observer(cluster.bootstrap)
+        old, new = Observer(kafka.bootstrap), Observer(cluster.bootstrap, cluster.librdkafka_options)
         old.create("orders", 3)
         old.create("empty")
         old.create("large", max_message_bytes=11 * MB)

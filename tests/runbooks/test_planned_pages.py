@@ -3,11 +3,10 @@
 from __future__ import annotations
 
 import asyncio
-import re
 import shutil
 import sys
-import urllib.request
 from collections.abc import Mapping, Sequence
+from functools import partial
 from pathlib import Path
 from types import MappingProxyType
 from typing import Any
@@ -15,16 +14,14 @@ from typing import Any
 import pytest
 
 from raftkafka import __version__
-from raftkafka.cli.up.layout import HOST
 from raftkafka.client import Admin, ConfigResource, Consumer, Producer, ResourceType, TopicPartition
 from raftkafka.model.api.configs import AlterableConfig
 from raftkafka.model.features import SUPPORTED
-from tests.cluster_fixtures import ClusterFactory, new_cluster, pytest_runtest_makereport
+from tests.cluster_fixtures import ClusterFactory
 from tests.clusters import ROOT, Cluster
 from tests.runbooks.pages import NEXT_VERSION, RUNBOOKS, Command, Runner, names, steps
+from tests.runbooks.secured import SecuredCluster, client_properties, found
 from tests.unit.ops.test_rules import rules
-
-__all__ = ["new_cluster", "pytest_runtest_makereport"]
 
 ALERTS = {Path(rule["annotations"]["runbook_url"]).stem for rule in rules("alerts")}
 PLANNED = sorted({path.stem for path in RUNBOOKS.glob("*.md")} - ALERTS - {"README"})
@@ -50,23 +47,26 @@ async def prepared(cluster: Cluster, *node_ids: int, **configs: str) -> None:
     for program in ("curl", "jq"):
         if shutil.which(program) is None:
             pytest.skip(f"{program} is missing")
-    cluster.start(*node_ids)
-    await cluster.ready(*node_ids)
+    await found(cluster, *node_ids)
     await cluster.create_topic("orders", partitions=PARTITIONS, retention_ms="86400000", **configs)
 
 
 async def commit(cluster: Cluster, offset: int) -> None:
-    async with Consumer(cluster.bootstrap, group_id="billing", enable_auto_commit=False) as consumer:
+    async with Consumer(
+        cluster.bootstrap, group_id="billing", enable_auto_commit=False, **cluster.client_options
+    ) as consumer:
         places = [TopicPartition("orders", partition) for partition in range(PARTITIONS)]
         consumer.assign(places)
         await consumer.commit(dict.fromkeys(places, offset))
 
 
 async def committed(cluster: Cluster) -> set[int]:
-    async with Consumer(cluster.bootstrap, group_id="billing", enable_auto_commit=False) as consumer:
+    async with Consumer(
+        cluster.bootstrap, group_id="billing", enable_auto_commit=False, **cluster.client_options
+    ) as consumer:
         places = [TopicPartition("orders", partition) for partition in range(PARTITIONS)]
-        found = await consumer.committed(places)
-        return {each.offset for each in found.values() if each is not None}
+        offsets = await consumer.committed(places)
+        return {each.offset for each in offsets.values() if each is not None}
 
 
 async def are_equal_on_all_disks(cluster: Cluster) -> None:
@@ -87,9 +87,9 @@ async def run(
 
 
 async def test_a_backup_made_under_writes_brings_back_what_was_acknowledged_before(
-    new_cluster: ClusterFactory, tmp_path: Path
+    new_site: ClusterFactory, tmp_path: Path
 ) -> None:
-    cluster = new_cluster(3, PROPERTIES)
+    cluster = new_site(3, PROPERTIES)
     await prepared(cluster)
     async with cluster.load("orders", PARTITIONS) as load:
         await load.more(200)
@@ -113,7 +113,7 @@ async def test_a_backup_made_under_writes_brings_back_what_was_acknowledged_befo
         assert not [offset for offset, value in acks if log.get(offset) != value]
     assert await committed(cluster) == {100}
     topic = ConfigResource(ResourceType.TOPIC, "orders")
-    async with Admin(cluster.bootstrap) as admin:
+    async with Admin(cluster.bootstrap, **cluster.client_options) as admin:
         configs = (await admin.describe_configs([topic]))[topic]
     assert ("retention.ms", "86400000") in [(each.name, each.value) for each in configs]
     # The cluster keeps working, with all voters and with one of them down.
@@ -124,8 +124,8 @@ async def test_a_backup_made_under_writes_brings_back_what_was_acknowledged_befo
         await more.end()
 
 
-async def test_a_dead_node_is_replaced_while_records_come_in(new_cluster: ClusterFactory, tmp_path: Path) -> None:
-    cluster = new_cluster(3, PROPERTIES)
+async def test_a_dead_node_is_replaced_while_records_come_in(new_site: ClusterFactory, tmp_path: Path) -> None:
+    cluster = new_site(3, PROPERTIES)
     await prepared(cluster)
     async with cluster.load("orders", PARTITIONS) as load:
         await load.more(100)
@@ -140,13 +140,13 @@ async def test_a_dead_node_is_replaced_while_records_come_in(new_cluster: Cluste
     await are_equal_on_all_disks(cluster)
 
 
-async def test_a_cluster_grows_while_records_come_in(new_cluster: ClusterFactory, tmp_path: Path) -> None:
-    cluster = new_cluster(5, PROPERTIES)
-    voters = ",".join(f"{each}@{HOST}:{cluster.place(each).ports.raft}" for each in (1, 2, 3))
+async def test_a_cluster_grows_while_records_come_in(new_site: ClusterFactory, tmp_path: Path) -> None:
+    cluster = new_site(5, PROPERTIES)
+    voters = ",".join(f"{each}@{cluster.host}:{cluster.place(each).ports.raft}" for each in (1, 2, 3))
     for node_id in cluster.node_ids:
         cluster.configure(node_id, {"controller.quorum.voters": voters})
     for node_id in (4, 5):
-        listener = f"CONTROLLER://{HOST}:{cluster.place(node_id).ports.raft}"
+        listener = f"CONTROLLER://{cluster.host}:{cluster.place(node_id).ports.raft}"
         cluster.configure(node_id, {"controller.listener": listener})
     await prepared(cluster, 1, 2, 3)
     async with cluster.load("orders", PARTITIONS) as load:
@@ -164,7 +164,7 @@ async def test_a_cluster_grows_while_records_come_in(new_cluster: ClusterFactory
         return await cluster.controller() in {3, 4, 5}
 
     await cluster.eventually(goes_on, "the other three have a controller")
-    async with Admin(cluster.bootstrap) as admin:
+    async with Admin(cluster.bootstrap, **cluster.client_options) as admin:
         await admin.create_topic("decided-by-three", num_partitions=1, replication_factor=3)
 
 
@@ -184,7 +184,7 @@ class VersionedCluster(Cluster):
         for copy in (old, new):
             shutil.copytree(ROOT / "raftkafka", copy, ignore=shutil.ignore_patterns("__pycache__"))
         replaced(new / "__init__.py", f'"{__version__}"', f'"{self.NEW}"')
-        replaced(old / "model" / "features.py", f"highest={SUPPORTED.highest}", "highest=1")
+        replaced(old / "model" / "features.py", f"highest={SUPPORTED.highest}", "highest=3")  # the first with users
         self.choose(self.OLD)
 
     @property
@@ -198,11 +198,9 @@ class VersionedCluster(Cluster):
     def command_prefix(self, node_id: int) -> Sequence[str]:
         return ["env", "-C", str(self.link.resolve().parent)]
 
-    def version(self, node_id: int) -> str:
-        with urllib.request.urlopen(self.place(node_id).metrics_url, timeout=20) as answer:
-            found = re.search(r'raftkafka_build_info{version="([^"]+)"} 1', answer.read().decode())
-        assert found
-        return found[1]
+
+class SecuredVersionedCluster(VersionedCluster, SecuredCluster):
+    pass
 
 
 def replaced(path: Path, old: str, new: str) -> None:
@@ -211,13 +209,16 @@ def replaced(path: Path, old: str, new: str) -> None:
     path.write_text(text.replace(old, new), encoding="utf-8")
 
 
-async def test_another_version_and_back_while_records_come_in(tmp_path: Path, request: pytest.FixtureRequest) -> None:
-    cluster = VersionedCluster(tmp_path / "cluster", 3, PROPERTIES)
-    request.addfinalizer(cluster.close)
+async def test_another_version_and_back_while_records_come_in(
+    new_cluster: ClusterFactory, kind: type[Cluster], tmp_path: Path
+) -> None:
+    cluster = new_cluster(3, PROPERTIES, SecuredVersionedCluster if kind is SecuredCluster else VersionedCluster)
     versions = {"OLD": __version__, "NEW": cluster.NEW}
 
     async def all_run(which: str) -> None:
-        assert {cluster.version(each) for each in cluster.node_ids} == {versions[which]}
+        look = f'$ curl -sSf $HTTP/metrics\nraftkafka_build_info{{version="{versions[which]}"}} 1...'
+        runner = Runner(cluster, tmp_path / which, partial(names, cluster))
+        await runner.run(f"<!-- test: for 1 2 3 -->\n```console\n{look}\n```\n<!-- test: end -->")
 
     async def upgrade_again() -> None:
         cluster.choose(cluster.NEW)
@@ -234,7 +235,7 @@ async def test_another_version_and_back_while_records_come_in(tmp_path: Path, re
         cluster.choose(cluster.OLD)
         cluster.start(node_id)
         assert await cluster.exit_code(node_id) == 1
-        assert "feature level 2" in cluster.last_words(node_id)
+        assert "feature level 4" in cluster.last_words(node_id)
         cluster.choose(cluster.NEW)
         cluster.start(node_id)
         await cluster.ready(node_id)
@@ -246,6 +247,7 @@ async def test_another_version_and_back_while_records_come_in(tmp_path: Path, re
             cluster,
             tmp_path,
             "upgrade-and-rollback",
+            more={"LEVEL": "4"},
             steps={"all-run": all_run, "upgrade-again": upgrade_again, "old-does-not-start": old_does_not_start},
         )
         await load.more(20)
@@ -255,13 +257,13 @@ async def test_another_version_and_back_while_records_come_in(tmp_path: Path, re
 
 
 async def test_files_of_another_cluster_keep_their_records_and_offsets(
-    new_cluster: ClusterFactory, tmp_path: Path
+    new_site: ClusterFactory, tmp_path: Path
 ) -> None:
     """The source cluster is also raftkafka: its segments use Kafka's format, its tools Kafka's names and output.
 
     It has the hard cases: several epochs, producer ids, several segments, and a log that does not start at 0.
     """
-    old = new_cluster(1, {**PROPERTIES, "log.retention.check.interval.ms": "200"})
+    old = new_site(1, {**PROPERTIES, "log.retention.check.interval.ms": "200"})
     await prepared(old, segment_bytes="20000", retention_bytes="60000")
     for _ in range(3):
         async with old.load("orders", PARTITIONS) as load:
@@ -273,7 +275,7 @@ async def test_files_of_another_cluster_keep_their_records_and_offsets(
     starts: dict[int, int] = {}
 
     async def has_deleted() -> bool:
-        async with Consumer(old.bootstrap) as consumer:
+        async with Consumer(old.bootstrap, **old.client_options) as consumer:
             found = await consumer.beginning_offsets([TopicPartition("orders", each) for each in range(PARTITIONS)])
         starts.update({each.partition: offset for each, offset in found.items()})
         return all(starts.values())
@@ -285,7 +287,7 @@ async def test_files_of_another_cluster_keep_their_records_and_offsets(
     old.start(1)
     await old.ready()
     assert await has_deleted()
-    async with Admin(old.bootstrap) as admin:
+    async with Admin(old.bootstrap, **old.client_options) as admin:
         unlimited = AlterableConfig(name="retention.bytes", value="-1")
         await admin.alter_configs({ConfigResource(ResourceType.TOPIC, "orders"): [unlimited]})
     before = await read_from(old, starts)
@@ -298,9 +300,8 @@ async def test_files_of_another_cluster_keep_their_records_and_offsets(
             first = min(int(each.stem) for each in old.partition_dir(1, "orders", partition).glob("*.log"))
             assert first == start, "the other cluster has deleted more meanwhile"
 
-    cluster = new_cluster(3, PROPERTIES)
-    cluster.start()
-    await cluster.ready()
+    cluster = new_site(3, PROPERTIES)
+    await found(cluster)
     await run(cluster, tmp_path, "move-offline", more=as_kafka(old), steps={"stop-kafka": stop_kafka})
     assert await read_from(cluster, starts) == before
     assert await committed(cluster) == {standing}
@@ -316,34 +317,41 @@ async def test_files_of_another_cluster_keep_their_records_and_offsets(
 
 
 async def test_the_files_of_a_compacted_topic_keep_records_that_are_older_than_the_retention(
-    new_cluster: ClusterFactory, tmp_path: Path
+    new_site: ClusterFactory, tmp_path: Path
 ) -> None:
     """The topic inherits its policy from the old brokers, so its own configs do not show it."""
-    old = new_cluster(1, {**PROPERTIES, "log.cleanup.policy": "compact"})
+    old = new_site(1, {**PROPERTIES, "log.cleanup.policy": "compact"})
     await prepared(old)
-    async with Producer(old.bootstrap) as producer:
+    async with Producer(old.bootstrap, **old.client_options) as producer:
         for number in range(30):
             key = b"%d" % number
             await producer.send("orders", key, key=key, partition=number % PARTITIONS, timestamp_ms=number)
     await commit(old, 5)
     before = await old.read_all("orders", PARTITIONS)
-    cluster = new_cluster(3, {**PROPERTIES, "log.retention.check.interval.ms": "200"})
-    cluster.start()
-    await cluster.ready()
+    cluster = new_site(3, {**PROPERTIES, "log.retention.check.interval.ms": "200"})
+    await found(cluster)
     await run(cluster, tmp_path, "move-offline", more=as_kafka(old), steps={"stop-kafka": old.stop})
     assert await read_from(cluster, dict.fromkeys(range(PARTITIONS), 0)) == before
 
 
 def as_kafka(old: Cluster) -> dict[str, str]:
     place = old.place(1)
-    return {"KAFKA": str(place.directory), "KAFKA_PROPERTIES": str(place.properties), "KAFKA_SERVER": old.bootstrap}
+    return {
+        "KAFKA": str(place.directory),
+        "KAFKA_PROPERTIES": str(place.properties),
+        "KAFKA_SERVER": old.bootstrap,
+        "KAFKA_ADMIN": client_properties(old),
+    }
 
 
 async def read_from(cluster: Cluster, starts: Mapping[int, int]) -> dict[int, list[tuple[int, bytes | None]]]:
     """Every record from these offsets on, per partition."""
     places = {TopicPartition("orders", partition): offset for partition, offset in starts.items()}
     found: dict[int, list[tuple[int, bytes | None]]] = {partition: [] for partition in starts}
-    async with Consumer(cluster.bootstrap, auto_offset_reset="none") as consumer, asyncio.timeout(60):
+    async with (
+        Consumer(cluster.bootstrap, auto_offset_reset="none", **cluster.client_options) as consumer,
+        asyncio.timeout(60),
+    ):
         ends = await consumer.end_offsets(list(places))
         consumer.assign(places)
         for place, offset in places.items():

@@ -8,24 +8,38 @@ from pathlib import Path
 import pytest
 
 from raftkafka.client import Admin
-from tests.cluster_fixtures import ClusterFactory, new_cluster, pytest_runtest_makereport
+from raftkafka.model.rights import AclBinding, AclOperation, AclResourceType
+from tests.cluster_fixtures import ClusterFactory
 from tests.clusters import Entry, eventually
+from tests.runbooks.secured import SecuredCluster, client_properties, found
 from tests.runbooks.test_planned_pages import PARTITIONS, PROPERTIES, commit, committed, prepared, run
-
-__all__ = ["new_cluster", "pytest_runtest_makereport"]
 
 pytestmark = [pytest.mark.release, pytest.mark.integration, pytest.mark.timeout(600)]
 
+LINKS_RIGHTS = [
+    AclBinding(resource_type=kind, resource_name=name, principal="User:link", operation=operation)
+    for kind, name, first in (
+        (AclResourceType.TOPIC, "*", AclOperation.READ),
+        (AclResourceType.GROUP, "*", AclOperation.DESCRIBE),
+        (AclResourceType.CLUSTER, "kafka-cluster", AclOperation.DESCRIBE),
+    )
+    for operation in (first, AclOperation.DESCRIBE_CONFIGS)
+]
+"""Those that the page refers to. The link copies them to the standby."""
 
-async def test_the_sites_change_roles_twice(new_cluster: ClusterFactory, tmp_path: Path) -> None:
-    active, standby = new_cluster(1, PROPERTIES), new_cluster(1, PROPERTIES)
-    standby.start()
+
+async def test_the_sites_change_roles_twice(new_site: ClusterFactory, tmp_path: Path) -> None:
+    active, standby = new_site(1, PROPERTIES), new_site(1, PROPERTIES)
+    await found(standby)
     await prepared(active)
-    await standby.ready()
-    (tmp_path / "link.properties").write_text("security.protocol=PLAINTEXT\n")
+    if isinstance(active, SecuredCluster):
+        for site in (active, standby):
+            await site.add_user("link")
+        async with Admin(active.bootstrap, **active.client_options) as admin:
+            await admin.create_acls(LINKS_RIGHTS)
     variables = {
         "LINK": "standby",
-        "LINK_CONFIG": str(tmp_path / "link.properties"),
+        "LINK_CONFIG": client_properties(active, "link"),
         "ACTIVE": active.bootstrap,
         "STANDBY": standby.bootstrap,
     }
@@ -89,5 +103,5 @@ async def test_the_sites_change_roles_twice(new_cluster: ClusterFactory, tmp_pat
     saved = map(json.loads, (tmp_path / "standby-site" / "left-behind.jsonl").read_text().splitlines())
     assert {(each["partition"], each["offset"]) for each in saved} == left_behind
     await eventually(is_copied, "the site that was lost has caught up")
-    async with Admin(active.bootstrap) as admin:
+    async with Admin(active.bootstrap, **active.client_options) as admin:
         assert await admin.describe_links() == ()

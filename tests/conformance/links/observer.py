@@ -82,8 +82,9 @@ def _results(futures: Mapping[Any, Future[Any]]) -> dict[Any, Any]:
 
 
 class Observer:
-    def __init__(self, bootstrap: str) -> None:
+    def __init__(self, bootstrap: str, security: Mapping[str, str] | None = None) -> None:
         self._settings = {
+            **(security or {}),
             "bootstrap.servers": bootstrap,
             "reconnect.backoff.max.ms": 500,
             "topic.metadata.refresh.interval.ms": 2_000,
