@@ -100,7 +100,7 @@ class LagSamples:
 
 async def group_names(broker: OwnBroker, admin: Admin) -> list[str]:
     """The groups that the caller may describe. A user who may describe the cluster gets a longer list from the brokers."""
-    listed = [each.group_id for each in await admin.list_groups()]
+    listed = [each.group_id for each in await admin.list_groups(allow_offline=True)]
     offers = partial(broker.view.offers, AclOperation.DESCRIBE, AclResourceType.GROUP)
     return await in_slices(lambda: [each for each in sliced(listed) if offers(each)])
 

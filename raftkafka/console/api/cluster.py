@@ -179,7 +179,7 @@ async def quorum_of(context: Context) -> DescribeQuorumResponse | None:
 
 async def _groups(context: Context) -> int | None:
     admin = await context.admin()
-    found = await or_none(asyncio.wait_for(admin.list_groups(), GLANCE_S))
+    found = await or_none(asyncio.wait_for(admin.list_groups(allow_offline=True), GLANCE_S))
     return None if found is None else len(found)
 
 
