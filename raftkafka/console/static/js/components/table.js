@@ -4,20 +4,16 @@
 // On phones the table scrolls horizontally instead. An unchanged row keeps its element, and so its focus and typed input.
 // Keys follow the WAI-ARIA grid pattern: arrows, Home, End, Page Up and Page Down move, Enter opens, Space selects.
 
+import { ROW_PX, RowPositions, layOut } from "./table_sizes.js";
 import { h, put } from "../dom.js";
 import { t } from "../i18n/texts.js";
 
-const ROW_PX = 34; // --row of tokens.css
 const SPARE_ROWS = 6;
 const PASSES_MAX = 3; // rows that grow can bring a scroll bar, which makes others wrap
-const GAP_PX = 16; // between columns, and 12 at both ends
-const ENDS_PX = 24;
 const REST_MS = 80; // rows that scroll past are not completed
 const SELECT_PX = 18;
-const WRAPPED_PX_MIN = 140;
 const FITTED_CUT_PX_MAX = 640;
 const NARROW = matchMedia("(max-width: 640px)");
-const WIDTH = /^(?:minmax\()?(\d+)px(?:, (.+)\))?$/;
 
 /**
  * columns: [{name, title, show(row) -> Node or text, width, right, mono, sort(row), cut, late}].
@@ -38,8 +34,7 @@ export class Table {
     this.active = 0;
     this.made = new Map();
     this.fitted = new Map();
-    this.heights = new Map(); // by key, of the rows that have been drawn
-    this.tops = [0]; // of each row, and the end of the last one
+    this.positions = new RowPositions();
     this.head = h("div.grid-row.grid-head", { role: "row" });
     this.body = h("div.grid-body", { role: "rowgroup" });
     this.nothing = h("div.grid-empty", { hidden: true }, empty);
@@ -90,48 +85,22 @@ export class Table {
   }
 
   #layOut() {
-    const columns = this.columns.map(({ name, width = "minmax(60px, 1fr)" }) => {
-      const [, given, most] = WIDTH.exec(width);
-      return { given: Number(given), needed: Math.max(Number(given), this.fitted.get(name) ?? 0), most };
-    });
-    if (this.selects) columns.unshift({ given: SELECT_PX, needed: SELECT_PX });
-    const spacing = ENDS_PX + GAP_PX * (columns.length - 1);
-    const widths = share(columns, NARROW.matches || !this.element.clientWidth ? Infinity : this.element.clientWidth - spacing);
-    this.wraps = columns.map(({ needed }, index) => widths[index] < needed);
-    this.template = columns.map(({ most }, index) => track(widths[index], most)).join(" ");
-    for (const each of [this.head, this.body]) each.style.setProperty("min-width", `${spacing + sum(widths)}px`);
+    const columns = this.columns.map(({ name, width }) => ({ width, content: this.fitted.get(name) }));
+    if (this.selects) columns.unshift({ width: `${SELECT_PX}px` });
+    this.layout = layOut(columns, NARROW.matches || !this.element.clientWidth ? Infinity : this.element.clientWidth);
+    for (const each of [this.head, this.body]) each.style.setProperty("min-width", `${this.layout.least}px`);
     for (const row of [this.head, ...this.body.children]) this.#shape(row);
   }
 
   #shape(row) {
-    row.style.setProperty("grid-template-columns", this.template);
-    if (row !== this.head) for (const [index, each] of [...row.children].entries()) each.classList.toggle("wraps", this.wraps[index]);
+    row.style.setProperty("grid-template-columns", this.layout.template);
+    if (row !== this.head) for (const [index, each] of [...row.children].entries()) each.classList.toggle("wraps", this.layout.wraps[index]);
     return row;
   }
 
-  /** Notes the heights of the drawn rows, and returns whether one has changed. */
-  #measure() {
-    const changed = [...this.made].filter(([key, { element }]) => element.offsetHeight && element.offsetHeight !== (this.heights.get(key) ?? ROW_PX));
-    for (const [key, { element }] of changed) this.heights.set(key, element.offsetHeight);
-    return changed.length > 0;
-  }
-
   #stack() {
-    const known = this.heights;
-    this.heights = new Map(); // forgets the rows that are gone
-    this.tops = [0];
-    for (const row of this.rows) {
-      const key = String(this.key(row));
-      if (known.has(key)) this.heights.set(key, known.get(key));
-      this.tops.push(this.tops.at(-1) + (known.get(key) ?? ROW_PX));
-    }
-    this.body.style.setProperty("height", `${this.tops.at(-1)}px`);
-  }
-
-  /** The number of rows that begin above this position. */
-  #above(position) {
-    const index = this.tops.findIndex((top) => top >= position);
-    return index < 0 ? this.rows.length : index;
+    this.positions.stack(this.rows.map((row) => String(this.key(row))));
+    this.body.style.setProperty("height", `${this.positions.tops.at(-1)}px`);
   }
 
   #restyle() {
@@ -171,8 +140,8 @@ export class Table {
 
   #draw(changed = false, passes = PASSES_MAX) {
     const height = this.element.clientHeight || 600;
-    const first = Math.max(0, this.#above(this.element.scrollTop) - SPARE_ROWS);
-    const end = Math.min(this.rows.length, this.#above(this.element.scrollTop + height) + SPARE_ROWS);
+    const first = Math.max(0, this.positions.above(this.element.scrollTop) - SPARE_ROWS);
+    const end = Math.min(this.rows.length, this.positions.above(this.element.scrollTop + height) + SPARE_ROWS);
     if (!changed && first === this.first && end === this.end) return;
     Object.assign(this, { first, end });
     const wanted = new Map();
@@ -192,7 +161,8 @@ export class Table {
     for (const each of [...this.body.children]) if (wanted.get(each.dataset.key)?.element !== each) each.remove();
     this.made = wanted;
     this.#fit();
-    if (passes > 0 && this.#measure()) {
+    const resized = [...wanted].filter(([key, { element }]) => this.positions.note(key, element.offsetHeight));
+    if (resized.length && passes > 0) {
       this.#stack();
       this.#draw(true, passes - 1);
     }
@@ -217,7 +187,7 @@ export class Table {
       made = { print, element: this.#make(row, key) };
       if (hadFocus) this.focusedKey = key;
     }
-    made.element.style.setProperty("top", `${this.tops[index]}px`);
+    made.element.style.setProperty("top", `${this.positions.tops[index]}px`);
     made.element.setAttribute("aria-rowindex", String(index + 2));
     made.element.tabIndex = index === this.active ? 0 : -1;
     wanted.set(key, made);
@@ -282,29 +252,13 @@ export class Table {
     const index = Math.max(0, Math.min(this.rows.length - 1, wanted));
     this.active = index;
     this.focusedKey = String(this.key(this.rows[index]));
-    const [top, bottom] = this.tops.slice(index, index + 2);
+    const [top, bottom] = this.positions.tops.slice(index, index + 2);
     const view = this.element.clientHeight - ROW_PX; // the head covers one row
     if (top < this.element.scrollTop) this.element.scrollTop = top;
     else if (bottom > this.element.scrollTop + view) this.element.scrollTop = bottom - view;
     this.#draw(true);
     this.made.get(this.focusedKey)?.element.focus({ preventScroll: true });
   }
-}
-
-/** The widths of the columns within `room` pixels: the widest ones give way first, and none gets less than it was given. */
-function share(columns, room) {
-  const limited = (limit) => columns.map(({ given, needed }) => Math.max(given, Math.min(needed, limit)));
-  let limit = Math.min(room, Math.max(...columns.map(({ needed }) => needed)));
-  while (limit > WRAPPED_PX_MIN && sum(limited(limit)) > room) limit -= 1;
-  return limited(Math.max(limit, WRAPPED_PX_MIN));
-}
-
-function track(least, most) {
-  return most === undefined || most.endsWith("px") && parseFloat(most) <= least ? `${least}px` : `minmax(${least}px, ${most})`;
-}
-
-function sum(numbers) {
-  return numbers.reduce((total, each) => total + each, 0);
 }
 
 /** A value that cannot be shown spoils its own cell, and not the page. */
