@@ -99,6 +99,6 @@ function columns() {
     { name: "state", title: t("state"), width: "90px", show: (row) => statePill(row.state), sort: (row) => row.state },
     { name: "partitions", title: t("partitions"), late: true, right: true, width: "80px", show: (row) => number(row.partitions), sort: (row) => row.partitions },
     { name: "lag", title: t("lag"), right: true, width: "minmax(60px, 110px)", show: (row) => number(row.lag), sort: (row) => row.lag },
-    { name: "problem", title: t("links.problem"), late: true, cut: true, width: "minmax(160px, 3fr)", show: (row) => (row.problem === null ? "" : h("span.bad", { title: row.problem }, row.problem)) },
+    { name: "problem", title: t("links.problem"), late: true, width: "minmax(160px, 3fr)", show: (row) => (row.problem === null ? "" : h("span.bad", { title: row.problem }, row.problem)) },
   ];
 }
