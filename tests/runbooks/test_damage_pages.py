@@ -18,6 +18,8 @@ from tests.runbooks.test_planned_pages import PROPERTIES, prepared, run
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(300)]
 
 FOLLOW_ADVICE = """$ eval "$(rk why partition orders-0 --json | jq -er '.offline[0].command')\""""
+FOLLOW_OTHER_WAY = """$ eval "$(rk why partition orders-0 --json | jq -er '.offline[0].remedy' | cut -d'`' -f2)\""""
+"""For a damaged log, the advice is a repair, and its text names the election."""
 
 
 async def read(cluster, topic):
@@ -111,7 +113,7 @@ async def test_the_advised_election_loses_the_offsets_that_it_names(new_site, tm
         shutil.rmtree(cluster.partition_dir(last, "orders"))
     cluster.start(last, other)
     await until_advised(cluster, tmp_path, "Offsets 10 to 12 are lost")
-    await shell(cluster, tmp_path / "elect", FOLLOW_ADVICE)
+    await shell(cluster, tmp_path / "elect", FOLLOW_ADVICE if is_missing else FOLLOW_OTHER_WAY)
     await cluster.wait_isr_full("orders")
     assert await read(cluster, "orders") == before
 
