@@ -12,6 +12,7 @@ import os
 import shutil
 import subprocess
 from collections.abc import Iterator
+from pathlib import Path
 from typing import Final
 
 CLONE_NEWNET: Final = 0x40000000
@@ -36,12 +37,15 @@ class Hosts:
     def address(number: int) -> str:
         return f"10.99.7.{number}"
 
+    def namespace(self, number: int) -> Path:
+        return Path("/run/netns", self._name(number))
+
     def prefix(self, number: int) -> list[str]:
         """The command prefix that runs a command on this host.
 
         `ip netns exec` would also create a mount namespace, which would keep the disks of other tests mounted.
         """
-        return ["nsenter", f"--net=/run/netns/{self._name(number)}"]
+        return ["nsenter", f"--net={self.namespace(number)}"]
 
     @contextlib.contextmanager
     def entered(self) -> Iterator[None]:

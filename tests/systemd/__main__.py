@@ -4,18 +4,17 @@ from __future__ import annotations
 
 import argparse
 import os
-import subprocess
 import sys
 import tempfile
 import time
 from pathlib import Path
 from typing import Final
 
-from tests.systemd.machine import ENVIRONMENT, Machine, why_no_machine
+from tests.systemd.archive import make_archive
+from tests.systemd.machine import Machine, why_no_machine
 from tests.systemd.story import Story
 from tests.systemd.transcript import Transcript
 
-ROOT: Final = Path(__file__).parents[2]
 TITLE: Final = "A systemd walkthrough"
 INTRODUCTION: Final = """
 This transcript follows three nodes from installation to removal, in a container that runs systemd without network access.
@@ -49,24 +48,6 @@ def main() -> int:
     if options.transcript:
         options.transcript.write_text(transcript.page(), encoding="utf-8")
     return 0
-
-
-def make_archive(scratch: Path) -> Path:
-    """Build the archive as `make dist` does, for the Python of the machine's root, which may differ from ours."""
-    python = sys.executable
-    theirs = _version("python3", ENVIRONMENT["PATH"])
-    if theirs != f"{sys.version_info[0]}.{sys.version_info[1]}":
-        subprocess.run(["python3", "-m", "venv", str(scratch / "venv")], env={**os.environ, **ENVIRONMENT}, check=True)
-        python = str(scratch / "venv/bin/python")
-    made = subprocess.run(
-        [python, str(ROOT / "deploy/dist.py"), "--output", str(scratch)], stdout=subprocess.PIPE, text=True, check=True
-    )
-    return Path(made.stdout.strip())
-
-
-def _version(python: str, path: str) -> str:
-    asked = [python, "-c", "import sys; print('%d.%d' % sys.version_info[:2])"]
-    return subprocess.run(asked, env={"PATH": path}, stdout=subprocess.PIPE, text=True, check=True).stdout.strip()
 
 
 if __name__ == "__main__":

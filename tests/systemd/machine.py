@@ -2,8 +2,8 @@
 
 The root file system is an overlay over `/` with its upper layer in memory, so the host's Python is available and the
 container cannot change the host. The host's enabled units are not started: it boots to a bare multi-user target. Its
-only network is a private loopback. Needs root, and the Debian packages systemd, systemd-sysv, systemd-container and
-dbus.
+only network is a private loopback, unless it gets a network namespace. Needs root, and the Debian packages systemd,
+systemd-sysv, systemd-container and dbus.
 """
 
 from __future__ import annotations
@@ -11,6 +11,7 @@ from __future__ import annotations
 import contextlib
 import os
 import shutil
+import signal
 import subprocess
 import tempfile
 import time
@@ -19,6 +20,8 @@ from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from types import TracebackType
 from typing import Final, Self
+
+from tests.systemd.control_group import ControlGroup
 
 PATIENCE_S: Final = 120.0
 """Timeout for steps that take a few seconds on an idle machine: only a hang should reach it."""
@@ -64,17 +67,27 @@ class MachineError(Exception):
 
 
 class Machine:
-    """`with Machine() as machine` boots the machine, and removes it on exit."""
+    """`with Machine() as machine` boots the machine, and removes it on exit.
 
-    def __init__(self) -> None:
+    `network` is the path of a network namespace. The machine can read the host's directories in `shared`.
+    """
+
+    def __init__(self, name: str = "host", *, network: Path | None = None, shared: Sequence[Path] = ()) -> None:
+        self.name = name
+        self._options = [
+            f"--network-namespace-path={network}" if network else "--private-network",
+            *[f"--bind-ro={path}" for path in shared],
+        ]
         self._directory = Path(tempfile.mkdtemp(prefix="raftkafka-machine-", dir="/run"))
         self._nspawn: subprocess.Popen[bytes] | None = None
         self._ends = contextlib.ExitStack()
+        self._group = ControlGroup(self._directory.name)
         self.root = self._directory / "root"
         self.console = self._directory / "console.log"
 
     def __enter__(self) -> Self:
         try:
+            self._ends.enter_context(self._group)
             self._mount()
             self._furnish()
             self.boot()
@@ -96,15 +109,17 @@ class Machine:
         with self.console.open("ab") as console:
             self._nspawn = subprocess.Popen(
                 [
+                    *self._group.prefix(),
                     "systemd-nspawn",
                     "--quiet",
                     f"--directory={self.root}",
-                    f"--machine=raftkafka-{os.getpid()}",
+                    f"--machine=raftkafka-{uuid.uuid4().hex}",
+                    f"--hostname={self.name}",
                     "--boot",
                     # Do not register with the host: its PID 1 may not be systemd.
                     "--register=no",
                     "--keep-unit",
-                    "--private-network",
+                    *self._options,
                     "--resolv-conf=off",
                     "--timezone=off",
                     "--link-journal=no",
@@ -132,6 +147,13 @@ class Machine:
             raise MachineError(f"it ended with {code} in place of a new start: {self.last_words()}")
         self.boot()
 
+    def cut_power(self) -> None:
+        """End all processes at once: the kernel kills those of a namespace whose first process has died."""
+        assert self._nspawn is not None
+        os.kill(self._init(), signal.SIGKILL)
+        self._nspawn.wait(PATIENCE_S)
+        self._nspawn = None
+
     def last_words(self) -> str:
         return self.console.read_text(errors="replace")[-2000:] if self.console.exists() else ""
 
@@ -144,24 +166,23 @@ class Machine:
     # Commands
 
     def run(
-        self, *command: str, check: bool = True, environment: Mapping[str, str] | None = None, stdin: str | None = None
+        self,
+        *command: str,
+        check: bool = True,
+        environment: Mapping[str, str] | None = None,
+        stdin: str | None = None,
+        timeout_s: float = PATIENCE_S,
     ) -> subprocess.CompletedProcess[str]:
         """Run a command inside, as root; its output is text, both streams in one."""
-        namespaces = [
-            "nsenter",
-            "--target",
-            str(self._init()),
-            *["--mount", "--uts", "--ipc", "--net", "--pid", "--cgroup"],
-        ]
         done = subprocess.run(
-            [*namespaces, "--", *command],
+            [*self.prefix(), *command],
             env={**ENVIRONMENT, **(environment or {})},
             input=stdin,
             stdin=subprocess.DEVNULL if stdin is None else None,
             stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT,
             text=True,
-            timeout=PATIENCE_S,
+            timeout=timeout_s,
             check=False,
         )
         if check and done.returncode:
@@ -170,20 +191,18 @@ class Machine:
 
     def start(self, *command: str, environment: Mapping[str, str] | None = None) -> subprocess.Popen[str]:
         """Like `run`, but in the background."""
-        namespaces = [
-            "nsenter",
-            "--target",
-            str(self._init()),
-            *["--mount", "--uts", "--ipc", "--net", "--pid", "--cgroup"],
-        ]
         return subprocess.Popen(
-            [*namespaces, "--", *command],
+            [*self.prefix(), *command],
             env={**ENVIRONMENT, **(environment or {})},
             stdin=subprocess.DEVNULL,
             stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT,
             text=True,
         )
+
+    def prefix(self) -> list[str]:
+        """The command prefix that runs a command inside."""
+        return ["nsenter", f"--target={self._init()}", "--mount", "--uts", "--ipc", "--net", "--pid", "--cgroup", "--"]
 
     def path(self, inside: str) -> Path:
         """The host path of a file in the machine; valid unless the machine mounts something over it."""
@@ -232,7 +251,7 @@ class Machine:
         for unit in _MASKED:
             (self.root / "etc/systemd/system" / unit).symlink_to("/dev/null")
         (self.root / "etc/fstab").write_text("")
-        (self.root / "etc/hostname").write_text("host\n")
+        (self.root / "etc/hostname").write_text(f"{self.name}\n")
         (self.root / "etc/machine-id").write_text(uuid.uuid4().hex + "\n")
         # The journal outlives a reboot.
         (self.root / "var/log/journal").mkdir(parents=True)
@@ -253,24 +272,12 @@ class Machine:
         self._ends.close()
         with contextlib.suppress(OSError):
             self._directory.rmdir()
-        _remove_groups()
 
 
 def _children(process_id: int) -> Iterator[int]:
     with contextlib.suppress(OSError):
         for name in Path(f"/proc/{process_id}/task/{process_id}/children").read_text().split():
             yield int(name)
-
-
-def _remove_groups() -> None:
-    """Remove the empty control groups that systemd-nspawn --keep-unit leaves; those in use cannot be removed."""
-    for top in (*Path("/sys/fs/cgroup").glob("*/payload"), *Path("/sys/fs/cgroup").glob("*/supervisor")):
-        for path in sorted(top.rglob("*"), reverse=True):
-            if path.is_dir():
-                with contextlib.suppress(OSError):
-                    path.rmdir()
-        with contextlib.suppress(OSError):
-            top.rmdir()
 
 
 def _call(*command: str, check: bool = True) -> None:
