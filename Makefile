@@ -27,7 +27,7 @@ include tools/install.mk tools/lint.mk tools/coverage.mk
 .PHONY: conformance conformance-jars conformance-clients conformance-programs conformance-kazoo jars-flink histories
 .PHONY: sim enumerate sim-bugs sim-bugs-broker sim-bugs-others sim-raft fuzz fuzz-compiled chaos
 .PHONY: test-console test-alerts test-runbooks test-systemd test-containers test-chart test-upgrade test-pythons
-.PHONY: test-floors test-applications
+.PHONY: test-floors test-applications test-machines
 
 help: ## list the targets
 	@sed -n 's/^\([a-z-]*\):[^#]*## \(.*\)/  make \1\t\2/p' $(MAKEFILE_LIST) | sort | expand -t 26
@@ -181,6 +181,9 @@ test-upgrade: $(VENV)/.installed-test ## a rolling upgrade from the first and th
 
 test-systemd: $(VENV)/.installed-test ## the units under a real systemd in a container, as root; TRANSCRIPT=file records the run
 	@$(BIN)/python -m tests.systemd $(if $(TRANSCRIPT),--transcript "$(TRANSCRIPT)")
+
+test-machines: $(VENV)/.installed-browser ## the deployment guide on three booted machines, with Prometheus, Chromium and load, as root; ONLY=short, life or upgrade
+	@$(BIN)/python -m tests.machines $(if $(ONLY),--only $(ONLY))
 
 test-containers: $(VENV)/.installed-test .tools/compose ## build the image and run it under runc, as root; prints its size and start time
 	$(call pytest,tests/containers)

@@ -91,6 +91,8 @@ PARTS = with_pytest(
         Part("runbooks", tests="runbooks", needs="jars-kafka-4.4 jars-mirror-4.3"),
         Part("alerts", commands=("python -m tests.alerts.run",)),
         Part("systemd", commands=("python -m tests.systemd",)),
+        Part("machines", commands=("python -m tests.machines --only life",)),
+        Part("machines-upgrade", commands=("python -m tests.machines --only upgrade",)),
         Part(
             "containers",
             tests="containers",

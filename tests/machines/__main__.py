@@ -1,0 +1,63 @@
+"""`make test-machines`: build the archive, boot the machines, and follow docs/operations/deploying.md on them."""
+
+from __future__ import annotations
+
+import argparse
+import sys
+import tempfile
+import time
+from collections.abc import Callable, Sequence
+from pathlib import Path
+
+from tests.chaos.hosts import why_no_hosts
+from tests.compatibility.release import PREVIOUS_RELEASE, release
+from tests.console.conftest import why_not as why_no_browser
+from tests.machines.site import Site
+from tests.machines.story import Story
+from tests.machines.upgrade import Upgrade
+from tests.prometheus_server import why_no_prometheus
+from tests.skips import is_refused
+from tests.systemd.archive import make_archive
+from tests.systemd.machine import why_no_machine
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description="Deploy a secured cluster on three machines with a booted systemd.")
+    parser.add_argument("--archive", type=Path, help="take this archive of `make dist` in place of making one")
+    parser.add_argument(
+        "--only",
+        choices=["short", "life", "upgrade"],
+        help="one story; short is the beginning of life: the installation, a reboot, the console and the alerts",
+    )
+    options = parser.parse_args()
+    if reason := why_no_machine() or why_no_hosts() or why_no_prometheus() or why_no_browser():
+        print(f"skipped: {reason}", file=sys.stderr)
+        return int(is_refused(reason))
+    began = time.monotonic()
+    with tempfile.TemporaryDirectory() as scratch:
+        archive = options.archive or make_archive(Path(scratch, "present"))
+        if options.only != "upgrade":
+            with Site() as site:
+                tell(site, Story(site, archive, is_short=options.only == "short").chapters())
+        if options.only in (None, "upgrade"):
+            previous = make_archive(Path(scratch, "previous"), release(PREVIOUS_RELEASE).directory)
+            with Site() as site:
+                tell(site, Upgrade(site, archive, previous).chapters())
+    print(f"\npassed in {time.monotonic() - began:.0f} s", flush=True)
+    return 0
+
+
+def tell(site: Site, chapters: Sequence[Callable[[], None]]) -> None:
+    for chapter in chapters:
+        print(f"\n## {chapter.__name__}", flush=True)
+        began = time.monotonic()
+        try:
+            chapter()
+        except Exception:
+            print(site.last_words(), flush=True)
+            raise
+        print(f"({time.monotonic() - began:.0f} s)", flush=True)
+
+
+if __name__ == "__main__":
+    sys.exit(main())
