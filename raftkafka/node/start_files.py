@@ -55,8 +55,10 @@ class StartFiles:
 
     def compare_with(self, peers: Mapping[NodeId, NodeTrust]) -> None:
         self._peers = peers
+        stopped = frozenset(peers) - self._store.image.active()
         for name, each in self._tls.items():
-            each.compare_with({node: [s for s in trust.stores if s.listener == name] for node, trust in peers.items()})
+            stores = {node: [s for s in trust.stores if s.listener == name] for node, trust in peers.items()}
+            each.compare_with(stores, stopped)
 
     def problems(self) -> tuple[FileProblem, ...]:
         self._read()

@@ -32,6 +32,7 @@ from raftkafka.client.connection.tls import client_context_of, present, restrict
 from raftkafka.model.api.node_files import PublicStores
 from raftkafka.model.context import ANONYMOUS
 from raftkafka.model.errors import ConfigurationError, CorruptionError
+from raftkafka.model.ids import NodeId
 from raftkafka.model.settings.tls import ClientAuth, StoreSettings, TlsSettings
 from raftkafka.ports.tls import TlsStream
 from raftkafka.security.certificate_users import user_of
@@ -123,6 +124,7 @@ class ListenerTls:
         self._server = _server_context(settings, self._stores.keys, self._stores.anchors)
         self._client: ssl.SSLContext | None = None
         self._peers: Peers = {}
+        self._stopped: frozenset[NodeId] = frozenset()
         self._refusals: dict[StoreSettings, _Refusal] = {}
         self._waiting: Stores | None = None
         """The stores in the files, if only other nodes object to them."""
@@ -167,8 +169,9 @@ class ListenerTls:
         self._renew()
         return [each.public(self._name) for each in (self._stores, self._waiting) if each is not None]
 
-    def compare_with(self, peers: Peers) -> None:
-        self._peers = peers if self.serves_nodes else {}
+    def compare_with(self, peers: Peers, stopped: frozenset[NodeId] = frozenset()) -> None:
+        if self.serves_nodes:
+            self._peers, self._stopped = peers, stopped
 
     def problems(self) -> list[tuple[str, bool]]:
         """What is wrong with the files, and whether it would harm a node that started with them."""
@@ -184,7 +187,7 @@ class ListenerTls:
             now, old = datetime.now(UTC), running._stores
             duties = running._duties if keeps_addresses else replace(running._duties, hosts=())
             why = own_objection(self._settings, duties, old, self._stores, now)
-            if why := why or peers_objection(old, self._stores, running._peers, now):
+            if why := why or peers_objection(old, self._stores, running._peers, running._stopped, now):
                 raise ConfigurationError(f"{self._keystore.source}: {why}")
 
     def reload(self, *, validate_only: bool) -> None:
@@ -204,7 +207,8 @@ class ListenerTls:
         if not any(changes) and not (retries and self._refusals):
             return
         files = Stores(self._keystore.content, self._truststore.content)
-        grounds = self._peers, files.out_of_date(datetime.now(UTC)), [each._refusals for each in self._leaders]
+        dates = files.out_of_date(datetime.now(UTC))
+        grounds = self._peers, self._stopped, dates, [each._refusals for each in self._leaders]
         if any(changes) or grounds != self._grounds:
             self._grounds = grounds
             self._take(files)
@@ -251,7 +255,7 @@ class ListenerTls:
                 return _Refusal(f"{source}: {why}")
         except ConfigurationError as error:
             return _Refusal(str(error))
-        if why := peers_objection(old, new, self._peers, now):
+        if why := peers_objection(old, new, self._peers, self._stopped, now):
             return _Refusal(f"{source}: {why}", waits_for_peers=True)
         try:
             _check_names(settings, old.keys, new.keys)

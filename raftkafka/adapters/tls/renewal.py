@@ -7,7 +7,7 @@ do not foresee, such as nodes that trust each other but not themselves, can ther
 from __future__ import annotations
 
 import ssl
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from datetime import datetime
@@ -32,6 +32,9 @@ ANCHORS_TOLD_MAX: Final = 64
 _NO_CHECK_TIME: Final = 0x200000
 """OpenSSL's X509_V_FLAG_NO_CHECK_TIME. The dates have a test of their own, with a better message."""
 _FLIGHTS: Final = 4
+_PAST_A_STOPPED_NODE: Final = (
+    "; node {0} is not running: start it, or if it is gone for good, replace it or run rk cluster remove {0}"
+)
 
 Peers = Mapping[NodeId, Sequence[PublicStores]]
 """For each other node, the stores that it uses on this listener, and then those that it waits to use."""
@@ -85,16 +88,16 @@ def own_objection(settings: TlsSettings, duties: Duties, old: Stores, new: Store
     return next((why for test in tests if (why := test(new)) and not test(old)), "")
 
 
-def peers_objection(old: Stores, new: Stores, peers: Peers, now: datetime) -> str:
+def peers_objection(old: Stores, new: Stores, peers: Peers, stopped: Collection[NodeId], now: datetime) -> str:
     """Why another node and this one would refuse each other; empty if none would.
 
     Stores that a peer waits to use count too. Otherwise nodes that all get a new authority at once would wait for each
-    other for ever.
+    other for ever. The `stopped` nodes count with what they told last.
     """
-    for node_id, stores in sorted(peers.items()):
+    for node_id, stores in sorted(peers.items(), key=lambda each: (each[0] in stopped, each[0])):
         reasons = [next(_distrust(new, node_id, each, now), "") for each in stores]
         if reasons and all(reasons) and not any(_distrust(old, node_id, stores[0], now)):
-            return reasons[0]
+            return reasons[0] + (_PAST_A_STOPPED_NODE.format(node_id) if node_id in stopped else "")
     return ""
 
 

@@ -1,8 +1,8 @@
 """Compares this node's certificates and secret with what the other nodes trust. Layer 3.
 
 A listener decides on a renewal when a connection arrives, and cannot wait for other nodes then. So their answers are
-fetched ahead. Invariant: a silent node keeps its last answer until it is fenced, so that a broken network lets no wrong
-renewal through, and a dead node prevents no right one.
+fetched ahead. Invariant: a node keeps its last answer until it is unregistered, so that neither a broken network nor a
+restart lets a wrong renewal through.
 """
 
 from __future__ import annotations
@@ -10,6 +10,7 @@ from __future__ import annotations
 import asyncio
 import logging
 from collections.abc import Callable
+from dataclasses import replace
 from typing import Final
 
 from raftkafka.broker.membership.metadata_store import MetadataStore
@@ -37,6 +38,7 @@ class FileWatch:
         self._peers = peers
         self._now = now
         self._answers: dict[NodeId, CheckNodeFilesResponse] = {}
+        self._asked: set[NodeId] = set()
         self._due_at = 0.0
         self._is_scraped = False
         self._said: tuple[FileProblem, ...] = ()
@@ -44,7 +46,7 @@ class FileWatch:
     async def look(self) -> None:
         """Call this every `LOOK_INTERVAL_S`."""
         files = self._files
-        is_due = self._now() >= self._due_at or self._answers.keys() != self._others()
+        is_due = self._now() >= self._due_at or self._has_other_nodes()
         if files.depends_on_peers or (is_due and (files.has_tls_between_nodes or self._is_scraped)):
             self._due_at, self._is_scraped = self._now() + ASK_INTERVAL_S, False
             await self.ask_others()
@@ -57,9 +59,10 @@ class FileWatch:
         return self._files.problems()
 
     def known_problems(self) -> tuple[FileProblem, ...]:
-        """The problems of all nodes, for metrics. Those of other nodes may be as old as the previous call."""
+        """The problems of running nodes, for metrics. Those of other nodes may be as old as the previous call."""
         self._is_scraped = True
-        return (*self._files.problems(), *[each for answer in self._answers.values() for each in answer.problems])
+        answers = [self._answers[each] for each in sorted(self._others() & self._answers.keys())]
+        return (*self._files.problems(), *[each for answer in answers for each in answer.problems])
 
     async def check(self, request: CheckNodeFiles, *, for_node: bool) -> CheckNodeFilesResponse:
         answers = {}
@@ -78,9 +81,20 @@ class FileWatch:
         """None stands for a node that is silent."""
         others = sorted(self._others())
         answers = dict(zip(others, await asyncio.gather(*[self._ask(each, compares) for each in others]), strict=True))
-        self._answers = {each: last for each in others if (last := answers[each] or self._answers.get(each))}
+        self._asked = set(others)
+        self._answers = {
+            # The problems of a node that has stopped say nothing about its next process.
+            each: last if each in answers else replace(last, problems=())
+            for each in self._store.image.brokers
+            if (last := answers.get(each) or self._answers.get(each))
+        }
         self._files.compare_with({node_id: each.trust for node_id, each in self._answers.items()})
         return answers
+
+    def _has_other_nodes(self) -> bool:
+        """Whether a node has started, stopped or been unregistered since the last round, or has never answered."""
+        others = self._others()
+        return others != self._asked or not others <= self._answers.keys() <= self._store.image.brokers.keys()
 
     def _others(self) -> set[NodeId]:
         return set(self._store.image.active()) - {self._node_id}
