@@ -21,6 +21,7 @@ from raftkafka.model.errors import ConfigurationError
 from raftkafka.model.ids import NodeId
 from raftkafka.model.settings.validate import validate
 from raftkafka.model.settings.values import Settings
+from raftkafka.node.parts.security import tls_duties
 from raftkafka.node.secret_files import secret_files, with_secrets
 
 if TYPE_CHECKING:
@@ -37,6 +38,8 @@ class StartFiles:
         self._peers: Mapping[NodeId, NodeTrust] = {}
         self._next = settings
         """The settings of the next start, as far as they could be read."""
+        self._replaced: set[str] = set()
+        """The listeners that the next start gives other settings or hosts, or omits."""
         self._error = ""
         self._stamps: list[Stamp] | None = None
 
@@ -54,6 +57,8 @@ class StartFiles:
         return NodeTrust(stores=tuple(stores), secrets=_hashes(self._running.cluster_secret))
 
     def compare_with(self, peers: Mapping[NodeId, NodeTrust]) -> None:
+        if peers != self._peers and self._replaced:
+            self._stamps = None
         self._peers = peers
         stopped = frozenset(peers) - self._store.image.active()
         for name, each in self._tls.items():
@@ -63,11 +68,10 @@ class StartFiles:
     def problems(self) -> tuple[FileProblem, ...]:
         self._read()
         found = dict.fromkeys(filter(None, [self._error, *self._of_secret()]), True)
-        running, coming = dict(self._running.tls), dict(self._next.tls)
         for name, each in self._tls.items():
             for text, harms in each.problems():
-                # New settings, such as another password, may make a file right that this process cannot use.
-                found[text] = found.get(text, False) or (harms and running[name] == coming.get(name))
+                # New settings, such as another password or host, may make a file right that this process cannot use.
+                found[text] = found.get(text, False) or (harms and name not in self._replaced)
         node_id = self._running.node_id
         return tuple([FileProblem(node_id=node_id, text=text, prevents_restart=harms) for text, harms in found.items()])
 
@@ -83,6 +87,7 @@ class StartFiles:
         try:
             if not any(map(_is_stream, files)):
                 self._next = with_secrets(self._settings())
+                self._replaced = _replaced_listeners(self._running, self._next)
                 self._check(self._next)
         except ConfigurationError as error:
             self._error = "; ".join(str(error).splitlines())
@@ -97,23 +102,17 @@ class StartFiles:
         return load_file(content, source=str(origin.path), overrides=dict(origin.overrides)).settings
 
     def _check(self, coming: Settings) -> None:
-        """Raises ConfigurationError. The running listeners judge the stores whose settings stay the same."""
+        """Raises ConfigurationError. The running listeners judge the stores whose settings and hosts stay."""
         validate(coming)
         if _store_files(coming):
             from raftkafka.node.parts.tiering import open_store
 
             open_store(coming.object_store)  # reads the files, and sends nothing
-        running = dict(self._running.tls)
         for name, each in coming.tls:
-            if each != running.get(name):
+            if name in self._replaced or name not in self._tls:
                 from raftkafka.adapters.tls.listener import ListenerTls
 
-                ListenerTls(name, each).check_as_successor(self._tls.get(name), self._keeps_addresses)
-
-    @property
-    def _keeps_addresses(self) -> bool:
-        old, new = self._running, self._next
-        return all(getattr(old, each) == getattr(new, each) for each in ("listeners", "advertised_listeners", "voters"))
+                ListenerTls(name, each, tls_duties(coming)[name]).check_as_successor(self._tls.get(name))
 
     @property
     def _changes_secret(self) -> bool:
@@ -135,6 +134,12 @@ class StartFiles:
         for name, link in image.links.items():
             if new.decrypt(link.sealed_access) is None and old.decrypt(link.sealed_access) is not None:
                 yield f"{source}: the link {name} needs the old secret; give its credentials again with rk link alter"
+
+
+def _replaced_listeners(running: Settings, coming: Settings) -> set[str]:
+    """A new host concerns all listeners, because those for clients repeat the refusals of those between nodes."""
+    moves, kept = tls_duties(running) != tls_duties(coming), dict(coming.tls)
+    return {name for name, each in running.tls if moves or each != kept.get(name)}
 
 
 def _store_files(settings: Settings) -> list[Path]:

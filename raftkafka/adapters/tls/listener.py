@@ -15,7 +15,6 @@ import logging
 import socket
 import ssl
 from collections.abc import Sequence
-from dataclasses import replace
 from datetime import UTC, datetime
 from functools import partial
 from itertools import product
@@ -181,12 +180,13 @@ class ListenerTls:
             return [(f"{self._keystore.source}: {dates}", True)]
         return found
 
-    def check_as_successor(self, running: ListenerTls | None, keeps_addresses: bool) -> None:
-        """Raise ConfigurationError if a restart with this listener's settings would be worse than `running`."""
+    def check_as_successor(self, running: ListenerTls | None) -> None:
+        """Raise ConfigurationError if a restart with this listener's settings and duties would be worse than `running`."""
         if running is not None:
             now, old = datetime.now(UTC), running._stores
-            duties = running._duties if keeps_addresses else replace(running._duties, hosts=())
-            why = own_objection(self._settings, duties, old, self._stores, now)
+            why = self._stores.out_of_date(now) if self.serves_nodes else ""
+            hosts = running._duties.hosts
+            why = why or own_objection(self._settings, self._duties, old, self._stores, now, old_hosts=hosts)
             if why := why or peers_objection(old, self._stores, running._peers, running._stopped, now):
                 raise ConfigurationError(f"{self._keystore.source}: {why}")
 

@@ -74,13 +74,19 @@ class Stores:
         return PublicStores(listener=listener, chains=tuple(chains), anchors=tuple(anchors))
 
 
-def own_objection(settings: TlsSettings, duties: Duties, old: Stores, new: Stores, now: datetime) -> str:
-    """Why this node can tell by itself that `new` would not work; empty if it cannot."""
+def own_objection(
+    settings: TlsSettings, duties: Duties, old: Stores, new: Stores, now: datetime, *, old_hosts: Sequence[str] = ()
+) -> str:
+    """Why this node can tell by itself that `new` would not work; empty if it cannot.
+
+    `old_hosts` are the hosts that `old` serves, if they are not those of `duties`.
+    """
     if (dates := new.out_of_date(now)) and dates != old.out_of_date(now):
         return dates
+    wrong_host = _for_other_hosts(settings, new, duties.hosts) if duties.hosts and settings.checks_host else ""
+    if wrong_host and not _for_other_hosts(settings, old, old_hosts or duties.hosts):
+        return wrong_host
     tests: list[Callable[[Stores], str]] = []
-    if duties.hosts and settings.checks_host:
-        tests.append(lambda stores: _for_other_hosts(settings, stores, duties.hosts))
     if duties.serves_nodes:
         tests.append(lambda stores: _refused_by_a_twin(settings, stores))
     if duties.serves_nodes and duties.names_users and settings.client_auth is not ClientAuth.NONE:

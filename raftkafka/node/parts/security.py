@@ -19,6 +19,7 @@ from raftkafka.node.parts.given import Given
 
 if TYPE_CHECKING:
     from raftkafka.adapters.tls.listener import ListenerTls
+    from raftkafka.adapters.tls.renewal import Duties
     from raftkafka.broker.access.logins import ClientLogins
     from raftkafka.broker.authorization.authorizer import Authorizer
 
@@ -53,20 +54,35 @@ def build_security(given: Given) -> Security:
 
 def _listeners_tls(settings: Settings) -> dict[str, ListenerTls]:
     from raftkafka.adapters.tls.listener import ListenerTls
-    from raftkafka.adapters.tls.renewal import Duties
 
-    given, between_nodes = dict(settings.tls), (settings.listeners[0].name, CONTROLLER)
-    leaders = {
-        name: ListenerTls(
-            name, given[name], Duties(hosts=_hosts(settings, name), serves_nodes=True, names_users=name != CONTROLLER)
-        )
-        for name in between_nodes
-        if name in given
-    }
+    given, duties = dict(settings.tls), tls_duties(settings)
+    between_nodes = [name for name in _between_nodes(settings) if name in given]
+    leaders = {name: ListenerTls(name, given[name], duties[name]) for name in between_nodes}
     return {
-        name: leaders.get(name) or ListenerTls(name, each, Duties(hosts=_hosts(settings, name)), [*leaders.values()])
+        name: leaders.get(name) or ListenerTls(name, each, duties[name], [*leaders.values()])
         for name, each in given.items()
     }
+
+
+def tls_duties(settings: Settings) -> dict[str, Duties]:
+    """What the certificate of each listener with TLS is needed for."""
+    if not settings.tls:
+        return {}
+    from raftkafka.adapters.tls.renewal import Duties
+
+    between_nodes = _between_nodes(settings)
+    return {
+        name: Duties(
+            hosts=_hosts(settings, name),
+            serves_nodes=name in between_nodes,
+            names_users=name in between_nodes and name != CONTROLLER,
+        )
+        for name, _ in settings.tls
+    }
+
+
+def _between_nodes(settings: Settings) -> tuple[str, str]:
+    return settings.listeners[0].name, CONTROLLER
 
 
 def _hosts(settings: Settings, name: str) -> tuple[str, ...]:

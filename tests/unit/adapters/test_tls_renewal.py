@@ -225,9 +225,9 @@ def test_each_step_of_a_change_of_the_authority_waits_for_the_step_before(tmp_pa
 
 def test_new_settings_are_judged_like_a_renewal(tmp_path):
     node = Node(tmp_path)
-    ListenerTls("SSL", replace(node.settings, keystore=NODE.keystore)).check_as_successor(node.tls, True)
+    ListenerTls("SSL", replace(node.settings, keystore=NODE.keystore), FOR_NODES).check_as_successor(node.tls)
     with pytest.raises(ConfigurationError, match="would refuse"):
-        ListenerTls("SSL", replace(node.settings, keystore=MOVED.keystore)).check_as_successor(node.tls, True)
+        ListenerTls("SSL", replace(node.settings, keystore=MOVED.keystore), FOR_NODES).check_as_successor(node.tls)
 
 
 SHORT = certify("short", days=3)

@@ -11,8 +11,11 @@ from raftkafka.broker.membership.metadata_store import MetadataStore
 from raftkafka.model.features import SUPPORTED
 from raftkafka.model.settings.values import Origin
 from raftkafka.node.main import load_settings
+from raftkafka.node.parts.security import _listeners_tls
 from raftkafka.node.secret_files import warn_of_byte_order_marks
 from raftkafka.node.start_files import StartFiles
+from tests.certificates import certify
+from tests.unit.adapters.test_tls_renewal import NODE, OLD, keys
 
 SETTINGS = """cluster.secret.file=secret
 http.auth.token.file=token
@@ -27,11 +30,18 @@ def files(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     for name in ("secret", "secret.also-accepted", "token", "key"):
         (tmp_path / name).write_text(f"the made-up content of {name}")
-    path = tmp_path / "server.properties"
-    path.write_text(SETTINGS)
-    return StartFiles(
-        replace(load_settings(str(path)), origin=Origin(path=path)), {}, MetadataStore(features=SUPPORTED)
-    )
+    return started(tmp_path, SETTINGS)
+
+
+def started(directory, text):
+    path = directory / "server.properties"
+    path.write_text(text)
+    settings = replace(load_settings(str(path)), origin=Origin(path=path))
+    return StartFiles(settings, _listeners_tls(settings), MetadataStore(features=SUPPORTED))
+
+
+def obstacles(files):
+    return " ".join([each.text for each in files.problems() if each.prevents_restart])
 
 
 @pytest.mark.parametrize("name", ["server.properties", "secret", "secret.also-accepted", "token", "key"])
@@ -52,6 +62,35 @@ def test_a_new_listener_needs_its_certificate(files, tmp_path):
         f"{SETTINGS}listeners=SSL://127.0.0.1:9092\nssl.keystore.location=node.pem"
     )
     assert ["node.pem: cannot be read" in each.text for each in files.problems()] == [True]
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("moved", ["INSIDE", "OUTSIDE"])
+def test_a_new_address_needs_a_certificate_for_it(tmp_path, monkeypatch, moved):
+    monkeypatch.chdir(tmp_path)
+    for name in ("INSIDE", "OUTSIDE"):
+        (tmp_path / f"{name}.pem").write_bytes(keys(NODE))
+    (tmp_path / "ca.pem").write_bytes(OLD.pem)
+    text = """listeners=INSIDE://127.0.0.1:9092,OUTSIDE://127.0.0.1:9094
+advertised.listeners=INSIDE://localhost:9092,OUTSIDE://localhost:9094
+listener.security.protocol.map=INSIDE:SSL,OUTSIDE:SSL
+inter.broker.listener.name=INSIDE
+listener.name.inside.ssl.keystore.location=INSIDE.pem
+listener.name.outside.ssl.keystore.location=OUTSIDE.pem
+ssl.truststore.location=ca.pem
+"""
+    files, path = started(tmp_path, text), tmp_path / "server.properties"
+    path.write_text(text.replace(":9094", ":19094"))
+    assert files.problems() == ()
+    path.write_text(text.replace(f"{moved}://localhost", f"{moved}://elsewhere"))
+    assert "a client of elsewhere would refuse" in obstacles(files)
+    (tmp_path / f"{moved}.pem").write_bytes(keys(certify("node", OLD, host="elsewhere")))
+    assert [each.prevents_restart for each in files.problems()] == [False]
+    (tmp_path / f"{moved}.pem").write_bytes(keys(certify("node", OLD, host="elsewhere", days=-1)))
+    assert "expired" in obstacles(files)
+    (tmp_path / f"{moved}.pem").write_bytes(keys(certify("node", OLD, host="elsewhere")))
+    path.write_text(text)
+    assert "a client of localhost would refuse" in obstacles(files)
 
 
 def test_a_pipe_is_not_read_again(files, tmp_path):
