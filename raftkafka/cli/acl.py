@@ -189,7 +189,7 @@ def remove(
     Without --literal or --prefixed, the command fails if an entry for that prefix still allows access.
     With --user and no resource, a denial stays if the user would gain access without it.
     """
-    from raftkafka.cli.acl_removal import needed_denials, sparing
+    from raftkafka.cli.acl_removal import left_without_acls, needed_denials, sparing
     from raftkafka.cli.session import run
     from raftkafka.model.rights import AclOperation, AclPermission, PatternType
 
@@ -216,16 +216,21 @@ def remove(
             visible = await _visible(admin)
             before = visible or []
             matching = _matching(before, filters)
+            kept = [each for each in before if each not in matching]
+            is_open = await _is_open(admin) if left_without_acls(matching, kept) else False
             chosen, denials = filters, []
             if retires:
-                denials = needed_denials([*matching], [each for each in before if each not in matching])
+                denials = needed_denials([*matching], kept, is_open=is_open is not False)
                 chosen = sparing(filters, matching, denials)
                 if visible is None:
                     say("denials stay, because checking them needs DESCRIBE on the cluster: --deny removes them")
             elif not everything:
-                _refuse_to_widen(before, matching)
+                _refuse_to_widen(matching, kept, is_open=bool(is_open and given["user"]))
             left = set() if literal else _matching(before, similar) - matching
-            return await admin.delete_acls(chosen), left, denials
+            removed = await admin.delete_acls(chosen)
+            if is_open:
+                _warn_of_open_resources(removed, {*before} - {*removed})
+            return removed, left, denials
 
     removed, left, denials = run(ask())
     if removed or json:
@@ -255,15 +260,38 @@ async def _visible(admin: Admin) -> list[AclBinding] | None:
         return None
 
 
+async def _is_open(admin: Admin) -> bool | None:
+    """Whether any broker lets all users use a resource without ACLs. None if a broker does not tell."""
+    from raftkafka.cli.acl_removal import OPEN_SETTING
+    from raftkafka.cli.cluster_file.state import broker_configs
+    from raftkafka.model.errors import RaftKafkaError
+
+    try:
+        brokers = await broker_configs(admin, [each.node_id for each in (await admin.describe_cluster()).brokers])
+    except RaftKafkaError:
+        return None
+    values = {(each or {}).get(OPEN_SETTING, "").strip().lower() for each in brokers.values()}
+    if "true" in values:
+        return True
+    return False if values == {"false"} else None
+
+
+def _warn_of_open_resources(removed: Sequence[AclBinding], kept: set[AclBinding]) -> None:
+    from raftkafka.cli.acl_removal import OPEN_SETTING, left_without_acls
+
+    for resource in sorted({_resource(each) for each in left_without_acls(removed, kept)}):
+        say(f"{resource} has lost its last entry, so {OPEN_SETTING}=true opens it to all users")
+
+
 def _matching(acls: Sequence[AclBinding], filters: Sequence[AclFilter]) -> set[AclBinding]:
     return {each for each in acls if any(wanted.matches(each) for wanted in filters)}
 
 
-def _refuse_to_widen(before: Sequence[AclBinding], removed: set[AclBinding]) -> None:
+def _refuse_to_widen(removed: set[AclBinding], kept: Sequence[AclBinding], *, is_open: bool) -> None:
     from raftkafka.cli.acl_removal import lifted_denial
     from raftkafka.model.errors import RaftKafkaError
 
-    denial = lifted_denial(sorted(removed, key=sentence), [each for each in before if each not in removed])
+    denial = lifted_denial(sorted(removed, key=sentence), kept, is_open=is_open)
     if denial is not None:
         raise RaftKafkaError(
             f"nothing was removed, because a denial matches too and a user may gain access ({sentence(denial)}): "
@@ -351,13 +379,19 @@ def _show(acls: Sequence[AclBinding], *, json: bool) -> None:
 
 
 def sentence(acl: AclBinding) -> str:
-    from raftkafka.model.rights import ANYWHERE, AclOperation, AclPermission, AclResourceType, PatternType
+    from raftkafka.model.rights import ANYWHERE, AclOperation, AclPermission
 
     verb = "may" if acl.permission_type == AclPermission.ALLOW else "may not"
     what = AclOperation(acl.operation).name.lower().replace("_", "-")
+    where = "" if acl.host == ANYWHERE else f", from {acl.host}"
+    return f"{acl.principal} {verb} {what} {_resource(acl)}{where}"
+
+
+def _resource(acl: AclBinding) -> str:
+    from raftkafka.model.rights import AclResourceType, PatternType
+
     kind = AclResourceType(acl.resource_type).name.lower().replace("_", "-")
     name = f"{acl.resource_name}*" if acl.pattern_type == PatternType.PREFIXED else acl.resource_name
     if (subject := _subject(acl.resource_type, name)) is not None:
         kind, name = "subject", subject
-    where = "" if acl.host == ANYWHERE else f", from {acl.host}"
-    return f"{acl.principal} {verb} {what} {kind} {name}{where}"
+    return f"{kind} {name}"

@@ -2,29 +2,43 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Collection, Iterable, Sequence
 from dataclasses import asdict, replace
+from typing import Final
 
 from raftkafka.model.rights import ANY_NAME, EVERYBODY, AclBinding, AclFilter, AclOperation, AclPermission, PatternType
+from raftkafka.security.acls import Caller, Rights
+
+OPEN_SETTING: Final = "allow.everyone.if.no.acl.found"
+
+STRANGER: Final = Caller(principal="User:\0", host="\0")
+"""A client that no ACL names."""
 
 _IMPLIED = (AclOperation.DESCRIBE, AclOperation.DESCRIBE_CONFIGS)
 
 
-def lifted_denial(removed: Sequence[AclBinding], kept: Sequence[AclBinding]) -> AclBinding | None:
+def lifted_denial(removed: Sequence[AclBinding], kept: Sequence[AclBinding], *, is_open: bool) -> AclBinding | None:
     """A denial that goes along with allowing entries, although it may restrict an entry that stays.
 
     The operator most likely wants to withdraw access, and would grant some.
     """
     if all(each.permission_type == AclPermission.DENY for each in removed):
         return None
-    return next(iter(needed_denials(removed, kept)), None)
+    return next(iter(needed_denials(removed, kept, is_open=is_open)), None)
 
 
-def needed_denials(matching: Sequence[AclBinding], kept: Sequence[AclBinding]) -> list[AclBinding]:
-    """The matching denials that may restrict an entry that stays."""
+def needed_denials(matching: Sequence[AclBinding], kept: Sequence[AclBinding], *, is_open: bool) -> list[AclBinding]:
+    """The matching denials that may restrict an entry that stays or, if `is_open`, keep a resource closed."""
     denials = [each for each in matching if each.permission_type == AclPermission.DENY]
     grants = [each for each in kept if each.permission_type == AclPermission.ALLOW]
-    return [denial for denial in denials if any(_may_restrict(denial, grant) for grant in grants)]
+    last = left_without_acls(denials, kept) if is_open else set()
+    return [denial for denial in denials if denial in last or any(_may_restrict(denial, grant) for grant in grants)]
+
+
+def left_without_acls(removed: Iterable[AclBinding], kept: Collection[AclBinding]) -> set[AclBinding]:
+    """The removed entries with a resource that no kept entry covers. `OPEN_SETTING` opens it to all users."""
+    when_open, when_closed = Rights(kept, allow_without_acls=True), Rights(kept)
+    return {each for each in removed if _lets_strangers(when_open, each) and not _lets_strangers(when_closed, each)}
 
 
 def sparing(
@@ -34,6 +48,13 @@ def sparing(
     others = [each for each in matching if each.permission_type == AclPermission.DENY and each not in denials]
     grants = [replace(each, permission_type=AclPermission.ALLOW) for each in filters]
     return [*grants, *[AclFilter(**asdict(each)) for each in others]]
+
+
+def _lets_strangers(rights: Rights, acl: AclBinding) -> bool:
+    """Whether any user may do this on some resource of the ACL's pattern."""
+    is_for_many = acl.pattern_type == PatternType.PREFIXED or acl.resource_name == ANY_NAME
+    name = acl.resource_name + ("\0" if is_for_many else "")
+    return rights.allows(STRANGER, acl.operation, acl.resource_type, name)
 
 
 def _may_restrict(denial: AclBinding, grant: AclBinding) -> bool:

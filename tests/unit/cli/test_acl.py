@@ -14,6 +14,7 @@ from raftkafka.cli.scripts import acls as script
 from raftkafka.cli.scripts.entry import run_tool
 from raftkafka.console.api.rights import Right, remove_right
 from raftkafka.metadata.idle_acls import why_idle
+from raftkafka.model.errors import ApiError, ErrorCode
 
 
 class Stored:
@@ -21,6 +22,16 @@ class Stored:
 
     def __init__(self):
         self.acls = set()
+        self.is_open = ["false"]  # for each broker; None is a refusal
+
+    async def describe_cluster(self):
+        return SimpleNamespace(brokers=[SimpleNamespace(node_id=each) for each in range(len(self.is_open))])
+
+    async def describe_configs(self, resources):
+        (broker,) = resources
+        if (value := self.is_open[broker.node_id]) is None:
+            raise ApiError(ErrorCode.CLUSTER_AUTHORIZATION_FAILED)
+        return {broker: [SimpleNamespace(name="allow.everyone.if.no.acl.found", value=value)]}
 
     async def create_acls(self, acls):
         self.acls.update(acls)
@@ -121,6 +132,29 @@ def test_a_retired_user_loses_all_rights_and_gains_none_however_often_the_script
         assert "this denial stays" in notice
         assert notice.endswith("User:a may not read topic news")
     assert stored.after("remove --user a --deny") == {"User:* may read topic news"}
+
+
+@pytest.mark.parametrize("is_open", [["true"], ["false", "true"], [None], ["false", None]])
+def test_a_denial_stays_if_its_resource_may_open_without_it(stored, capsys, is_open):
+    stored.is_open = is_open
+    staying = stored.after(
+        "deny read --user a --topic hr --group *",
+        "deny read --user a --topic pay --prefixed",
+        "allow read --user b --topic pay --topic shared",
+    )
+    stored.after("allow write --user a --topic hr --topic own", "deny read --user a --topic shared")
+    assert stored.after("remove --user a") == staying
+    warnings = [each for each in capsys.readouterr().err.splitlines() if "opens it to all users" in each]
+    assert [each.split()[1:3] for each in warnings] == [["topic", "own"]] * ("true" in is_open)
+
+
+@pytest.mark.parametrize("choice", ["--user a --topic hr --all", "--topic hr"])
+def test_a_resource_opens_only_on_request_and_with_a_warning(stored, capsys, choice):
+    stored.is_open = ["true"]
+    before = stored.after("allow write --user a --topic hr", "deny read --user a --topic hr")
+    assert stored.after("remove --user a --topic hr", code=1) == before
+    assert stored.after(f"remove {choice}") == set()
+    assert capsys.readouterr().err.count("topic hr has lost its last entry") == 1
 
 
 def test_denials_that_cannot_be_checked_stay(stored, capsys, monkeypatch):

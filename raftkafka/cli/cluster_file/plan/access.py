@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import replace
-from typing import Final
 
 from raftkafka.cli.acl import sentence
+from raftkafka.cli.acl_removal import left_without_acls
 from raftkafka.cli.cluster_file.contents import Quota
 from raftkafka.cli.cluster_file.plan.changes import Change, Guard, Plan, Step, details_of, differing
 from raftkafka.cli.cluster_file.writing import number_text
@@ -16,10 +16,6 @@ from raftkafka.metadata.quotas import ENTITIES_MAX
 from raftkafka.metadata.rights import ACLS_MAX
 from raftkafka.model.api.quotas import IP, QuotaAlteration, QuotaOperation, QuotaSubject
 from raftkafka.model.rights import ANY_NAME, EVERYBODY, AclBinding, AclPermission, AclResourceType, PatternType
-from raftkafka.security.acls import Caller, Rights
-
-STRANGER: Final = Caller(principal="User:\0", host="\0")
-"""A client that no ACL names."""
 
 
 def plan_acls(
@@ -38,12 +34,12 @@ def plan_acls(
         plan.notes += [f"line {wanted[acl]}: the * in {name!r} is no wildcard" for name in _with_ordinary_stars(acl)]
         plan.changes.append(Change(step=Step.ADD_ACLS, row=acl, text=f"+ acl {sentence(acl)}", line=wanted[acl]))
     plan.check_limit(len(existing) + len(added), ACLS_MAX, "ACLs")
-    when_open, when_closed = Rights(wanted, allow_without_acls=True), Rights(wanted)
+    opening = left_without_acls(existing.keys() - wanted.keys(), wanted) if is_open else set()
     for acl in sorted(existing.keys() - wanted.keys(), key=sentence):
         step, needs = Step.REMOVE_RIGHTS, {Guard.DELETION: "the file does not list it"}
         if not _allows(acl):
             step, needs = Step.REMOVE_DENIALS, {Guard.REMOVED_DENIAL: "a user may gain access"}
-        elif is_open and _lets_strangers(when_open, acl) and not _lets_strangers(when_closed, acl):
+        elif acl in opening:
             needs[Guard.REMOVED_DENIAL] = "allow.everyone.if.no.acl.found opens a resource without ACLs to all users"
         plan.add_deletion(Change(step=step, row=acl, text=f"- acl {sentence(acl)}", needs=needs))
 
@@ -57,12 +53,6 @@ def _with_ordinary_stars(acl: AclBinding) -> list[str]:
     is_every_resource = acl.resource_name == ANY_NAME and acl.pattern_type == PatternType.LITERAL
     names = ("" if is_every_resource else acl.resource_name, "" if acl.principal == EVERYBODY else acl.principal)
     return [each for each in names if "*" in each]
-
-
-def _lets_strangers(rights: Rights, acl: AclBinding) -> bool:
-    """Whether any user may do this on some resource of the ACL's pattern."""
-    name = acl.resource_name + ("\0" if acl.pattern_type == PatternType.PREFIXED else "")
-    return rights.allows(STRANGER, acl.operation, acl.resource_type, name)
 
 
 def plan_quotas(plan: Plan, wanted: Mapping[QuotaSubject, Quota], existing: Mapping[QuotaSubject, Quota]) -> None:

@@ -10,8 +10,8 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from dataclasses import replace
 from typing import Final, NamedTuple
 
+from raftkafka.cli.acl_removal import STRANGER
 from raftkafka.cli.cluster_file.contents import Contents, word_of
-from raftkafka.cli.cluster_file.plan.access import STRANGER
 from raftkafka.cli.cluster_file.plan.changes import ACL_STEPS, Change, Delay, Guard, Plan, Step
 from raftkafka.model.api.configs import ResourceType
 from raftkafka.model.rights import (
