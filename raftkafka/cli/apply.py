@@ -60,7 +60,7 @@ def apply(
 
     allowed = {Guard("--" + name.replace("_", "-")) for name, is_given in flags.items() if is_given}
     if keep_unlisted:
-        for guard in (Guard.TOPIC_DELETION, Guard.REMOVED_DENIAL):
+        for guard in (Guard.DELETION, Guard.TOPIC_DELETION, Guard.REMOVED_DENIAL):
             if guard in allowed:
                 raise click.UsageError(f"choose one of --keep-unlisted and {guard.value}")
     options = Options(

@@ -58,7 +58,7 @@ async def apply_contents(wanted: Contents, options: Options, admin: Admin, opera
         _print(["Nothing to change."])
     elif missing:
         _print(_lines(changes, options.allowed))
-        deletes = any(each.text.startswith("-") for each in changes)
+        deletes = Guard.DELETION in missing or any(each.text.startswith("-") for each in changes)
         other = "; --keep-unlisted keeps what the file does not list" if deletes else ""
         raise RaftKafkaError(f"nothing was changed: this needs {' '.join([each.value for each in missing])}{other}")
     elif options.dry_run:

@@ -58,8 +58,11 @@ def _with_ordinary_stars(acl: AclBinding) -> list[str]:
 def plan_quotas(plan: Plan, wanted: Mapping[QuotaSubject, Quota], existing: Mapping[QuotaSubject, Quota]) -> None:
     for subject, quota in wanted.items():
         before = existing[subject].values if subject in existing else {}
-        if differing(before, quota.values):
-            plan.changes.append(replace(_quota_change(subject, before, quota.values), line=quota.line))
+        after = plan.resulting(before, quota.values)
+        if differing(before, after):
+            unlisted = ", ".join(sorted(before.keys() - after.keys()))
+            needs = {Guard.DELETION: f"the file does not list {unlisted}"} if unlisted else {}
+            plan.changes.append(replace(_quota_change(subject, before, after), line=quota.line, needs=needs))
     for subject, quota in existing.items():
         if subject not in wanted:
             needs = {Guard.DELETION: "the file does not list it"}

@@ -5,10 +5,13 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from dataclasses import field
 from enum import Enum, IntEnum, auto
-from typing import Any, Final
+from typing import Any, Final, TypeVar
 
 from raftkafka.cli.cluster_file.contents import Mistake
 from raftkafka.model.frozen import frozen, mutable
+
+_Key = TypeVar("_Key")
+_Value = TypeVar("_Value")
 
 
 class Step(IntEnum):
@@ -87,6 +90,13 @@ class Plan:
             self.kept += 1
         else:
             self.changes.append(change)
+
+    def resulting(self, present: Mapping[_Key, _Value], listed: Mapping[_Key, _Value]) -> Mapping[_Key, _Value]:
+        """The values that a listed topic, group, quota or user has after the run."""
+        if not self.keeps_unlisted:
+            return listed
+        self.kept += len(present.keys() - listed.keys())
+        return {**present, **listed}
 
     def check_limit(self, count: int, limit: int, what: str) -> None:
         """The brokers validate one request at a time, so they miss a limit that only several requests reach."""

@@ -31,6 +31,7 @@ def plan_topics(plan: Plan, wanted: Mapping[str, Topic], state: State, brokers: 
         if name not in existing:
             plan.changes.append(_creation(name, topic))
             continue
+        topic = replace(topic, configs=plan.resulting(existing[name].configs, topic.configs))
         _check_shape(plan, name, existing[name], topic)
         changes = _alterations(name, existing[name], topic, brokers)
         if changes and name in state.held:
@@ -97,9 +98,11 @@ def _alterations(name: str, old: Topic, new: Topic, brokers: BrokerConfigs) -> l
 def plan_groups(plan: Plan, wanted: Mapping[str, Group], existing: Mapping[str, Group]) -> None:
     for name, group in wanted.items():
         before = existing[name].configs if name in existing else {}
-        if differing(before, group.configs):
-            resource = ConfigResource(ResourceType.GROUP, name)
-            plan.changes.append(_config_change(resource, before, group.configs, group.line))
+        after = plan.resulting(before, group.configs)
+        if differing(before, after):
+            change = _config_change(ConfigResource(ResourceType.GROUP, name), before, after, group.line)
+            needs = {} if after else {Guard.DELETION: "the file lists no config of the group"}
+            plan.changes.append(replace(change, needs=needs))
     for name in sorted(existing.keys() - wanted.keys()):
         change = _config_change(ConfigResource(ResourceType.GROUP, name), existing[name].configs, {}, 0)
         needs = {Guard.DELETION: "the file does not list the group"}

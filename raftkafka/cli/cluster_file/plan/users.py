@@ -39,9 +39,11 @@ def plan_users(
     own_name: str | None,
 ) -> None:
     """`resets` are the users that get their password again."""
+    count = sum([len(each.mechanisms) for name, each in existing.items() if name not in wanted and plan.keeps_unlisted])
     for name, user in wanted.items():
         before = existing[name].mechanisms if name in existing else {}
-        after = user.mechanisms or before or dict.fromkeys(ScramMechanism, ITERATIONS_MIN)
+        after = plan.resulting(before, user.mechanisms or before or dict.fromkeys(ScramMechanism, ITERATIONS_MIN))
+        count += len(after)
         sets_password = name in resets or not after.items() <= before.items()
         if not sets_password and (user.password_file or user.password_env):
             plan.notes.append("existing users keep their passwords; --reset-password USER sets one again")
@@ -59,8 +61,6 @@ def plan_users(
         plan.add_deletion(
             _change(Credentials(user=name, removed=tuple(before)), before, {}, 0, is_own=name == own_name)
         )
-    count = sum([len(each.mechanisms) for name, each in existing.items() if name not in wanted and plan.keeps_unlisted])
-    count += sum([len(each.mechanisms or ScramMechanism) for each in wanted.values()])
     plan.check_limit(count, CREDENTIALS_MAX, "credentials")
 
 

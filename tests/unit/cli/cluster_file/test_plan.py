@@ -101,6 +101,14 @@ def test_the_default_of_every_broker_counts():
         ("groups: {g: {configs: {share.retry.backoff.ms: 1}}}", "groups: {}", Guard.DELETION),
         (f"users: {{u: {BOTH}}}", "users: {}", Guard.DELETION),
         ("quotas: [{user: u, request_percentage: 1}]", "quotas: []", Guard.DELETION),
+        ("groups: {g: {configs: {share.retry.backoff.ms: 1}}}", "groups: {g: {}}", Guard.DELETION),
+        (f"users: {{u: {BOTH}}}", "users: {u: {mechanisms: {SCRAM-SHA-512: 4096}}}", Guard.DELETION),
+        (
+            "quotas: [{user: u, request_percentage: 1, consumer_byte_rate: 2}]",
+            "quotas: [{user: u, request_percentage: 1}]",
+            Guard.DELETION,
+        ),
+        ("topics: {t: {configs: {retention.ms: 5000}}}", "topics: {t: {}}", Guard.SHORTER_RETENTION),
         (acls("u allow read topic t"), acls(), Guard.DELETION),
         (acls("u deny read topic t"), acls(), Guard.REMOVED_DENIAL),
     ],
@@ -110,6 +118,21 @@ def test_what_is_unlisted_needs_an_option_or_stays(before, after, guard):
     assert not planned(before, after, keeps_unlisted=True).changes
     assert not planned(before, "").changes
     assert not planned(before, before).changes
+
+
+@pytest.mark.parametrize(
+    ("form", "listed", "unlisted"),
+    [
+        ("topics: {t: {configs: {%s}}}", "segment.ms", "max.message.bytes"),
+        ("groups: {g: {configs: {%s}}}", "share.retry.backoff.ms", "consumer.session.timeout.ms"),
+        ("quotas: [{user: u, %s}]", "producer_byte_rate", "consumer_byte_rate"),
+    ],
+)
+def test_a_listed_key_changes_while_an_unlisted_one_is_kept(form, listed, unlisted):
+    before, after = form % f"{listed}: 1, {unlisted}: 50000", form % f"{listed}: 2"
+    plan = planned(before, after, keeps_unlisted=True)
+    assert ([each.details for each in plan.changes], plan.kept, needs(plan)) == ([(f"~ {listed}: 1 -> 2",)], 1, set())
+    assert f"- {unlisted}: 50000" in planned(before, after).changes[0].details
 
 
 def test_the_last_acl_of_a_resource_is_a_denial_in_an_open_cluster():
