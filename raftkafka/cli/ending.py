@@ -6,12 +6,25 @@ import io
 import os
 import sys
 from collections.abc import Callable
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 from raftkafka.cli.terminal import guard
 
+if TYPE_CHECKING:
+    from _typeshed import ReadableBuffer
+
 FAILED: Final = 1
 INTERRUPTED: Final = 130
+
+
+class _WholeWrites(io.FileIO):
+    """An unbuffered file that writes all bytes or raises OSError, as a buffered one does."""
+
+    def write(self, content: ReadableBuffer, /) -> int:
+        whole = rest = memoryview(content).cast("B")
+        while rest:
+            rest = rest[os.write(self.fileno(), rest) :]
+        return len(whole)
 
 
 def open_standard_streams() -> None:
@@ -28,6 +41,10 @@ def open_standard_streams() -> None:
     sys.stdin = sys.stdin or os.fdopen(0, encoding="utf-8", closefd=False)
     sys.stdout = sys.stdout or os.fdopen(1, "w", encoding="utf-8", closefd=False)
     sys.stderr = sys.stderr or os.fdopen(2, "w", encoding="utf-8", closefd=False)
+    if sys.stdout is sys.__stdout__ and isinstance(sys.stdout.buffer, io.FileIO):
+        # With PYTHONUNBUFFERED, a write may be short. Neither `print` nor our commands look at its count.
+        file = _WholeWrites(sys.stdout.fileno(), "w", closefd=False)
+        sys.stdout = io.TextIOWrapper(file, sys.stdout.encoding, sys.stdout.errors, write_through=True)
     if isinstance(sys.stdout, io.TextIOWrapper) and sys.stdout.errors == "strict":
         # Characters that the terminal cannot encode are printed as escapes.
         sys.stdout.reconfigure(errors="backslashreplace")
