@@ -58,23 +58,28 @@ def create(
     configs = _configs(config)
     shape = {"num_partitions": partitions or -1, "replication_factor": replication_factor or -1}
 
-    async def ask(admin: Admin) -> tuple[bool, bytes, int, int]:
+    async def ask(admin: Admin) -> tuple[bool, str | None, int | None, int | None]:
         try:
             made = await admin.create_topic(name, configs=configs, **shape)
         except ApiError as error:
             if not if_not_exists or error.code is not ErrorCode.TOPIC_ALREADY_EXISTS:
                 raise
             found = await _existing(admin, name, timeout_ms)
-            return False, found.topic_id, len(found.partitions), len(found.partitions[0].replica_nodes)
-        return True, made.topic_id, made.num_partitions, made.replication_factor
+            if found is None:
+                return False, None, None, None
+            return False, found.topic_id.hex(), len(found.partitions), len(found.partitions[0].replica_nodes)
+        return True, made.topic_id.hex(), made.num_partitions, made.replication_factor
 
     is_new, topic_id, count, replicas = with_admin(bootstrap_server, timeout_ms, ask)
     if json:
         counts = {"partitions": count, "replication_factor": replicas}
-        as_json({"topic": name, "topic_id": topic_id.hex(), **counts, "created": is_new})
+        as_json({"topic": name, "topic_id": topic_id, **counts, "created": is_new})
     else:
         line(f"Created topic {name}." if is_new else f"Topic {name} exists already.")
-    if partitions not in (None, count) or replication_factor not in (None, replicas):
+    if count is None or replicas is None:
+        if partitions or replication_factor:
+            say("the topic may have other partitions or replicas: comparing them needs DESCRIBE on the topic")
+    elif partitions not in (None, count) or replication_factor not in (None, replicas):
         say(f"the topic keeps its {counted(count, 'partition')} with {counted(replicas, 'replica')} each")
     if configs and not is_new:
         say("--config is not applied to a topic that exists: use `rk config set`")
@@ -227,11 +232,14 @@ def delete_records(
             line(f"{name}-{tp.partition} begins at offset {start}.")
 
 
-async def _existing(admin: Admin, name: str, timeout_ms: int) -> TopicMetadata:
-    """Another client may just have created the topic, and this broker learns that after the controller."""
+async def _existing(admin: Admin, name: str, timeout_ms: int) -> TopicMetadata | None:
+    """None if the user may not describe the topic, which the right to create it does not include.
+
+    Another client may just have created the topic, and this broker learns that after the controller.
+    """
     import asyncio
 
-    from raftkafka.model.errors import ApiError
+    from raftkafka.model.errors import ApiError, ErrorCode
 
     now = asyncio.get_running_loop().time
     deadline = now() + timeout_ms / 1000
@@ -239,6 +247,8 @@ async def _existing(admin: Admin, name: str, timeout_ms: int) -> TopicMetadata:
         try:
             return (await admin.describe_topics([name]))[0]
         except ApiError as error:
+            if error.code is ErrorCode.TOPIC_AUTHORIZATION_FAILED:
+                return None
             if not error.code.retriable or now() >= deadline:
                 raise
         await asyncio.sleep(_LOOK_AGAIN_S)

@@ -111,3 +111,19 @@ def test_a_script_creates_and_describes_its_topic_and_nothing_is_audited_as_refu
     assert '"refused"' not in cluster.node_log(1)
     assert run("kafka-log-dirs.sh --describe", cluster.bootstrap, PATIENT_MS).code == 1
     asyncio.run(cluster.logged(1, '"refused"'))
+
+
+def test_the_right_to_create_is_enough_for_a_topic_that_exists(new_cluster):
+    cluster = new_cluster(1, {"authorizer.class.name": AUTHORIZER, "allow.everyone.if.no.acl.found": "true"})
+    cluster.start()
+    asyncio.run(cluster.ready())
+
+    def rk(line):
+        return run(f"rk {line}", cluster.bootstrap, PATIENT_MS)
+
+    assert rk("topic create t").code == rk("acl allow create --user ANONYMOUS --topic t").code == 0
+    assert rk("topic create t --if-not-exists") == (0, "Topic t exists already.\n", "")
+    done = rk("topic create t --partitions 3 --if-not-exists --json")
+    unknown = dict.fromkeys(["topic_id", "partitions", "replication_factor"])
+    assert (done.code, json.loads(done.out)) == (0, {"topic": "t", "created": False, **unknown})
+    assert "needs DESCRIBE" in done.err
