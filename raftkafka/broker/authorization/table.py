@@ -149,6 +149,7 @@ def _check_log_dirs(access: Access, request: DescribeLogDirs, proceed: Proceed) 
     """`rk topic describe` asks for the sizes of its topics on the chance that it may, which is not worth an audit line."""
     if (
         request.topics
+        and not request.for_move
         and access.context.kafka_version < 0
         and not access.may(_O.DESCRIBE, AclResourceType.CLUSTER, CLUSTER_NAME)
         and all(access.may(_O.DESCRIBE, AclResourceType.TOPIC, each) for each in sliced(request.topics))

@@ -247,6 +247,15 @@ async def test_moving_a_replica_needs_more_than_describing_it(secured):
         secured.checked(DescribeLogDirs(for_move=True))
 
 
+@pytest.mark.parametrize("for_move", [False, True])
+async def test_a_refused_move_is_audited_and_refused_sizes_are_not(secured, caplog, for_move):
+    caplog.set_level(logging.INFO, "raftkafka.audit")
+    secured.allow(acl(Op.DESCRIBE))
+    with pytest.raises(ApiError, match="CLUSTER_AUTHORIZATION_FAILED"):
+        secured.checked(DescribeLogDirs(topics=("orders",), for_move=for_move))
+    assert ["alter" in each.lower() for each in caplog.messages] == [True] * for_move
+
+
 async def test_a_session_follows_the_rights_of_its_user_and_serves_no_other(secured):
     secured.run()
     await secured.leading("orders", 1)
