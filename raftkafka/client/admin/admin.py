@@ -384,7 +384,11 @@ class Admin(
         return response
 
     async def describe_quorum(self) -> DescribeQuorumResponse:
-        """Return the Raft leader's view of the voters. Waits while there is no leader."""
+        """Return the Raft leader's view of the voters.
+
+        A node that cannot reach the leader responds with its own view. In it, the `log_end_index` of other nodes is -1,
+        and `leader_id` is -1 or the last leader that the node knows.
+        """
         return await self._read(DescribeQuorum(), DescribeQuorumResponse, lambda answer: answer.error_code)
 
     async def describe_compiled_code(self) -> dict[NodeId, CompiledCode]:
@@ -569,10 +573,15 @@ class Admin(
         loop, router = asyncio.get_running_loop(), self._router
         deadline = loop.time() + self._timeout_s
         unreachable: NotReachableError | None = None
+        setback = ""  # why the last request that was sent is repeated
         while True:
             left_s = deadline - loop.time()
             if unreachable is not None and left_s <= 0:
-                raise ApiError(ErrorCode.BROKER_NOT_AVAILABLE, str(unreachable)) from unreachable
+                text = str(unreachable)
+                if setback and isinstance(unreachable.__cause__, TimeoutError):
+                    # That attempt had only the rest of the time.
+                    text = f"no usable answer within {self._timeout_s:g} s: {setback}"
+                raise ApiError(ErrorCode.BROKER_NOT_AVAILABLE, text) from unreachable
             try:
                 response = await router.ask_any(request, timeout_s=max(left_s, 0.001) + work_s)
             except ApiError:
@@ -585,6 +594,7 @@ class Admin(
                 if not may_repeat or left_s <= 0 or loop.time() + _RETRY_S >= deadline + work_s:
                     text = f"no answer, the outcome is unknown: {error}"
                     raise ApiError(ErrorCode.REQUEST_TIMED_OUT, text) from error
+                setback = str(error)
             else:
                 assert isinstance(response, kind)
                 unreachable = None
@@ -593,6 +603,7 @@ class Admin(
                     if may_repeat and code is not ErrorCode.NONE:
                         raise ApiError(code)
                     return response
+                setback = f"a broker responded with {code.name}"
                 router.ask_elsewhere()  # this node may be cut off from the controller
             await sleep(_RETRY_S)
 

@@ -176,6 +176,20 @@ async def test_a_silent_node_that_uses_up_the_time_is_not_blamed_on_all_nodes(cl
     assert failed.value.code is ErrorCode.REQUEST_TIMED_OUT
 
 
+async def test_an_attempt_that_the_deadline_interrupts_reports_the_whole_wait(cluster):
+    def script(node, request):
+        if not isinstance(request, DescribeQuorum):
+            return NotImplemented
+        cluster.deaf = {1, 2, 3}
+        return DescribeQuorumResponse(error_code=ErrorCode.NOT_CONTROLLER)
+
+    cluster.script = script
+    async with admin_of(cluster, default_api_timeout_ms=1_000) as admin:
+        with pytest.raises(ApiError, match="within 1 s: a broker responded with NOT_CONTROLLER") as failed:
+            await admin.describe_quorum()
+    assert failed.value.code is ErrorCode.BROKER_NOT_AVAILABLE
+
+
 @pytest.mark.parametrize("silent", [True, False], ids=["deaf", "dead"])
 async def test_what_was_never_sent_is_not_unknown(cluster, silent):
     (cluster.deaf if silent else cluster.dead).update({1, 2, 3})
