@@ -113,7 +113,8 @@ def test_a_script_creates_and_describes_its_topic_and_nothing_is_audited_as_refu
     asyncio.run(cluster.logged(1, '"refused"'))
 
 
-def test_the_right_to_create_is_enough_for_a_topic_that_exists(new_cluster):
+def test_the_right_to_create_is_enough_for_a_topic_that_exists(new_cluster, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
     cluster = new_cluster(1, {"authorizer.class.name": AUTHORIZER, "allow.everyone.if.no.acl.found": "true"})
     cluster.start()
     asyncio.run(cluster.ready())
