@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING
 from raftkafka.adapters.peers.sources import KafkaSources
 from raftkafka.adapters.system.file_stamps import Stamp, stamp_of
 from raftkafka.adapters.system.settings_files import load_file
+from raftkafka.adapters.system.surroundings import OsSurroundings
 from raftkafka.broker.membership.metadata_store import MetadataStore
 from raftkafka.model.api.node_files import FileProblem, NodeTrust
 from raftkafka.model.cluster_secret import accepted
@@ -23,9 +24,28 @@ from raftkafka.model.settings.validate import validate
 from raftkafka.model.settings.values import Settings
 from raftkafka.node.parts.security import tls_duties
 from raftkafka.node.secret_files import secret_files, with_secrets
+from raftkafka.node.start_directories import check_directories
 
 if TYPE_CHECKING:
     from raftkafka.adapters.tls.listener import ListenerTls
+
+
+class _StreamError(Exception):
+    """The settings refer to a pipe or a terminal."""
+
+
+class _NotingSurroundings(OsSurroundings):
+    """Notes the files that settings refer to, such as `${file:...}` and the JAAS file."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.paths: list[Path] = []
+
+    def read(self, path: str) -> bytes:
+        self.paths.append(Path(path))
+        if _is_stream(Path(path)):
+            raise _StreamError(path)
+        return super().read(path)
 
 
 class StartFiles:
@@ -40,6 +60,7 @@ class StartFiles:
         """The settings of the next start, as far as they could be read."""
         self._replaced: set[str] = set()
         """The listeners that the next start gives other settings or hosts, or omits."""
+        self._surroundings = _NotingSurroundings()
         self._error = ""
         self._stamps: list[Stamp] | None = None
 
@@ -79,7 +100,7 @@ class StartFiles:
         origin, coming = self._running.origin, self._next
         stores = [store.location for _, each in coming.tls for store in (each.keystore, each.truststore)]
         files = [*([origin.path] if origin else []), *secret_files(coming), *_store_files(coming)]
-        stamps = [stamp_of(each) for each in (*files, *stores)]
+        stamps = [stamp_of(each) for each in (*files, *stores, *self._surroundings.paths)]
         # An error may pass without a change, like a lack of descriptors.
         if stamps == self._stamps and not self._error:
             return
@@ -89,6 +110,8 @@ class StartFiles:
                 self._next = with_secrets(self._settings())
                 self._replaced = _replaced_listeners(self._running, self._next)
                 self._check(self._next)
+        except _StreamError:
+            return
         except ConfigurationError as error:
             self._error = "; ".join(str(error).splitlines())
 
@@ -99,11 +122,16 @@ class StartFiles:
             content = origin.path.read_bytes()
         except OSError as error:
             raise ConfigurationError(f"{origin.path}: cannot be read: {error.strerror}") from error
-        return load_file(content, source=str(origin.path), overrides=dict(origin.overrides)).settings
+        self._surroundings.paths.clear()
+        overrides = dict(origin.overrides)
+        return load_file(
+            content, source=str(origin.path), overrides=overrides, surroundings=self._surroundings
+        ).settings
 
     def _check(self, coming: Settings) -> None:
         """Raises ConfigurationError. The running listeners judge the stores whose settings and hosts stay."""
         validate(coming)
+        check_directories(self._running, coming)
         if _store_files(coming):
             from raftkafka.node.parts.tiering import open_store
 

@@ -23,9 +23,16 @@ def _check_rules(text: str) -> list[str]:
 _CHECKS: Final = {"ssl.principal.mapping.rules": _check_rules}
 
 
-def load_file(content: bytes, *, source: str, overrides: Mapping[str, str] = MappingProxyType({})) -> Loaded:
+def load_file(
+    content: bytes,
+    *,
+    source: str,
+    overrides: Mapping[str, str] = MappingProxyType({}),
+    surroundings: OsSurroundings | None = None,
+) -> Loaded:
     """The settings of a node on this machine. Raises UnusableSettingsError."""
-    return load(content, source=source, overrides=overrides, surroundings=OsSurroundings(), checks=_CHECKS)
+    surroundings = surroundings or OsSurroundings()
+    return load(content, source=source, overrides=overrides, surroundings=surroundings, checks=_CHECKS)
 
 
 def read_pairs(

@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+import errno
 import os
+import tempfile
 from dataclasses import replace
+from types import SimpleNamespace
 
 import pytest
 
@@ -22,6 +25,9 @@ http.auth.token.file=token
 object.store.url=s3://bucket/cluster
 object.store.access.key=made-up
 object.store.secret.key.file=key
+config.providers=file
+config.providers.file.class=org.apache.kafka.common.config.provider.FileConfigProvider
+broker.rack=${file:provided:rack}
 """
 
 
@@ -30,6 +36,7 @@ def files(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     for name in ("secret", "secret.also-accepted", "token", "key"):
         (tmp_path / name).write_text(f"the made-up content of {name}")
+    (tmp_path / "provided").write_text("rack=a")
     return started(tmp_path, SETTINGS)
 
 
@@ -93,9 +100,58 @@ ssl.truststore.location=ca.pem
     assert "a client of localhost would refuse" in obstacles(files)
 
 
-def test_a_pipe_is_not_read_again(files, tmp_path):
-    (tmp_path / "secret").unlink()
-    os.mkfifo("secret")
+def test_a_file_that_the_settings_refer_to_is_watched(files, tmp_path):
+    assert files.problems() == files.problems() == ()
+    (tmp_path / "provided").unlink()
+    assert "provided: No such file" in obstacles(files)
+    (tmp_path / "provided").write_text("rack=a")
+    assert files.problems() == ()
+
+
+@pytest.mark.parametrize(
+    ("lines", "obstacle"),
+    [
+        ("broker.id=7", "belongs to broker 1, but the settings are for broker 7"),
+        ("broker.id=7\nlog.dirs=new/deep", ""),
+        ("broker.id=7\nlog.dirs=of-7", ""),
+        ("log.dirs=raftkafka-data,of-7", "belongs to broker 7"),
+        ("log.dirs=token/logs", "Not a directory"),
+        ("log.dirs=token/logs,new", "Not a directory"),
+        ("log.dirs=token/logs,raftkafka-data", ""),
+        ("log.dirs=raftkafka-data,token/logs", ""),
+        ("metadata.log.dir=token", "Not a directory"),
+    ],
+)
+def test_the_directories_of_the_next_start(files, tmp_path, lines, obstacle):
+    (tmp_path / "raftkafka-data/__cluster_metadata").mkdir(parents=True)
+    (tmp_path / "of-7").mkdir()
+    (tmp_path / "of-7/meta.properties").write_text(f"version=1\nbroker.id=7\ndirectory.id={'Q' * 22}")
+    before = set(tmp_path.rglob("*"))
+    (tmp_path / "server.properties").write_text(SETTINGS + lines)
+    assert obstacle in obstacles(files) if obstacle else files.problems() == ()
+    assert set(tmp_path.rglob("*")) == before
+
+
+@pytest.mark.parametrize(
+    ("code", "flags", "is_certain"),
+    [(errno.EACCES, 0, True), (errno.EACCES, os.ST_RDONLY, False), (errno.EROFS, 0, False), (errno.EMFILE, 0, False)],
+)
+def test_only_a_lasting_refusal_of_a_new_directory_counts(files, tmp_path, monkeypatch, code, flags, is_certain):
+    def refuse(**_):
+        raise OSError(code, os.strerror(code))
+
+    (tmp_path / "server.properties").write_text(f"{SETTINGS}log.dirs=new")
+    with monkeypatch.context() as patch:
+        patch.setattr(tempfile, "TemporaryFile", refuse)
+        patch.setattr(os, "statvfs", lambda _: SimpleNamespace(f_flag=flags))
+        assert bool(obstacles(files)) == is_certain
+    assert files.problems() == ()
+
+
+@pytest.mark.parametrize("name", ["secret", "provided"])
+def test_a_pipe_is_not_read_again(files, tmp_path, name):
+    (tmp_path / name).unlink()
+    os.mkfifo(name)
     assert files.problems() == ()
 
 
