@@ -41,10 +41,10 @@ def open_standard_streams() -> None:
     sys.stdin = sys.stdin or os.fdopen(0, encoding="utf-8", closefd=False)
     sys.stdout = sys.stdout or os.fdopen(1, "w", encoding="utf-8", closefd=False)
     sys.stderr = sys.stderr or os.fdopen(2, "w", encoding="utf-8", closefd=False)
-    if sys.stdout is sys.__stdout__ and isinstance(sys.stdout.buffer, io.FileIO):
+    if (stdout := sys.__stdout__) is sys.stdout and stdout is not None and isinstance(stdout.buffer, io.FileIO):
         # With PYTHONUNBUFFERED, a write may be short. Neither `print` nor our commands look at its count.
-        file = _WholeWrites(sys.stdout.fileno(), "w", closefd=False)
-        sys.stdout = io.TextIOWrapper(file, sys.stdout.encoding, sys.stdout.errors, write_through=True)
+        file = _WholeWrites(stdout.fileno(), "w", closefd=False)
+        sys.stdout = io.TextIOWrapper(file, stdout.encoding, stdout.errors, write_through=True)
     if isinstance(sys.stdout, io.TextIOWrapper) and sys.stdout.errors == "strict":
         # Characters that the terminal cannot encode are printed as escapes.
         sys.stdout.reconfigure(errors="backslashreplace")

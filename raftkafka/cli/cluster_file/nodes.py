@@ -63,7 +63,7 @@ def _check_events(text: str) -> None:
             wrong = "YAML tags are not supported: quote a text that begins with !"
         else:
             continue
-        raise MistakesError([Mistake(event.start_mark.line + 1, wrong)])
+        raise MistakesError([Mistake(event.start_mark.line + 1 if event.start_mark else 0, wrong)])
 
 
 def _syntax_mistake(error: yaml.MarkedYAMLError) -> Mistake:

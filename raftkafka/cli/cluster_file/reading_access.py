@@ -136,7 +136,7 @@ def read_quotas(nodes: Nodes, section: Node) -> dict[QuotaSubject, Quota]:
         keys = (*QUOTA_ENTITIES, *(f"default-{each}" for each in QUOTA_ENTITIES), *_QUOTAS)
         fields = nodes.fields(entry, "a quota", keys)
         subject = subject_of(_parts(nodes, fields))
-        values = {key: _rate(nodes, fields[key], key) for key in _QUOTAS if key in fields}
+        values: dict[str, float] = {key: _rate(nodes, fields[key], key) for key in _QUOTAS if key in fields}
         if len(nodes.mistakes) > before:
             continue
         if why := _why_not_quota(subject, values):

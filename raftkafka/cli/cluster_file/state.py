@@ -97,7 +97,7 @@ async def broker_configs(admin: Admin, brokers: Sequence[int]) -> BrokerConfigs:
 
 
 async def _held(admin: Admin, feature_level: int) -> dict[str, str]:
-    held = {}
+    held: dict[str, str] = {}
     for link in await admin.describe_links() if feature_level >= features.LINKS else ():
         mirrored = [each.name for each in link.topics if each.state is not MirrorState.PROMOTED]
         held |= dict.fromkeys(mirrored, f"link {link.name} mirrors it")
