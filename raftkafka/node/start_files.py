@@ -89,6 +89,8 @@ class StartFiles:
     def problems(self) -> tuple[FileProblem, ...]:
         self._read()
         found = dict.fromkeys(filter(None, [self._error, *self._of_secret()]), True)
+        if self._changes_secret and not found:
+            found["the node still uses and accepts the cluster secrets that it read at its start"] = False
         for name, each in self._tls.items():
             for text, harms in each.problems():
                 # New settings, such as another password or host, may make a file right that this process cannot use.

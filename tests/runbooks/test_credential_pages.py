@@ -78,6 +78,10 @@ class Site:
                 "$ rk cluster may-stop $NODE --wait 600   # exits with 4",
                 "...the link other needs the old secret...",
                 "$ cp kept $SECRET.also-accepted && touch empty && rk link alter other --from-config empty",
+                "$ rm $SECRET.also-accepted && rk cluster may-stop $NODE --wait 600",
+                """$ rk cluster status --json | jq -r '.risks[] | select(.action == "mend_files") | .summary'""",
+                "A new file needs a restart of node ...",
+                "$ cp -p $SECRET $SECRET.also-accepted && cat kept > $SECRET.also-accepted",
             )
 
         return {"clients-trust": clients_trust, "alter-links": alter_links}

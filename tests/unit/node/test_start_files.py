@@ -64,6 +64,18 @@ def test_an_unreadable_file_is_a_problem_until_it_returns(files, tmp_path, name)
     assert files.problems() == ()
 
 
+@pytest.mark.parametrize("content", [None, "another made-up secret"], ids=["dropped", "replaced"])
+def test_a_changed_secret_needs_a_restart(files, tmp_path, content):
+    path = tmp_path / "secret.also-accepted"
+    path.unlink()
+    if content:
+        path.write_text(content)
+    (problem,) = files.problems()
+    assert "secrets that it read at its start" in problem.text
+    assert not problem.prevents_restart
+    assert started(tmp_path, SETTINGS).problems() == ()
+
+
 def test_a_new_listener_needs_its_certificate(files, tmp_path):
     (tmp_path / "server.properties").write_text(
         f"{SETTINGS}listeners=SSL://127.0.0.1:9092\nssl.keystore.location=node.pem"
