@@ -35,6 +35,7 @@ PARTS = with_pytest(
             ),
             needs="jars-kafka-4.4",
         ),
+        Part("machines", commands=("python -m tests.machines --only short",)),
         Part("systemd", commands=("python -m tests.systemd --short",)),
         Part("kafka", tests="conformance", needs="jars-kafka-4.4"),
         Part("newest-python", commands=("python -m tests.platforms.pythons --short 3.15",)),

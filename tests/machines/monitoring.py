@@ -51,7 +51,7 @@ class Monitoring:
         until_none(lambda: self._query(others), "no alert fires or is pending")
         rules = [rule for group in self._ask("rules")["groups"] for rule in group["rules"]]
         assert [rule for rule in rules if rule["health"] != "ok"] == []
-        assert len(self._query("raftkafka_certificate_expiry_timestamp_seconds")) >= nodes
+        until_none(lambda: len(self._query("raftkafka_build_info")) != nodes, "the samples are those of the nodes")
         print(f"Prometheus scrapes {nodes} nodes, and its {len(rules)} rules raise no false alert", flush=True)
 
     def wait_until_down(self, name: str) -> None:
