@@ -149,8 +149,8 @@ class Access:
         if is_right:
             self._attempts.refund(attempt)
         else:
-            self._attempts.note_wrong(attempt)
             self.refusals.login(attempt.address, user=user, mechanism=mechanism, reason="wrong credentials")
+            self._attempts.note_wrong(attempt)
         return is_right
 
     def new_session(self, *, logged_in: bool, user: str | None = None) -> str:

@@ -2,12 +2,12 @@
 
 Several programs can share an address, and one of them may keep sending an outdated password. Two rules serve the others:
 
-- A user who has logged in from the address may borrow an attempt when none is left.
+- A user who has logged in from the address may borrow an attempt that the repeat of a wrong password has used up.
 - A wrong password that has run into the limit takes no further attempt, so the restored ones go to other logins.
 
 Invariant: only time restores a failed attempt, also a borrowed one. An attempt is charged before its credentials are
-checked, and a successful one gets back its own charge and nothing else. Borrowing therefore does not raise the rate of
-guesses. A correct password is never checked for free, because its success would tell it from the wrong ones.
+checked, and a successful one gets back its own charge and nothing else. Borrowing therefore allows no further
+guess. A correct password is never checked for free, because its success would tell it from the wrong ones.
 """
 
 from __future__ import annotations
@@ -48,6 +48,8 @@ class _Failures:
 
     left: float
     """The remaining attempts at the time `at`; negative if some are borrowed."""
+    guesses_left: float
+    """Like `left`, but a wrong secret counts only once. It is never negative."""
     at: float
     wrong: dict[bytes, bytes] = field(default_factory=dict)
     """The user of each wrong secret, oldest first."""
@@ -85,6 +87,7 @@ class Attempts:
             if not self._may_borrow(attempt, failures):
                 raise _limit_error(failures.left)
         failures.left -= 1
+        failures.guesses_left -= attempt.secret not in failures.wrong
         self._failures[attempt.address] = failures
         self._failures.move_to_end(attempt.address)
         if len(self._failures) > ADDRESSES_MAX:
@@ -94,6 +97,7 @@ class Attempts:
         """The attempt that was charged has succeeded."""
         failures = self._failures_of(attempt.address)
         failures.left += 1
+        failures.guesses_left += attempt.secret not in failures.wrong
         if failures.left >= FAILURES_MAX:
             self._failures.pop(attempt.address, None)
         login = attempt.address, attempt.user
@@ -118,6 +122,7 @@ class Attempts:
     def _may_borrow(self, attempt: Attempt, failures: _Failures) -> bool:
         return (
             (attempt.address, attempt.user) in self._logins
+            and failures.guesses_left >= 1
             and failures.left - 1 >= -BORROWED_MAX
             and sum(user == attempt.user for user in failures.wrong.values()) < WRONG_OF_BORROWER_MAX
         )
@@ -125,12 +130,14 @@ class Attempts:
     def _failures_of(self, address: str) -> _Failures:
         now, failures = self._now(), self._failures.get(address)
         if failures is not None:
-            failures.left += (now - failures.at) / FAILURE_S
+            restored = (now - failures.at) / FAILURE_S
+            failures.left += restored
+            failures.guesses_left = min(FAILURES_MAX, failures.guesses_left + restored)
             failures.at = now
             if failures.left < FAILURES_MAX:
                 return failures
             del self._failures[address]
-        return _Failures(left=FAILURES_MAX, at=now)
+        return _Failures(left=FAILURES_MAX, guesses_left=FAILURES_MAX, at=now)
 
 
 def _limit_error(left: float) -> TooManyFailuresError:

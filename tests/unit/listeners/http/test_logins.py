@@ -12,7 +12,7 @@ import pytest
 from raftkafka.listeners.http import access as access_module
 from raftkafka.listeners.http import attempts as attempts_module
 from raftkafka.listeners.http.access import Access
-from raftkafka.listeners.http.attempts import BORROWED_MAX, FAILURE_S, FAILURES_MAX
+from raftkafka.listeners.http.attempts import FAILURE_S, FAILURES_MAX
 from raftkafka.listeners.http.refusals import DETAILS_MAX, OMITTED
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.ports.access import TooManyFailuresError
@@ -126,7 +126,9 @@ async def test_the_password_of_a_user_who_has_logged_in_gets_no_more_guesses(acc
     assert [await verdict(access, "bob", f"guess-{each}") for each in range(30)] == [401] * 10 + [429] * 20
     assert await verdict(access, "bob", "bob") == 429, "a success would end the search"
     assert users.checks == FAILURES_MAX
-    assert await verdict(access, "alice", "alice") == 200
+    assert await verdict(access, "alice", "alice") == 429, (
+        "different passwords are guesses, and leave nothing to borrow"
+    )
 
 
 async def test_borrowed_attempts_do_not_raise_the_rate_of_guesses(access, users, clock):
@@ -140,9 +142,21 @@ async def test_borrowed_attempts_do_not_raise_the_rate_of_guesses(access, users,
             await verdict(access, user, f"guess-{restored}")
             guesses += users.checks - before
             await verdict(access, user, "right")
-        assert guesses <= FAILURES_MAX + BORROWED_MAX + restored
+        assert guesses <= FAILURES_MAX + restored
         clock[0] += FAILURE_S
-    assert guesses > FAILURES_MAX + restored
+    assert guesses == FAILURES_MAX + restored
+
+
+async def test_a_stale_password_and_the_guesses_beside_it_are_ten_together(access, users):
+    users.passwords = {f"user-{each}": "right" for each in range(15)}
+    for user in users.passwords:
+        assert await verdict(access, user, "right") == 200
+    for _ in range(FAILURES_MAX):
+        await verdict(access, "deleted", "outdated")
+    users.checks = 0
+    for user in users.passwords:
+        await verdict(access, user, "guess")
+    assert users.checks == FAILURES_MAX - 1
 
 
 async def test_a_refusal_does_not_show_who_has_logged_in(access):
