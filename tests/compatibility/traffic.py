@@ -24,6 +24,7 @@ class Reader:
     """The part of `Cluster` that `Load` needs for its checks."""
 
     read_all = Cluster.read_all
+    client_options: dict[str, object] = {}
 
     def __init__(self, bootstrap: str) -> None:
         self.bootstrap = bootstrap
