@@ -9,7 +9,7 @@ from contextlib import ExitStack, suppress
 
 import pytest
 
-pytest_plugins = ["tests.hangs", "tests.levels", "tests.seeds", "tests.skips"]
+pytest_plugins = ["tests.support.hangs", "tests.support.levels", "tests.support.seeds", "tests.support.skips"]
 
 
 def pytest_configure(config: pytest.Config) -> None:

@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Final
 
 from benchmarks.tiers.scene import Plan, Row
-from tests.object_stores import isolate
+from tests.support.object_stores import isolate
 
 _VERDICTS: Final = {None: "", True: "met", False: "MISSED"}
 

@@ -11,7 +11,7 @@ from typing import Final
 from raftkafka.cli.certs import issue_into
 from raftkafka.cli.up.layout import HOST
 from tests.chaos.disks import LoopDisk, why_no_disks
-from tests.clusters import Cluster
+from tests.support.clusters import Cluster
 
 FAULTS: Final = Path(__file__).with_name("faults.c")
 SMALL_DISK_MIB: Final = 96

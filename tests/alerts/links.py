@@ -5,8 +5,8 @@ from __future__ import annotations
 import asyncio
 
 from raftkafka.client import Admin
-from tests.clusters import Cluster
-from tests.linked import link_to, stop_topic, throttle, write
+from tests.support.clusters import Cluster
+from tests.support.linked import link_to, stop_topic, throttle, write
 
 
 class LinkFaults:

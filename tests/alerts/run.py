@@ -1,7 +1,7 @@
 """Checks that every alert fires and then resolves, using a real Prometheus and real faults in a real cluster.
 
 `make test-alerts` runs it and prints the results. It uses the rules of ops/prometheus with shorter waits; see
-`tests.prometheus_server`. Injecting all causes requires root: one needs a small file system, and two need a C compiler.
+`tests.support.prometheus_server`. Injecting all causes requires root: one needs a small file system, and two need a C compiler.
 """
 
 from __future__ import annotations
@@ -31,12 +31,12 @@ from raftkafka.node.raft_files import DIRECTORY_NAME
 from raftkafka.offline.restoring import follow
 from tests.alerts.cluster import WITH_SMALL_DISK, BreakableCluster
 from tests.alerts.links import LinkFaults
-from tests.clusters import Cluster
-from tests.failing_jobs import create_letters, create_queue, lose, work
-from tests.open_transactions import leave_hanging
-from tests.prometheus_server import RULES, Prometheus, why_no_prometheus
-from tests.skips import is_refused
-from tests.tiers import TIERED, with_store
+from tests.support.clusters import Cluster
+from tests.support.failing_jobs import create_letters, create_queue, lose, work
+from tests.support.open_transactions import leave_hanging
+from tests.support.prometheus_server import RULES, Prometheus, why_no_prometheus
+from tests.support.skips import is_refused
+from tests.support.tiers import TIERED, with_store
 
 LIMIT_S: Final = 120.0
 """The timeout for an alert to fire, and again to resolve; only a broken alert should reach it."""

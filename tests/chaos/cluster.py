@@ -12,7 +12,7 @@ from raftkafka.cli.up.layout import HOST
 from raftkafka.cli.up.processes import readiness_at
 from tests.chaos.disks import LoopDisk
 from tests.chaos.hosts import Hosts
-from tests.clusters import Cluster
+from tests.support.clusters import Cluster
 
 _CLIENT_PORT: Final = 9092
 _RAFT_PORT: Final = 9093

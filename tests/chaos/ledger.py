@@ -12,7 +12,7 @@ from typing import Final, NamedTuple
 from raftkafka.broker.logs.journal_writer import ENTRY_MAX_BYTES
 from raftkafka.client import Consumer, Producer, TopicPartition
 from raftkafka.model.errors import RaftKafkaError
-from tests.clusters import PATIENCE_S, Cluster
+from tests.support.clusters import PATIENCE_S, Cluster
 
 PLAIN, COMPACTED = "plain", "compacted"
 PARTITIONS: Final = {PLAIN: 40, COMPACTED: 4}

@@ -27,8 +27,8 @@ from raftkafka.storage.journal.ring import DISK_SHARE
 from tests.chaos.cluster import ChaosCluster
 from tests.chaos.disks import FILE_SYSTEMS, LoopDisk, why_no_disks
 from tests.chaos.ledger import PARTITIONS, PLAIN, Ledger
-from tests.clusters import PATIENCE_S
-from tests.skips import is_refused
+from tests.support.clusters import PATIENCE_S
+from tests.support.skips import is_refused
 
 NODE: Final = 1
 DISK_MIB: Final = 384

@@ -32,7 +32,7 @@ from tests.chaos.storm import Storm
 from tests.simulation.checkers.catalogue import violations
 from tests.simulation.history import History, Led, Record, Replica
 from tests.simulation.workload import PARTITIONS, TOPIC, Workload
-from tests.skips import is_refused
+from tests.support.skips import is_refused
 
 HEAL_S = 120.0
 """Only a hang should reach this timeout: the machine may be slow and run other tests at the same time."""

@@ -11,7 +11,7 @@ import pytest
 
 from raftkafka.client import Admin
 from tests.chaos.topics import VICTIM, Topics
-from tests.clusters import eventually
+from tests.support.clusters import eventually
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(300)]
 

@@ -17,11 +17,11 @@ import pytest
 
 from raftkafka.client import Admin, Producer, TopicPartition
 from tests.chaos.tiered import FEW_INTERNAL
-from tests.cluster_fixtures import assert_no_traceback
-from tests.clusters import ROOT, Cluster, eventually
 from tests.conformance.apache_kafka import JARS, JAVA, MISSING
-from tests.object_stores import SeaweedFS, isolated
-from tests.tiers import QUICK, TIERED, until_remote
+from tests.support.cluster_fixtures import assert_no_traceback
+from tests.support.clusters import ROOT, Cluster, eventually
+from tests.support.object_stores import SeaweedFS, isolated
+from tests.support.tiers import QUICK, TIERED, until_remote
 
 pytestmark = [pytest.mark.integration, pytest.mark.release, pytest.mark.timeout(900)]
 

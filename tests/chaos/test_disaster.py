@@ -32,14 +32,14 @@ from raftkafka.client import (
     TopicPartition,
 )
 from raftkafka.model.backup import RestoreState
-from tests.backups import until_saved
 from tests.chaos.applications import KEYS, PARTITIONS, STUBBORN, Applications, entry_of
 from tests.chaos.tiered import FEW_INTERNAL, MIB, PATIENCE_S, Writer, on_disks
-from tests.cluster_fixtures import assert_no_traceback, new_cluster  # noqa: F401
-from tests.clusters import HOST, PROGRAM, ROOT, Cluster, eventually
-from tests.object_stores import SeaweedFS, isolated
-from tests.secure_cluster import PASSWORD, SUPER, SecureCluster, everything
-from tests.tiers import until_remote
+from tests.support.backups import until_saved
+from tests.support.cluster_fixtures import assert_no_traceback, new_cluster  # noqa: F401
+from tests.support.clusters import HOST, PROGRAM, ROOT, Cluster, eventually
+from tests.support.object_stores import SeaweedFS, isolated
+from tests.support.secure_cluster import PASSWORD, SUPER, SecureCluster, everything
+from tests.support.tiers import until_remote
 
 pytestmark = [pytest.mark.integration, pytest.mark.release, pytest.mark.timeout(1_800)]
 

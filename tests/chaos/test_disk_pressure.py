@@ -10,8 +10,8 @@ import pytest
 
 from raftkafka.client import Admin, TopicPartition
 from tests.chaos.tiered import FEW_INTERNAL, MIB, PATIENCE_S, Writer, full_nodes, on_disks
-from tests.clusters import Cluster, eventually
-from tests.tiers import objects_in
+from tests.support.clusters import Cluster, eventually
+from tests.support.tiers import objects_in
 
 pytestmark = [pytest.mark.integration, pytest.mark.release, pytest.mark.timeout(900)]
 

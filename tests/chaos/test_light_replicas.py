@@ -12,9 +12,9 @@ import pytest
 from raftkafka.client import Admin, TopicPartition
 from raftkafka.model.errors import ErrorCode
 from tests.chaos.tiered import FEW_INTERNAL, MIB, PATIENCE_S, Writer, full_nodes, on_disks
-from tests.clusters import Cluster, eventually
-from tests.kafka_link import Link
-from tests.tiers import until_remote, with_store
+from tests.support.clusters import Cluster, eventually
+from tests.support.kafka_link import Link
+from tests.support.tiers import until_remote, with_store
 
 pytestmark = [pytest.mark.integration, pytest.mark.release, pytest.mark.timeout(900)]
 

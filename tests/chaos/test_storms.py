@@ -12,7 +12,7 @@ from tests.chaos.cluster import ChaosCluster
 from tests.chaos.disks import LoopDisk
 from tests.chaos.hosts import Hosts
 from tests.chaos.run import KINDS, chaos_cluster, storm_over, why_not
-from tests.cluster_fixtures import assert_no_traceback
+from tests.support.cluster_fixtures import assert_no_traceback
 
 pytestmark = [pytest.mark.integration, pytest.mark.release, pytest.mark.timeout(600)]
 

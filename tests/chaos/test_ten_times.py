@@ -11,9 +11,9 @@ import pytest
 
 from raftkafka.model.rights import AclBinding, AclOperation, AclResourceType
 from tests.chaos.tiered import FEW_INTERNAL, MIB, PATIENCE_S, Writer, on_disks
-from tests.clusters import eventually
-from tests.object_stores import SeaweedFS, isolated
-from tests.secure_cluster import PASSWORD, SecureCluster
+from tests.support.clusters import eventually
+from tests.support.object_stores import SeaweedFS, isolated
+from tests.support.secure_cluster import PASSWORD, SecureCluster
 
 pytestmark = [pytest.mark.integration, pytest.mark.release, pytest.mark.timeout(1_800)]
 

@@ -15,8 +15,8 @@ import confluent_kafka as kafka
 import pytest
 
 from tests.chaos.disks import LoopDisk, why_no_disks
-from tests.cluster_fixtures import assert_no_traceback
-from tests.clusters import Cluster
+from tests.support.cluster_fixtures import assert_no_traceback
+from tests.support.clusters import Cluster
 
 MIB: Final = 1 << 20
 PATIENCE_S: Final = 300

@@ -9,7 +9,7 @@ from typing import Final
 
 from raftkafka.client import Admin, Producer, TopicPartition
 from raftkafka.model.api.topics import NewTopic
-from tests.clusters import PATIENCE_S, Cluster, eventually
+from tests.support.clusters import PATIENCE_S, Cluster, eventually
 
 VICTIM: Final = 1
 

@@ -14,8 +14,8 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any, Final
 
-from tests.certificates import certify
 from tests.chart.network import HUB
+from tests.support.certificates import certify
 
 TOOLS: Final = ("helm", "kubectl", "etcd", "kube-apiserver", "kube-controller-manager")
 PORT: Final = 6443

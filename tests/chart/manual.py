@@ -5,10 +5,10 @@ from __future__ import annotations
 import re
 import shlex
 
-from tests.certificates import certify
 from tests.chart.charts import RELEASE, REPOSITORY, run
 from tests.chart.installation import Installation
 from tests.pages.blocks import blocks, statements
+from tests.support.certificates import certify
 
 
 def manual(it: Installation) -> None:

@@ -15,7 +15,6 @@ import yaml
 from confluent_kafka import KafkaException
 from confluent_kafka.admin import AdminClient
 
-from tests.certificates import Certified, certify
 from tests.chart.charts import RELEASE, SECURE, VALUES, rendered, run, the
 from tests.chart.control_plane import until
 from tests.chart.installation import Installation
@@ -23,6 +22,7 @@ from tests.chart.load import PARTITIONS, TOPIC, Load
 from tests.chart.manual import manual
 from tests.chart.network import HUB
 from tests.chart.troubles import TROUBLES
+from tests.support.certificates import Certified, certify
 
 
 def validation(it: Installation) -> None:

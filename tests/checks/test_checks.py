@@ -10,7 +10,7 @@ from tests.checks import ci, release
 from tests.checks.__main__ import main
 from tests.checks.part import ROOT, Part
 from tests.checks.runner import Runner
-from tests.levels import possible_levels
+from tests.support.levels import possible_levels
 
 
 @pytest.fixture

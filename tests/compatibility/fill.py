@@ -28,9 +28,9 @@ from raftkafka.client import (
     TopicPartition,
 )
 from raftkafka.model.api.quotas import QuotaAlteration, QuotaEntityPart, QuotaOperation
-from tests.clusters import PATIENCE_S, Cluster, _free_port
 from tests.compatibility.contents import ZNODES, Digest, contents, znodes
 from tests.compatibility.raw_state import stored_logs
+from tests.support.clusters import PATIENCE_S, Cluster, _free_port
 
 LOAD: Final = "load"
 LOAD_PARTITIONS: Final = 3

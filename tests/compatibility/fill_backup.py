@@ -16,13 +16,13 @@ from raftkafka.model.api.share_fetch import RECORD_LIMIT
 from raftkafka.model.errors import ErrorCode
 from raftkafka.storage.backup import points
 from raftkafka.testing import Cluster
-from tests.backups import until_saved
-from tests.clusters import eventually
 from tests.compatibility import fill_tiers, fill_transactions
 from tests.compatibility.fill_consumer_groups import connected
 from tests.compatibility.fill_tiers import HISTORY, OBJECTS, START, time_of, value
 from tests.compatibility.fill_transactions import ACL, PASSWORD, USER
 from tests.integration.share_members import ACCEPT, REJECT, RELEASE, Worker
+from tests.support.backups import until_saved
+from tests.support.clusters import eventually
 
 TIMES_FILE = "times.json"
 """`early` is the time of a point before the deletions and the transactions, and `last` one after all changes."""

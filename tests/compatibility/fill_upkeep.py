@@ -8,8 +8,8 @@ import sys
 from pathlib import Path
 
 from raftkafka.client import Admin, NewTopic, Producer
-from tests.clusters import Cluster, eventually
 from tests.compatibility.fill import voters
+from tests.support.clusters import Cluster, eventually
 
 PROPERTIES = {"log.retention.ms": "-1", "replica.fetch.max.bytes": "10000"}
 VALUES = [b"%05d" % number * 2_000 for number in range(20)]

@@ -11,8 +11,8 @@ from pathlib import Path
 
 from raftkafka.client import Admin, Producer
 from raftkafka.testing import Cluster
-from tests.clusters import eventually
 from tests.compatibility.raw_state import stored_logs
+from tests.support.clusters import eventually
 
 TOPIC, COMPACTED = "orders", "latest"
 EMPTIED, TORN, ZEROED, WHOLE = PARTITIONS = range(4)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from raftkafka.client import Admin
 from raftkafka.model.features import METADATA_VERSION, SUPPORTED
-from tests.clusters import Cluster
+from tests.support.clusters import Cluster
 
 
 async def raise_level(cluster: Cluster) -> None:

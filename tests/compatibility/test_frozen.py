@@ -11,8 +11,6 @@ import pytest
 from raftkafka.client import Admin, Consumer, Producer, TopicPartition
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.features import SUPPORTED
-from tests.cluster_fixtures import ClusterFactory
-from tests.clusters import Cluster, _free_port
 from tests.compatibility import raw_batches
 from tests.compatibility.archives import ARCHIVES, CHECKSUMS, FROZEN, Archive
 from tests.compatibility.contents import connected, contents, znodes
@@ -21,6 +19,8 @@ from tests.compatibility.raising import raise_level, restart
 from tests.compatibility.raw_batches import following, header
 from tests.compatibility.raw_state import STATE_FILE
 from tests.compatibility.release import FIRST_RELEASE, PREVIOUS_RELEASE
+from tests.support.cluster_fixtures import ClusterFactory
+from tests.support.clusters import Cluster, _free_port
 
 
 class Opened(NamedTuple):

@@ -14,9 +14,9 @@ from raftkafka.model.api.links import LinkState, SourceAccess
 from raftkafka.model.api.quotas import QuotaAlteration, QuotaOperation
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.rights import AclFilter
-from tests.clusters import eventually
 from tests.compatibility import fill_links as fill
 from tests.compatibility.archives import FROZEN, Archive
+from tests.support.clusters import eventually
 
 pytestmark = [pytest.mark.integration, pytest.mark.release]
 

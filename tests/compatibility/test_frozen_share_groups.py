@@ -6,11 +6,11 @@ from raftkafka.client import Admin, ConfigResource, Consumer, ResourceType, Topi
 from raftkafka.model.api.share_groups import ShareGroupDescribe
 from raftkafka.model.api.share_state import RecordState
 from raftkafka.model.errors import ErrorCode
-from tests.clusters import eventually
 from tests.compatibility import fill_share_groups as fill
 from tests.compatibility.archives import FROZEN, Archive
 from tests.compatibility.fill_consumer_groups import connected
 from tests.integration.share_members import ACCEPT, Worker
+from tests.support.clusters import eventually
 
 pytestmark = pytest.mark.integration
 

@@ -3,10 +3,10 @@
 import pytest
 
 from raftkafka.client import Admin, Consumer, Producer
-from tests.clusters import _free_port
 from tests.compatibility.archives import FROZEN, Archive
 from tests.compatibility.fill_transactions import ACL, PARTITION, PASSWORD, PROPERTIES, USER
 from tests.compatibility.raising import raise_level, restart
+from tests.support.clusters import _free_port
 
 
 @pytest.mark.release

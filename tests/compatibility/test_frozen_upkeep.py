@@ -3,9 +3,9 @@
 import pytest
 
 from raftkafka.client import Admin, Consumer, TopicPartition
-from tests.clusters import eventually
 from tests.compatibility.archives import FROZEN, Archive
 from tests.compatibility.fill_upkeep import PROPERTIES, RATE, VALUES
+from tests.support.clusters import eventually
 
 
 @pytest.mark.release

@@ -21,8 +21,6 @@ from raftkafka.model.errors import ErrorCode
 from raftkafka.model.features import CONSUMER_GROUPS, LINKS, LOG_STATE, SHARE_GROUPS, SUPPORTED, WRITE_JOURNAL
 from raftkafka.storage.journal.layout import JOURNAL_FILE
 from raftkafka.testing import Cluster as LocalCluster
-from tests.cluster_fixtures import assert_no_traceback
-from tests.clusters import PATIENCE_S, ROOT, Cluster, eventually
 from tests.compatibility.raw_state import STATE_FILE
 from tests.compatibility.release import (
     FIRST_RELEASE,
@@ -34,6 +32,8 @@ from tests.compatibility.release import (
 )
 from tests.compatibility.traffic import PARTITIONS
 from tests.integration.test_scripts_cluster import run
+from tests.support.cluster_fixtures import assert_no_traceback
+from tests.support.clusters import PATIENCE_S, ROOT, Cluster, eventually
 
 LEVELS = {FIRST_RELEASE: 1, RELEASE_0_3_0: 8, PREVIOUS_RELEASE: 13}
 """The feature level of the clusters that each release creates."""

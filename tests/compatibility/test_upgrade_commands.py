@@ -7,11 +7,11 @@ import json
 import pytest
 
 from raftkafka.model.features import SUPPORTED, UPKEEP
-from tests.cluster_fixtures import assert_no_traceback
 from tests.compatibility.release import release
 from tests.compatibility.test_upgrade import MixedCluster
 from tests.compatibility.test_upgrade_rights import RELEASE
 from tests.integration.test_upkeep_commands import rk, status
+from tests.support.cluster_fixtures import assert_no_traceback
 
 pytestmark = [pytest.mark.integration, pytest.mark.release, pytest.mark.timeout(900)]
 

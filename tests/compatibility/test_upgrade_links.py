@@ -12,11 +12,11 @@ from raftkafka.client import Admin, Producer, TopicPartition
 from raftkafka.model.api.links import LinkSettings
 from raftkafka.model.features import LINK_MEMORY, LINKS, METADATA_VERSION
 from raftkafka.model.rights import AclBinding, AclFilter, AclOperation, AclResourceType
-from tests.cluster_fixtures import assert_no_traceback
-from tests.clusters import eventually
 from tests.compatibility.release import RELEASE_0_3_0, release
 from tests.compatibility.test_upgrade import MixedCluster
-from tests.linked import LINK, caught_up
+from tests.support.cluster_fixtures import assert_no_traceback
+from tests.support.clusters import eventually
+from tests.support.linked import LINK, caught_up
 
 pytestmark = [pytest.mark.integration, pytest.mark.release, pytest.mark.timeout(900)]
 

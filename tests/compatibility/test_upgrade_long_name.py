@@ -8,10 +8,10 @@ from contextlib import closing
 import pytest
 
 from tests.chaos.topics import Topics
-from tests.cluster_fixtures import assert_no_traceback
-from tests.clusters import eventually
 from tests.compatibility.release import RELEASE_0_4_0, release
 from tests.compatibility.test_upgrade import MixedCluster
+from tests.support.cluster_fixtures import assert_no_traceback
+from tests.support.clusters import eventually
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(900)]
 

@@ -14,12 +14,12 @@ from raftkafka.cli.certs import issue_into
 from raftkafka.cli.up.layout import HOST
 from raftkafka.client import Admin
 from raftkafka.model.rights import AclFilter
-from tests.cluster_fixtures import assert_no_traceback
 from tests.compatibility.release import release
 from tests.compatibility.test_upgrade import MixedCluster
-from tests.named_callers import creatable, has_ipv6, presenting, rule
-from tests.secure_cluster import AUTHORIZER
-from tests.subjects import EMAIL, certify, former_spelling, java_spelling, with_email
+from tests.support.cluster_fixtures import assert_no_traceback
+from tests.support.named_callers import creatable, has_ipv6, presenting, rule
+from tests.support.secure_cluster import AUTHORIZER
+from tests.support.subjects import EMAIL, certify, former_spelling, java_spelling, with_email
 
 pytestmark = [
     pytest.mark.integration,

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import pytest
 
-from tests.cluster_fixtures import assert_no_traceback
 from tests.compatibility.release import release
 from tests.compatibility.test_upgrade import MixedCluster
-from tests.forwarded_rights import PROPERTIES, check_rights_through, operator
+from tests.support.cluster_fixtures import assert_no_traceback
+from tests.support.forwarded_rights import PROPERTIES, check_rights_through, operator
 
 pytestmark = [pytest.mark.integration, pytest.mark.release, pytest.mark.timeout(900)]
 

@@ -6,14 +6,14 @@ import pytest
 
 from raftkafka.client import Admin, AlterableConfig, ApiError, ConfigResource, ResourceType
 from raftkafka.model.features import TIERING
-from tests.cluster_fixtures import assert_no_traceback
 from tests.compatibility import fill_tiers as fill
 from tests.compatibility.fill_tiers import HISTORY, PAYMENTS, START
 from tests.compatibility.release import RELEASE_0_3_0, release
 from tests.compatibility.test_frozen_tiers import check_history, check_payments
 from tests.compatibility.test_upgrade import MixedCluster
 from tests.integration.test_upkeep_commands import rk
-from tests.tiers import objects_in
+from tests.support.cluster_fixtures import assert_no_traceback
+from tests.support.tiers import objects_in
 
 pytestmark = [pytest.mark.integration, pytest.mark.release, pytest.mark.timeout(900)]
 

@@ -12,7 +12,7 @@ from pathlib import Path
 from types import MappingProxyType
 from typing import Final
 
-from tests.clusters import _free_port
+from tests.support.clusters import _free_port
 
 JARS: Final = Path(__file__).parents[2] / ".conformance" / "kafka-4.4"
 JAVA: Final = shutil.which("java")

@@ -18,7 +18,7 @@ from pathlib import Path
 from typing import Final
 
 from deploy import interpreters
-from tests.kafka_clients import BUILT, PROGRAMS, Client, compiled, java
+from tests.support.kafka_clients import BUILT, PROGRAMS, Client, compiled, java
 
 JAVA_SAMPLE: Final = ("2.4.1", "3.9.2", "4.4.0")
 """The releases that also run the slow tests: authentication, rebalances and the death of a leader."""

@@ -23,7 +23,7 @@ from confluent_kafka.admin import AdminClient, NewTopic
 
 from tests.conformance.apache_kafka import ApacheKafka
 from tests.conformance.client_releases import RELEASES
-from tests.kafka_clients import ALL_CODECS, PROGRAMS, Client
+from tests.support.kafka_clients import ALL_CODECS, PROGRAMS, Client
 
 ON_APACHE_KAFKA: Final = PROGRAMS / "on_apache_kafka.json"
 """For each release, the steps that fail on Apache Kafka 4.4.0 and the steps for which the release has no method."""

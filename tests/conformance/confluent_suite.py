@@ -23,10 +23,10 @@ from typing import Final
 from xml.etree import ElementTree
 
 from raftkafka.testing import BlockingCluster
-from tests.clusters import Cluster
 from tests.conformance.apache_kafka import MISSING, ApacheKafka
-from tests.kafka_clients import PROGRAMS
-from tests.registries import turn_on
+from tests.support.clusters import Cluster
+from tests.support.kafka_clients import PROGRAMS
+from tests.support.registries import turn_on
 
 TESTS: Final = tuple(f"tests/integration/{each}" for each in ("admin", "consumer", "producer", "serialization"))
 SHARE_TESTS: Final = ("tests/integration/share_consumer", "tests/integration/share_consumer_sasl")

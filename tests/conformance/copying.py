@@ -15,8 +15,8 @@ from typing import Final
 
 from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicPartition
 
-from tests.clusters import Cluster
 from tests.conformance.killing import PATIENCE_S, Progress, killed_in_turn, running
+from tests.support.clusters import Cluster
 
 SOURCE: Final = "orders"
 COPY: Final = "copies"

@@ -17,7 +17,7 @@ from types import ModuleType
 
 import pytest
 
-from tests.clusters import Cluster, _free_port
+from tests.support.clusters import Cluster, _free_port
 
 for name in ("OpenSSL", "jks"):
     # The harness imports these for certificates, which are not used here.

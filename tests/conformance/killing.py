@@ -12,8 +12,8 @@ from typing import Final
 
 from confluent_kafka import Consumer, KafkaException, TopicPartition
 
-from tests.cluster_fixtures import QUICK
-from tests.clusters import Cluster, eventually
+from tests.support.cluster_fixtures import QUICK
+from tests.support.clusters import Cluster, eventually
 
 PATIENCE_S: Final = 120.0
 SETTINGS: Final = {

@@ -13,7 +13,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Final, Generic, Protocol, TypeVar
 
-from tests.kafka_clients import Client, compiled, java, python
+from tests.support.kafka_clients import Client, compiled, java, python
 
 LIBRDKAFKA: Final = python("confluent-kafka", "members.py")
 JAVA: Final = java("4.4.0", "Members")

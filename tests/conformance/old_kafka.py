@@ -10,8 +10,8 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
 
-from tests.clusters import _free_port
 from tests.conformance.apache_kafka import JAVA, START_S, STOP_S
+from tests.support.clusters import _free_port
 
 JARS: Final = Path(__file__).parents[2] / ".conformance" / "kafka-2.8"
 

@@ -17,11 +17,11 @@ import pytest
 from confluent_kafka import KafkaException, Producer
 from confluent_kafka.admin import AdminClient, ConsumerGroupDescription, NewPartitions, NewTopic
 
-from tests.cluster_fixtures import QUICK, ClusterFactory
-from tests.clusters import Cluster, eventually
 from tests.conformance.cases import cases
 from tests.conformance.members import CLIENTS, JAVA, LIBRDKAFKA, Ledger, Members
-from tests.kafka_clients import PATIENCE_S, Client
+from tests.support.cluster_fixtures import QUICK, ClusterFactory
+from tests.support.clusters import Cluster, eventually
+from tests.support.kafka_clients import PATIENCE_S, Client
 
 pytestmark = pytest.mark.timeout(400)
 

@@ -14,7 +14,7 @@ from typing import Final
 
 import pytest
 
-from tests.kafka_clients import PROGRAMS, compiled
+from tests.support.kafka_clients import PROGRAMS, compiled
 
 MODULE: Final = "github.com/twmb/franz-go"
 NEEDS_MORE: Final = "Scram|OAuth|SASL|TLS"

@@ -9,9 +9,9 @@ from pathlib import Path
 
 import pytest
 
-from tests.clusters import Cluster
 from tests.conformance.apache_kafka import MISSING, run
 from tests.integration.test_adopting_transactions import KAFKA, committed, migrated, seen_in_kafka
+from tests.support.clusters import Cluster
 from tests.unit.offline.test_adopting_transactions import OPEN_FROM, forget
 
 pytestmark = [pytest.mark.skipif(MISSING is not None, reason=MISSING or ""), pytest.mark.timeout(300)]

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import pytest
 
-from tests import kafka_clients
 from tests.conformance.cases import cases
 from tests.conformance.client_releases import JAVA_SAMPLE
-from tests.kafka_clients import AIOKAFKA, CONFLUENT, KAFKA_PYTHON, KAFKAJS, compiled, java
+from tests.support import kafka_clients
+from tests.support.kafka_clients import AIOKAFKA, CONFLUENT, KAFKA_PYTHON, KAFKAJS, compiled, java
 
 pytestmark = pytest.mark.timeout(300)
 

@@ -20,7 +20,7 @@ from raftkafka.record.iterate import decode_records
 from raftkafka.storage.config import LogConfig
 from raftkafka.storage.directory.state import LogState
 from raftkafka.storage.log import Log
-from tests.cleaning import Workers
+from tests.support.cleaning import Workers
 
 JARS = Path(__file__).parents[2] / ".conformance" / "kafka-4.4"
 JAVA = shutil.which("java")

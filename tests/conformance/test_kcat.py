@@ -10,7 +10,7 @@ from typing import Final
 
 import pytest
 
-from tests.clusters import Cluster
+from tests.support.clusters import Cluster
 
 pytestmark = [
     pytest.mark.long,

@@ -7,14 +7,14 @@ import time
 
 import pytest
 
-from tests.clusters import Cluster
 from tests.conformance.apache_kafka import ApacheKafka
 from tests.conformance.java_judge import needs_java
 from tests.conformance.test_security import PASSWORD, USER, environment, output, told
-from tests.issuers import key_set, published, token
-from tests.kafka_clients import CONFLUENT, KAFKA_PYTHON, java
-from tests.kafka_link import Link
-from tests.secure_cluster import SecureCluster
+from tests.support.clusters import Cluster
+from tests.support.issuers import key_set, published, token
+from tests.support.kafka_clients import CONFLUENT, KAFKA_PYTHON, java
+from tests.support.kafka_link import Link
+from tests.support.secure_cluster import SecureCluster
 
 pytestmark = needs_java
 

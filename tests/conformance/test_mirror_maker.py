@@ -14,8 +14,8 @@ import pytest
 from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
 
-from tests.clusters import Cluster, eventually
 from tests.conformance.apache_kafka import JAVA, MISSING, ApacheKafka
+from tests.support.clusters import Cluster, eventually
 
 MIRROR_MAKER: Final = Path(__file__).parents[2] / ".conformance" / "mirror-4.3"
 

@@ -3,7 +3,7 @@
 import pytest
 
 from tests.conformance.apache_kafka import MISSING, ApacheKafka
-from tests.odd_produce import unexpected_codes
+from tests.support.odd_produce import unexpected_codes
 
 pytestmark = pytest.mark.skipif(MISSING is not None, reason=MISSING or "")
 

@@ -19,8 +19,8 @@ from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.wire.kafka.session import KafkaSession
 from tests.conformance.apache_kafka import MISSING, ApacheKafka
 from tests.conformance.test_same_answers import CASES, TOPIC, Broker, essence, prepare
-from tests.kafka_messages import MESSAGES, REQUESTS, built
-from tests.secure_cluster import AUTHORIZER
+from tests.support.kafka_messages import MESSAGES, REQUESTS, built
+from tests.support.secure_cluster import AUTHORIZER
 
 pytestmark = [pytest.mark.skipif(MISSING is not None, reason=MISSING or ""), pytest.mark.timeout(600)]
 

@@ -15,12 +15,12 @@ import confluent_kafka
 import pytest
 
 from raftkafka.client import Admin, Consumer, Producer, TopicPartition
-from tests.captures import wait_until
-from tests.cluster_fixtures import ClusterFactory, SharedClusters
-from tests.clusters import Cluster
 from tests.conformance.apache_kafka import JARS, JAVA, MISSING
-from tests.share_queue import busy_queue
-from tests.stuck_group import LONG_SESSIONS, stuck_group
+from tests.support.captures import wait_until
+from tests.support.cluster_fixtures import ClusterFactory, SharedClusters
+from tests.support.clusters import Cluster
+from tests.support.share_queue import busy_queue
+from tests.support.stuck_group import LONG_SESSIONS, stuck_group
 
 pytestmark = [pytest.mark.skipif(MISSING is not None, reason=MISSING or ""), pytest.mark.timeout(300)]
 

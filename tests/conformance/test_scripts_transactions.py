@@ -9,10 +9,10 @@ from pathlib import Path
 
 import pytest
 
-from tests.cluster_fixtures import ClusterFactory
-from tests.clusters import Cluster
 from tests.conformance.apache_kafka import JARS, JAVA, MISSING
-from tests.open_transactions import leave_hanging, open_transaction
+from tests.support.cluster_fixtures import ClusterFactory
+from tests.support.clusters import Cluster
+from tests.support.open_transactions import leave_hanging, open_transaction
 
 pytestmark = [pytest.mark.skipif(MISSING is not None, reason=MISSING or ""), pytest.mark.timeout(300)]
 

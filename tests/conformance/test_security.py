@@ -17,10 +17,10 @@ from cryptography.hazmat.primitives.asymmetric import rsa
 from cryptography.hazmat.primitives.serialization import BestAvailableEncryption, load_pem_private_key, pkcs12
 
 from raftkafka.cli.certs import issue_into
-from tests.cluster_fixtures import QUICK
 from tests.conformance.cases import cases
-from tests.kafka_clients import AIOKAFKA, CONFLUENT, KAFKA_PYTHON, KAFKAJS, Client, compiled, java
-from tests.secure_cluster import SecureCluster, stranger
+from tests.support.cluster_fixtures import QUICK
+from tests.support.kafka_clients import AIOKAFKA, CONFLUENT, KAFKA_PYTHON, KAFKAJS, Client, compiled, java
+from tests.support.secure_cluster import SecureCluster, stranger
 
 pytestmark = [pytest.mark.timeout(300), pytest.mark.asyncio(loop_scope="module")]
 

@@ -17,12 +17,12 @@ import pytest
 from confluent_kafka import Consumer, KafkaError, Message, Producer, TopicPartition
 
 from raftkafka.client import Admin, AlterableConfig, ConfigResource, ResourceType
-from tests.cluster_fixtures import ClusterFactory
-from tests.clusters import Cluster, eventually
 from tests.conformance.cases import cases
 from tests.conformance.members import Members, Program
 from tests.conformance.workers import CLIENTS, FRANZ_GO, JAVA, Place, WorkLedger
-from tests.kafka_clients import PATIENCE_S, Client
+from tests.support.cluster_fixtures import ClusterFactory
+from tests.support.clusters import Cluster, eventually
+from tests.support.kafka_clients import PATIENCE_S, Client
 
 pytestmark = pytest.mark.timeout(400)
 

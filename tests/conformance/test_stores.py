@@ -22,9 +22,9 @@ from raftkafka.model.settings import cipher_suites
 from raftkafka.model.settings.tls import KEYS, ClientAuth, TlsSettings, tls_of
 from raftkafka.sockets.handshakes import Handshakes
 from raftkafka.sockets.server import listen
-from tests.certificates import certify
 from tests.conformance.apache_kafka import JAVA
 from tests.conformance.java_judge import Thrown, needs_java, verdicts
+from tests.support.certificates import certify
 
 pytestmark = needs_java
 

@@ -13,14 +13,14 @@ from typing import Any, Final, NamedTuple
 
 import pytest
 
-import tests.kafka_messages  # noqa: F401 - it imports kafka-python without the warning that would fail the test
-from tests.clusters import Cluster
+import tests.support.kafka_messages  # noqa: F401 - it imports kafka-python without the warning that would fail the test
 from tests.conformance import tiered_stories as stories
 from tests.conformance.apache_kafka import JARS, JAVA, MISSING, ApacheKafka
 from tests.conformance.tiered_broker import LOCAL, TIERED, TieredBroker
 from tests.histories.brokers import connected
 from tests.histories.known import KNOWN
-from tests.tiers import with_store
+from tests.support.clusters import Cluster
+from tests.support.tiers import with_store
 
 pytestmark = [pytest.mark.skipif(MISSING is not None, reason=MISSING or ""), pytest.mark.timeout(600)]
 

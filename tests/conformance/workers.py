@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import defaultdict, deque
 from typing import Final, NamedTuple
 
-from tests.kafka_clients import compiled, java, python
+from tests.support.kafka_clients import compiled, java, python
 
 LIBRDKAFKA: Final = python("confluent-kafka", "workers.py")
 JAVA: Final = java("4.4.0", "Workers")

@@ -15,9 +15,9 @@ from typing import TYPE_CHECKING, Final
 import pytest
 import pytest_asyncio
 
-from tests.cluster_fixtures import assert_no_traceback
-from tests.clusters import Cluster
 from tests.console.browser import Visitor
+from tests.support.cluster_fixtures import assert_no_traceback
+from tests.support.clusters import Cluster
 
 if TYPE_CHECKING:
     from playwright.async_api import Browser

@@ -20,9 +20,9 @@ from typing import TYPE_CHECKING, Any, Final
 
 from raftkafka.client import Consumer, Producer
 from raftkafka.client.types import TopicPartition
-from tests.clusters import Cluster
 from tests.console.browser import Visitor
 from tests.console.conftest import CHROMIUM
+from tests.support.clusters import Cluster
 
 if TYPE_CHECKING:
     from playwright.async_api import Browser

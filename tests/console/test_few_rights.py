@@ -7,10 +7,10 @@ import pytest_asyncio
 
 from raftkafka.client import Producer, TopicPartition
 from raftkafka.model.rights import AclBinding, AclFilter, AclOperation, AclResourceType
-from tests.cluster_fixtures import assert_no_traceback
 from tests.console.browser import Visitor
 from tests.console.conftest import SCREENSHOTS
-from tests.secure_cluster import PASSWORD, SecureCluster
+from tests.support.cluster_fixtures import assert_no_traceback
+from tests.support.secure_cluster import PASSWORD, SecureCluster
 
 SHOWN = {
     "/": "billing",

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from raftkafka.client import Admin, ResourceType, TopicPartition
-from tests.clusters import eventually
 from tests.console.browser import Visitor
+from tests.support.clusters import eventually
 
 SESSION = "consumer.session.timeout.ms"
 

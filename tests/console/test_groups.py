@@ -5,9 +5,9 @@ from __future__ import annotations
 import pytest
 
 from raftkafka.client import Admin, Consumer, Producer, TopicPartition
-from tests.clusters import eventually
 from tests.console.browser import Visitor
-from tests.stuck_group import stuck_group
+from tests.support.clusters import eventually
+from tests.support.stuck_group import stuck_group
 
 RECORDS = 10
 

@@ -6,8 +6,8 @@ from typing import TYPE_CHECKING, Any, Final
 
 import pytest
 
-from tests.clusters import eventually
 from tests.console.browser import Visitor
+from tests.support.clusters import eventually
 
 if TYPE_CHECKING:
     from playwright.async_api import Route

@@ -6,12 +6,12 @@ import pytest_asyncio
 
 from raftkafka.client import Admin
 from raftkafka.model.api.links import LinkState
-from tests.cluster_fixtures import assert_no_traceback
-from tests.clusters import Cluster
 from tests.console.browser import PATIENCE_MS, Visitor
 from tests.console.conftest import SCREENSHOTS
 from tests.console.test_looks import PHONE
-from tests.linked import LINK, caught_up, link_to, stop_topic, throttle, write
+from tests.support.cluster_fixtures import assert_no_traceback
+from tests.support.clusters import Cluster
+from tests.support.linked import LINK, caught_up, link_to, stop_topic, throttle, write
 
 
 @pytest_asyncio.fixture(loop_scope="session")

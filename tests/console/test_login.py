@@ -8,9 +8,9 @@ from typing import TYPE_CHECKING
 import pytest
 import pytest_asyncio
 
-from tests.cluster_fixtures import assert_no_traceback
-from tests.clusters import Cluster
 from tests.console.browser import Visitor
+from tests.support.cluster_fixtures import assert_no_traceback
+from tests.support.clusters import Cluster
 
 if TYPE_CHECKING:
     from playwright.async_api import Browser

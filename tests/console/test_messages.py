@@ -9,8 +9,8 @@ import json
 import pytest
 
 from raftkafka.client import Consumer, Producer, TopicPartition
-from tests.clusters import eventually
 from tests.console.browser import Visitor
+from tests.support.clusters import eventually
 
 BIG = 12345678901234567890
 """A number too large for JavaScript: it must be shown unchanged."""

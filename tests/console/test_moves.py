@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from raftkafka.client import Admin, ElectionType, Producer, TopicPartition
-from tests.clusters import eventually
 from tests.console.browser import Visitor
+from tests.support.clusters import eventually
 
 
 async def replicas_of(visitor: Visitor, topic: str) -> list[list[int]]:

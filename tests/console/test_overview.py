@@ -7,8 +7,8 @@ import re
 import pytest
 
 from raftkafka.client import Admin
-from tests.clusters import eventually
 from tests.console.browser import Visitor
+from tests.support.clusters import eventually
 
 
 async def test_the_overview_shows_the_cluster_as_it_is(visitor: Visitor) -> None:

@@ -12,10 +12,10 @@ import pytest_asyncio
 from raftkafka.client import Admin
 from raftkafka.model.rights import AclOperation, AclResourceType, PatternType
 from raftkafka.schemas.client import RegistryClient
-from tests import registries
-from tests.cluster_fixtures import assert_no_traceback
 from tests.console.browser import Visitor
-from tests.secure_cluster import PASSWORD, SUPER, SecureCluster
+from tests.support import registries
+from tests.support.cluster_fixtures import assert_no_traceback
+from tests.support.secure_cluster import PASSWORD, SUPER, SecureCluster
 
 if TYPE_CHECKING:
     from playwright.async_api import Browser

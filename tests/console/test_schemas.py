@@ -16,13 +16,13 @@ import pytest_asyncio
 
 from raftkafka.client import Admin, Consumer, Producer, TopicPartition
 from raftkafka.schemas.client import RegistryClient
-from tests import registries
-from tests.cluster_fixtures import assert_no_traceback
-from tests.clusters import Cluster
 from tests.console.browser import Visitor
 from tests.console.conftest import SCREENSHOTS
 from tests.console.test_looks import PHONE
 from tests.console.test_messages import exported, offsets, read
+from tests.support import registries
+from tests.support.cluster_fixtures import assert_no_traceback
+from tests.support.clusters import Cluster
 
 CITIES = ("Lisbon", "서울", "Nairobi")
 BIG = 2**63 - 1

@@ -8,8 +8,8 @@ from typing import Any
 import pytest
 
 from raftkafka.client import Producer
-from tests.clusters import Cluster
-from tests.http_client import Browser
+from tests.support.clusters import Cluster
+from tests.support.http_client import Browser
 
 PARTITIONS = 4
 RECORDS = 3_000

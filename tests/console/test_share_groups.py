@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from raftkafka.client import Admin
-from tests.clusters import Cluster
 from tests.console.browser import Visitor
 from tests.console.conftest import SCREENSHOTS
-from tests.share_queue import JOBS, busy_queue
+from tests.support.clusters import Cluster
+from tests.support.share_queue import JOBS, busy_queue
 
 
 async def test_records_and_letters_are_shown_and_a_confirmation_sends_the_letters_back(browser, tmp_path) -> None:

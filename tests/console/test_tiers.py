@@ -5,11 +5,11 @@ from __future__ import annotations
 import pytest
 
 from raftkafka.client import Admin
-from tests.cluster_fixtures import new_cluster
 from tests.console.browser import Visitor
 from tests.console.conftest import SCREENSHOTS
 from tests.integration.test_tier_reports import hide_first_object, with_history
-from tests.tiers import with_store
+from tests.support.cluster_fixtures import new_cluster
+from tests.support.tiers import with_store
 
 __all__ = ["new_cluster"]
 

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from raftkafka.client import Admin, ElectionType, TopicPartition
-from tests.clusters import eventually
 from tests.console.browser import Visitor
 from tests.console.test_moves import place, reorder
+from tests.support.clusters import eventually
 
 
 async def leader_shown(visitor: Visitor) -> str:

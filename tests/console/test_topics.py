@@ -6,8 +6,8 @@ import pytest
 
 from raftkafka.client import Admin, ApiError, ConfigResource, TopicPartition
 from raftkafka.model.api.configs import ResourceType
-from tests.clusters import eventually
 from tests.console.browser import Visitor
+from tests.support.clusters import eventually
 
 
 async def config_of(visitor: Visitor, topic: str, name: str) -> str | None:

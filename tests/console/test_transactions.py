@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from raftkafka.client import Admin, TopicPartition
 from tests.console.browser import Visitor
-from tests.open_transactions import HOUR_MS, leave_hanging, open_transaction
+from tests.support.open_transactions import HOUR_MS, leave_hanging, open_transaction
 
 
 async def open_offset(visitor: Visitor, topic: str) -> int:

@@ -5,10 +5,10 @@ from __future__ import annotations
 import pytest_asyncio
 
 from raftkafka.client import Admin, Producer
-from tests.cluster_fixtures import assert_no_traceback
-from tests.clusters import Cluster, eventually
 from tests.console.browser import Visitor
 from tests.console.conftest import SCREENSHOTS
+from tests.support.cluster_fixtures import assert_no_traceback
+from tests.support.clusters import Cluster, eventually
 
 GOALS = "Goals of the controller"
 

@@ -13,7 +13,7 @@ from cryptography.hazmat.primitives.serialization import pkcs12
 from tests.containers.clients import consume, produce, refusal
 from tests.containers.composition import up
 from tests.containers.image import REPOSITORY
-from tests.secure_cluster import stranger
+from tests.support.secure_cluster import stranger
 
 pytestmark = pytest.mark.skipif(shutil.which("docker-compose") is None, reason="docker-compose is not installed")
 

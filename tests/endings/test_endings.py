@@ -21,8 +21,8 @@ import pytest
 from raftkafka.client import Producer
 from raftkafka.testing import BlockingCluster
 from tests.endings.programs import ORDERS, STEPS, Life
-from tests.example_counts import examples
-from tests.seeds import SEED
+from tests.support.example_counts import examples
+from tests.support.seeds import SEED
 
 STYLES = (
     "async_for",

@@ -17,10 +17,10 @@ from raftkafka.model.settings.values import LogSettings
 from tests.enumeration.client import PATIENCE_S, Client, NotYetError, UnavailableError, accepted
 from tests.enumeration.disk import Watch, WatchedDisk
 from tests.enumeration.ledger import Ledger
-from tests.memory_store import MemoryStore
 from tests.simulation.disk import ProcessDisk
 from tests.simulation.loop import Incarnation
 from tests.simulation.world import SimNode, World, logging_to
+from tests.support.memory_store import MemoryStore
 
 VICTIM: Final = 1
 SYNC_S: Final = (0.004, 0.006)

@@ -21,9 +21,9 @@ from raftkafka.node.descriptors import raise_limit
 from raftkafka.node.lifecycle import Node
 from raftkafka.node.main import load_settings
 from raftkafka.ports.object_store import StoreError
-from tests.clusters import PATIENCE_S, Cluster
 from tests.extremes.faults import described
-from tests.secure_cluster import AUTHORIZER
+from tests.support.clusters import PATIENCE_S, Cluster
+from tests.support.secure_cluster import AUTHORIZER
 
 PROPERTIES = {
     "default.replication.factor": "1",

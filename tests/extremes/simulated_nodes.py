@@ -12,8 +12,8 @@ from raftkafka.model.settings.values import (
     TransactionSettings,
 )
 from tests.extremes.faults import described
-from tests.memory_store import MemoryStore
 from tests.simulation.world import World
+from tests.support.memory_store import MemoryStore
 
 
 class SimulatedNodes:

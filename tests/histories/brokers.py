@@ -14,10 +14,10 @@ from types import MappingProxyType
 from typing import Final
 
 from raftkafka.cli.up.processes import launch
-from tests.clusters import PATIENCE_S, PROGRAM, Cluster, eventually
 from tests.conformance.apache_kafka import ApacheKafka
 from tests.histories.link import Broker, NoResponseError
 from tests.histories.logins import OPERATOR, PASSWORD, with_plain, with_scram
+from tests.support.clusters import PATIENCE_S, PROGRAM, Cluster, eventually
 
 THIS_CHECKOUT: Final = (sys.executable, *PROGRAM)
 

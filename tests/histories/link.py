@@ -9,7 +9,7 @@ import time
 from collections.abc import Awaitable, Callable
 from typing import Any, Final
 
-from tests.kafka_messages import MESSAGES, REQUESTS, built
+from tests.support.kafka_messages import MESSAGES, REQUESTS, built
 
 PATIENCE_S: Final = 60.0
 """How long a broker may take to respond or to settle. Only a hang should reach it."""

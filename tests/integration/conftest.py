@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from tests.cluster_fixtures import (
+from tests.support.cluster_fixtures import (
     cluster,
     new_cluster,
     pytest_runtest_makereport,

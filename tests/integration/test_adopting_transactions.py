@@ -23,12 +23,12 @@ from raftkafka.record.build import encode_records
 from raftkafka.record.header import stamp
 from raftkafka.transaction.records import TransactionRecord, encode
 from raftkafka.transaction.transaction import Transaction, TransactionState
-from tests.clusters import PATIENCE_S, eventually
+from tests.support.clusters import PATIENCE_S, eventually
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from tests.clusters import Cluster
+    from tests.support.clusters import Cluster
 
 pytestmark = pytest.mark.integration
 

@@ -26,7 +26,7 @@ from raftkafka.record.build import encode_values
 from raftkafka.storage.backup.trail import Trail
 from raftkafka.storage.tier.blocks import PART_BYTES
 from raftkafka.testing import Cluster
-from tests.backups import (
+from tests.support.backups import (
     contents,
     holding,
     missing,
@@ -40,7 +40,7 @@ from tests.backups import (
     with_backup,
     write,
 )
-from tests.clusters import eventually
+from tests.support.clusters import eventually
 
 pytestmark = pytest.mark.integration
 

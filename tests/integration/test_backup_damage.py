@@ -10,9 +10,19 @@ from raftkafka.broker.backup import rounds, saving, verifying
 from raftkafka.client import Admin, ApiError, ErrorCode, Producer, TopicPartition
 from raftkafka.model.backup import RestoreState
 from raftkafka.testing import Cluster
-from tests.backups import contents, holding, numbered, restore, source_in, until_saved, value_of, with_backup, write
-from tests.clusters import eventually
-from tests.tiers import TIERED, objects_in, until_remote
+from tests.support.backups import (
+    contents,
+    holding,
+    numbered,
+    restore,
+    source_in,
+    until_saved,
+    value_of,
+    with_backup,
+    write,
+)
+from tests.support.clusters import eventually
+from tests.support.tiers import TIERED, objects_in, until_remote
 
 pytestmark = pytest.mark.integration
 

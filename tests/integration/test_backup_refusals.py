@@ -14,7 +14,7 @@ from raftkafka.model.backup import RestoreState
 from raftkafka.model.features import BACKUP, FeatureRange
 from raftkafka.node.lifecycle import Node
 from raftkafka.testing import Cluster
-from tests.backups import (
+from tests.support.backups import (
     assert_refused,
     contents,
     holding,
@@ -30,8 +30,8 @@ from tests.backups import (
     with_backup,
     write,
 )
-from tests.clusters import eventually
-from tests.secure_cluster import AUTHORIZER
+from tests.support.clusters import eventually
+from tests.support.secure_cluster import AUTHORIZER
 
 pytestmark = pytest.mark.integration
 

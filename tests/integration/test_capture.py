@@ -20,7 +20,8 @@ from raftkafka.capture.source import Source
 from raftkafka.client.connection.security import OPEN
 from raftkafka.record.build import encode_values
 from raftkafka.testing.blocking import BlockingCluster
-from tests.captures import (
+from tests.integration.test_up import PORT, Up, rk
+from tests.support.captures import (
     LONG_AGO_MS,
     PATIENCE_S,
     RK,
@@ -32,8 +33,7 @@ from tests.captures import (
     wait_until,
     write_transactions,
 )
-from tests.clusters import _free_port
-from tests.integration.test_up import PORT, Up, rk
+from tests.support.clusters import _free_port
 
 CENTURY_S = 100 * 365 * 86_400
 

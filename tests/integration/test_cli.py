@@ -17,8 +17,8 @@ import pytest
 
 from raftkafka.cli.up.layout import NodePlace, plan, prepare
 from raftkafka.cli.up.processes import Children
-from tests.cluster_fixtures import QUICK
-from tests.clusters import _free_ports
+from tests.support.cluster_fixtures import QUICK
+from tests.support.clusters import _free_ports
 
 pytestmark = pytest.mark.integration
 

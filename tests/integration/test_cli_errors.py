@@ -15,7 +15,7 @@ import pytest
 from raftkafka.client import Consumer, Producer, TopicPartition
 from raftkafka.record.compression import codec_of
 from raftkafka.record.header import iter_headers
-from tests.clusters import Cluster
+from tests.support.clusters import Cluster
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator

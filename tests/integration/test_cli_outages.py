@@ -9,9 +9,9 @@ import re
 import pytest
 
 from raftkafka.client import Admin, Producer, TopicPartition
-from tests.clusters import eventually
-from tests.commands import RK, SCRIPTS, run
-from tests.secure_cluster import AUTHORIZER
+from tests.support.clusters import eventually
+from tests.support.commands import RK, SCRIPTS, run
+from tests.support.secure_cluster import AUTHORIZER
 
 pytestmark = pytest.mark.integration
 

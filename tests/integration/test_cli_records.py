@@ -14,7 +14,7 @@ import pytest
 
 from raftkafka.client.producer.producer import Producer
 from raftkafka.testing import BlockingCluster
-from tests.clusters import _free_port
+from tests.support.clusters import _free_port
 
 pytestmark = pytest.mark.integration
 

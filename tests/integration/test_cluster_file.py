@@ -15,10 +15,10 @@ from raftkafka.client import Admin
 from raftkafka.model.api.topics import NewTopic
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.rights import AclBinding, AclOperation, AclPermission, AclResourceType
-from tests import backups
-from tests.clusters import ROOT, eventually
-from tests.linked import link_to
-from tests.secure_cluster import AUTHORIZER, PASSWORD, SecureCluster
+from tests.support import backups
+from tests.support.clusters import ROOT, eventually
+from tests.support.linked import link_to
+from tests.support.secure_cluster import AUTHORIZER, PASSWORD, SecureCluster
 
 pytestmark = pytest.mark.integration
 

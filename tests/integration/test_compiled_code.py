@@ -9,8 +9,8 @@ import pytest
 
 from raftkafka import compiled
 from raftkafka.cli.up.layout import HOST
-from tests.clusters import eventually
 from tests.integration.test_risks import rk
+from tests.support.clusters import eventually
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(240)]
 

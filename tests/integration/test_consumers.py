@@ -18,11 +18,11 @@ from typing import TYPE_CHECKING, Any, Final
 import pytest
 
 from raftkafka.client import Admin, Consumer, Producer, TopicPartition
-from tests.consumer_lives import ROOT, Line, Nursery, lines_of
+from tests.support.consumer_lives import ROOT, Line, Nursery, lines_of
 
 if TYPE_CHECKING:
-    from tests.cluster_fixtures import ClusterFactory
-    from tests.clusters import Cluster
+    from tests.support.cluster_fixtures import ClusterFactory
+    from tests.support.clusters import Cluster
 
 pytestmark = pytest.mark.integration
 

@@ -20,10 +20,10 @@ from raftkafka.model.api.share_fetch import ShareFetch
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.file_region import TRUSTED_S
 from raftkafka.storage.batches import walk
-from tests.clusters import Cluster, eventually
 from tests.integration.raw_consumer import RawConsumer
 from tests.integration.share_members import Worker
 from tests.integration.test_damage import flip_bit
+from tests.support.clusters import Cluster, eventually
 
 pytestmark = pytest.mark.integration
 

@@ -17,16 +17,16 @@ from raftkafka.cli.up.layout import HOST
 from raftkafka.client import Admin, Consumer, Producer, TopicPartition
 from raftkafka.model.api.quotas import QuotaAlteration, QuotaEntityPart, QuotaOperation
 from raftkafka.model.errors import RaftKafkaError
-from tests.backups import with_backup
-from tests.clusters import PATIENCE_S
-from tests.dashboards import PanelQuery, panel_queries
-from tests.failing_jobs import JOBS, QUEUE, create_letters, create_queue, work
-from tests.linked import LINK, link_to
-from tests.prometheus_server import Prometheus, shortened, why_no_prometheus
+from tests.support.backups import with_backup
+from tests.support.clusters import PATIENCE_S
+from tests.support.dashboards import PanelQuery, panel_queries
+from tests.support.failing_jobs import JOBS, QUEUE, create_letters, create_queue, work
+from tests.support.linked import LINK, link_to
+from tests.support.prometheus_server import Prometheus, shortened, why_no_prometheus
 
 if TYPE_CHECKING:
-    from tests.cluster_fixtures import ClusterFactory
-    from tests.clusters import Cluster
+    from tests.support.cluster_fixtures import ClusterFactory
+    from tests.support.clusters import Cluster
 
 pytestmark = [pytest.mark.integration, pytest.mark.release, pytest.mark.timeout(300)]
 

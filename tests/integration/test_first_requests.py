@@ -6,8 +6,8 @@ from contextlib import ExitStack
 
 import pytest
 
-from tests.clusters import eventually
-from tests.kafka_link import PATIENCE_MS, Link, batch
+from tests.support.clusters import eventually
+from tests.support.kafka_link import PATIENCE_MS, Link, batch
 
 
 def write(link, topic, partition):

@@ -11,11 +11,11 @@ from raftkafka import testing
 from raftkafka.client import Admin, AlterableConfig, ApiError, ConfigResource, ResourceType
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.rights import AclBinding, AclOperation, AclResourceType
-from tests.clusters import eventually
 from tests.group_configs.questions import RECORDED, SETTINGS, answers_at
-from tests.http_client import Browser
 from tests.integration.test_scripts_cluster import run
-from tests.secure_cluster import PASSWORD, SecureCluster
+from tests.support.clusters import eventually
+from tests.support.http_client import Browser
+from tests.support.secure_cluster import PASSWORD, SecureCluster
 
 pytestmark = pytest.mark.integration
 

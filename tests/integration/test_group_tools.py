@@ -12,7 +12,7 @@ import pytest
 from raftkafka.client import Admin, ApiError, Producer, ToLatest, TopicPartition
 from raftkafka.testing import Cluster
 from tests.integration.test_scripts_cluster import run
-from tests.stuck_group import LONG_SESSIONS, stuck_group
+from tests.support.stuck_group import LONG_SESSIONS, stuck_group
 
 pytestmark = pytest.mark.integration
 

@@ -13,11 +13,11 @@ import pytest
 
 from raftkafka.cli.up.layout import HOST
 from raftkafka.client import Admin, Consumer, TopicPartition
-from tests.http_client import Browser
+from tests.support.http_client import Browser
 
 if TYPE_CHECKING:
-    from tests.cluster_fixtures import ClusterFactory
-    from tests.clusters import Cluster
+    from tests.support.cluster_fixtures import ClusterFactory
+    from tests.support.clusters import Cluster
 
 pytestmark = pytest.mark.integration
 

@@ -7,11 +7,11 @@ import pytest_asyncio
 
 from raftkafka.client import Producer, TopicPartition
 from raftkafka.schemas.client import RegistryClient
-from tests.clusters import eventually
 from tests.integration.test_http_rights import Shop
-from tests.registries import turn_on
-from tests.secure_cluster import SecureCluster
-from tests.share_queue import configure, kafkas_headers
+from tests.support.clusters import eventually
+from tests.support.registries import turn_on
+from tests.support.secure_cluster import SecureCluster
+from tests.support.share_queue import configure, kafkas_headers
 
 pytestmark = [pytest.mark.integration, pytest.mark.asyncio(loop_scope="module"), pytest.mark.timeout(180)]
 

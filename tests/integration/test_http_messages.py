@@ -9,11 +9,11 @@ import pytest
 
 from raftkafka.client import Consumer, Producer, TopicPartition
 from raftkafka.client.consumer.marking import MarkingConsumer
-from tests.clusters import PATIENCE_S, eventually
-from tests.http_client import Browser, EventSource
+from tests.support.clusters import PATIENCE_S, eventually
+from tests.support.http_client import Browser, EventSource
 
 if TYPE_CHECKING:
-    from tests.clusters import Cluster
+    from tests.support.clusters import Cluster
 
 pytestmark = pytest.mark.integration
 

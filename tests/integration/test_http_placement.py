@@ -9,11 +9,11 @@ import pytest
 
 from raftkafka.client import Admin, ConfigResource, ElectionType, TopicPartition
 from raftkafka.model.api.configs import AlterableConfig, ConfigSource, ResourceType
-from tests.clusters import eventually
-from tests.http_client import Browser
+from tests.support.clusters import eventually
+from tests.support.http_client import Browser
 
 if TYPE_CHECKING:
-    from tests.clusters import Cluster
+    from tests.support.clusters import Cluster
 
 pytestmark = pytest.mark.integration
 

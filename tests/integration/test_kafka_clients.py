@@ -10,9 +10,9 @@ import pytest
 from kazoo.client import KazooClient
 
 from raftkafka.client import Admin, Consumer
-from tests import kafka_clients
-from tests.clusters import eventually
-from tests.kafka_clients import CONFLUENT, KAFKA_PYTHON
+from tests.support import kafka_clients
+from tests.support.clusters import eventually
+from tests.support.kafka_clients import CONFLUENT, KAFKA_PYTHON
 
 
 @pytest.mark.release

@@ -22,7 +22,7 @@ from kazoo.protocol.states import EventType, WatchedEvent, ZnodeStat
 from kazoo.recipe.cache import TreeCache
 
 from raftkafka.client import Admin
-from tests.clusters import PATIENCE_S, POLL_S, Cluster, _free_port
+from tests.support.clusters import PATIENCE_S, POLL_S, Cluster, _free_port
 
 pytestmark = pytest.mark.integration
 

@@ -12,8 +12,8 @@ import confluent_kafka
 import pytest
 
 from raftkafka.client import Admin, OffsetAndMetadata, TopicPartition
-from tests.clusters import PATIENCE_S, PROGRAM, ROOT, eventually
-from tests.secure_cluster import AUTHORIZER
+from tests.support.clusters import PATIENCE_S, PROGRAM, ROOT, eventually
+from tests.support.secure_cluster import AUTHORIZER
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(600)]
 

@@ -15,7 +15,7 @@ from raftkafka.model.ids import PartitionIndex, TopicId
 from raftkafka.record.build import encode_values
 
 if TYPE_CHECKING:
-    from tests.clusters import Cluster, ClusterFactory
+    from tests.support.clusters import Cluster, ClusterFactory
 
 pytestmark = pytest.mark.integration
 

@@ -13,10 +13,10 @@ from raftkafka.cli.up.layout import HOST
 from raftkafka.client import Admin, Producer
 from raftkafka.model.rights import AclBinding, AclOperation, AclResourceType
 from raftkafka.testing.ports import ReservedPort
-from tests.clusters import PATIENCE_S, PROGRAM, Cluster, eventually
 from tests.conformance.links.commands import LinkCommand
 from tests.conformance.links.kafka_clusters import write_properties
-from tests.secure_cluster import PASSWORD, SUPER, SecureCluster
+from tests.support.clusters import PATIENCE_S, PROGRAM, Cluster, eventually
+from tests.support.secure_cluster import PASSWORD, SUPER, SecureCluster
 
 pytestmark = [pytest.mark.integration, pytest.mark.release, pytest.mark.timeout(300)]
 

@@ -19,9 +19,9 @@ from raftkafka.metadata.commands import SetMirror
 from raftkafka.model.api.links import LinkState, MirrorState
 from raftkafka.model.api.topics import NewTopic
 from raftkafka.testing import Cluster
-from tests.cluster_fixtures import QUICK
-from tests.clusters import PROGRAM, ROOT, eventually
 from tests.integration.test_mirrors import SMALL, T0, Sites, sites
+from tests.support.cluster_fixtures import QUICK
+from tests.support.clusters import PROGRAM, ROOT, eventually
 
 __all__ = ["sites"]
 

@@ -8,9 +8,9 @@ from raftkafka.broker.handlers.committed_offsets import ANSWER_MAX_CHARS
 from raftkafka.cli.up.layout import HOST
 from raftkafka.client import Admin, OffsetAndMetadata, TopicPartition
 from raftkafka.model.api.links import LinkSettings
-from tests.clusters import Cluster, eventually
 from tests.conformance.links.gateway import Gateway
-from tests.linked import LINK, write
+from tests.support.clusters import Cluster, eventually
+from tests.support.linked import LINK, write
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(300)]
 

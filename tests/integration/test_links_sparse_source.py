@@ -13,8 +13,8 @@ from raftkafka.client import Admin, TopicPartition
 from raftkafka.model.api.links import LinkSettings
 from raftkafka.model.api.partitions import NewPartitions
 from raftkafka.wire.kafka import client as wire
-from tests.clusters import Cluster, eventually
-from tests.linked import LINK, RECORDS, caught_up, write
+from tests.support.clusters import Cluster, eventually
+from tests.support.linked import LINK, RECORDS, caught_up, write
 
 pytestmark = [pytest.mark.integration, pytest.mark.release, pytest.mark.timeout(300)]
 

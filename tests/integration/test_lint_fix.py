@@ -9,7 +9,7 @@ import pytest
 
 from raftkafka.cli.main import main
 from raftkafka.client import Admin
-from tests.clusters import _free_ports, ended, eventually, launch
+from tests.support.clusters import _free_ports, ended, eventually, launch
 
 pytestmark = pytest.mark.integration
 

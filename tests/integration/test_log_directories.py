@@ -10,10 +10,10 @@ from urllib.request import urlopen
 import pytest
 
 from raftkafka.cli.up.layout import HOST
-from tests.removing import remove_in_use
+from tests.support.removing import remove_in_use
 
 if TYPE_CHECKING:
-    from tests.clusters import Cluster
+    from tests.support.clusters import Cluster
 
 pytestmark = pytest.mark.integration
 

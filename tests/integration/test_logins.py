@@ -8,9 +8,9 @@ from pathlib import Path
 
 import pytest
 
-from tests.clusters import Cluster
-from tests.kafka_link import Link
-from tests.secure_cluster import SecureCluster
+from tests.support.clusters import Cluster
+from tests.support.kafka_link import Link
+from tests.support.secure_cluster import SecureCluster
 
 pytestmark = pytest.mark.release
 

@@ -15,11 +15,11 @@ from raftkafka.cli.up.layout import HOST
 from raftkafka.client import Admin, ApiError, Consumer, TopicPartition
 from raftkafka.model.api import name_of, requests
 from raftkafka.model.errors import ErrorCode
-from tests.removing import remove_in_use
+from tests.support.removing import remove_in_use
 
 if TYPE_CHECKING:
-    from tests.cluster_fixtures import ClusterFactory
-    from tests.clusters import Cluster
+    from tests.support.cluster_fixtures import ClusterFactory
+    from tests.support.clusters import Cluster
 
 pytestmark = pytest.mark.integration
 

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from tests.failing_jobs import JOBS, QUEUE, create_letters, create_queue, send, work
 from tests.integration.test_metrics import scrape
+from tests.support.failing_jobs import JOBS, QUEUE, create_letters, create_queue, send, work
 
 pytestmark = [pytest.mark.integration, pytest.mark.release]
 

@@ -18,13 +18,13 @@ from raftkafka.cli.up.layout import HOST
 from raftkafka.client import Admin, Consumer
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.rights import CLUSTER_NAME, AclBinding, AclOperation, AclPermission, AclResourceType
-from tests.cluster_fixtures import ClusterFactory
-from tests.clusters import PATIENCE_S, _free_port
-from tests.http_client import Browser
 from tests.integration.test_callers import as_user
-from tests.named_callers import creatable, has_ipv6, presenting, rule
-from tests.secure_cluster import PASSWORD, SUPER, SecureCluster
-from tests.subjects import UTF8, certify, former_spelling, java_spelling, with_email
+from tests.support.cluster_fixtures import ClusterFactory
+from tests.support.clusters import PATIENCE_S, _free_port
+from tests.support.http_client import Browser
+from tests.support.named_callers import creatable, has_ipv6, presenting, rule
+from tests.support.secure_cluster import PASSWORD, SUPER, SecureCluster
+from tests.support.subjects import UTF8, certify, former_spelling, java_spelling, with_email
 
 pytestmark = [pytest.mark.integration, pytest.mark.asyncio(loop_scope="module"), pytest.mark.timeout(120)]
 

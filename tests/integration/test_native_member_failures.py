@@ -9,8 +9,8 @@ import pytest
 
 from raftkafka.client import Admin, ApiError, Consumer, Producer, TransactionAbortedError
 from raftkafka.testing import BlockingCluster, Cluster
-from tests.clusters import eventually
 from tests.integration.test_native_consumer_protocol import Team
+from tests.support.clusters import eventually
 
 pytestmark = [pytest.mark.integration, pytest.mark.release]
 

@@ -20,12 +20,12 @@ from raftkafka.client import (
 from raftkafka.model.errors import ErrorCode
 from raftkafka.record.header import iter_headers
 from raftkafka.record.iterate import decode_values
-from tests.clusters import PATIENCE_S
+from tests.support.clusters import PATIENCE_S
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from tests.clusters import Cluster
+    from tests.support.clusters import Cluster
 
 pytestmark = pytest.mark.integration
 

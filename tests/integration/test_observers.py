@@ -10,7 +10,7 @@ import pytest
 from raftkafka.client import Admin, Producer
 
 if TYPE_CHECKING:
-    from tests.clusters import Cluster
+    from tests.support.clusters import Cluster
 
 pytestmark = pytest.mark.integration
 

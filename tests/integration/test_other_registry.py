@@ -13,8 +13,8 @@ from raftkafka.schemas.decoder import Decoder
 from raftkafka.schemas.errors import Code, RegistryError
 from raftkafka.schemas.sandbox import Sandbox
 from raftkafka.schemas.transport import http_transport
-from tests.cluster_fixtures import QUICK
-from tests.registries import turn_on
+from tests.support.cluster_fixtures import QUICK
+from tests.support.registries import turn_on
 
 pytestmark = pytest.mark.integration
 

@@ -9,10 +9,10 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from raftkafka.cli.up.layout import HOST
-from tests.prometheus_server import Prometheus, shortened, why_no_prometheus
+from tests.support.prometheus_server import Prometheus, shortened, why_no_prometheus
 
 if TYPE_CHECKING:
-    from tests.clusters import Cluster
+    from tests.support.clusters import Cluster
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(300)]
 

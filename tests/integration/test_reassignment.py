@@ -7,11 +7,11 @@ from typing import TYPE_CHECKING
 import pytest
 
 from raftkafka.client import Admin, NewPartitions, TopicPartition
-from tests.clusters import eventually
+from tests.support.clusters import eventually
 
 if TYPE_CHECKING:
-    from tests.cluster_fixtures import ClusterFactory
-    from tests.clusters import Cluster
+    from tests.support.cluster_fixtures import ClusterFactory
+    from tests.support.clusters import Cluster
 
 pytestmark = pytest.mark.integration
 

@@ -14,9 +14,9 @@ from raftkafka.client.admin import redrive_turns
 from raftkafka.client.admin.dead_letters import RECORDS_MAX
 from raftkafka.client.admin.share_groups import ShareGroups
 from raftkafka.testing import Cluster
-from tests.clusters import eventually
 from tests.integration.test_scripts_cluster import SCRIPTS
-from tests.share_queue import JOBS, LETTERS, configure, kafkas_headers, worker
+from tests.support.clusters import eventually
+from tests.support.share_queue import JOBS, LETTERS, configure, kafkas_headers, worker
 
 pytestmark = pytest.mark.integration
 

@@ -11,10 +11,10 @@ from raftkafka.client.admin import redrive_compaction
 from raftkafka.model import dead_letters
 from raftkafka.model.rights import AclBinding, AclOperation, AclResourceType
 from raftkafka.testing import Cluster
-from tests.clusters import eventually
 from tests.integration.test_scripts_cluster import run
-from tests.secure_cluster import PASSWORD, SecureCluster
-from tests.share_queue import JOBS, LETTERS, busy_queue, configure, kafkas_headers
+from tests.support.clusters import eventually
+from tests.support.secure_cluster import PASSWORD, SecureCluster
+from tests.support.share_queue import JOBS, LETTERS, busy_queue, configure, kafkas_headers
 
 pytestmark = pytest.mark.integration
 

@@ -14,10 +14,10 @@ from raftkafka.cli.certs import issue_into
 from raftkafka.client import AclBinding, AclOperation, AclResourceType, Admin, ApiError, ErrorCode, TopicPartition
 from raftkafka.model.api.registry import AskRegistry, AskRegistryResponse, SyncSchemas, SyncSchemasResponse
 from raftkafka.model.api.topics import NewTopic
-from tests.cluster_fixtures import QUICK, assert_no_traceback
-from tests.clusters import eventually
-from tests.registries import turn_on
-from tests.secure_cluster import PASSWORD, SUPER, SecureCluster
+from tests.support.cluster_fixtures import QUICK, assert_no_traceback
+from tests.support.clusters import eventually
+from tests.support.registries import turn_on
+from tests.support.secure_cluster import PASSWORD, SUPER, SecureCluster
 
 pytestmark = pytest.mark.integration
 

@@ -8,8 +8,8 @@ import signal
 import httpx2
 import pytest
 
-from tests.cluster_fixtures import QUICK
-from tests.registries import turn_on
+from tests.support.cluster_fixtures import QUICK
+from tests.support.registries import turn_on
 
 pytestmark = pytest.mark.integration
 

@@ -15,7 +15,7 @@ import pytest
 from raftkafka.client import Consumer, Producer, TopicPartition
 from raftkafka.model.api.fetch import Fetch, FetchPartition
 from raftkafka.model.api.produce import Produce, ProducePartition
-from tests.clusters import Cluster
+from tests.support.clusters import Cluster
 
 pytestmark = pytest.mark.integration
 

@@ -11,7 +11,7 @@ from raftkafka.model.errors import ErrorCode
 from raftkafka.storage.directory.log_directory import CLEAN_SHUTDOWN_FILE
 
 if TYPE_CHECKING:
-    from tests.clusters import Cluster
+    from tests.support.clusters import Cluster
 
 pytestmark = pytest.mark.integration
 

@@ -15,12 +15,12 @@ from raftkafka.client import Admin
 from raftkafka.model.errors import ConfigurationError, RaftKafkaError, StartupError
 from raftkafka.node.main import load_settings
 from raftkafka.offline.restoring import begin, join, look
-from tests.clusters import ROOT
+from tests.support.clusters import ROOT
 
 if TYPE_CHECKING:
     from raftkafka.model.settings.values import Settings
-    from tests.cluster_fixtures import ClusterFactory
-    from tests.clusters import Cluster
+    from tests.support.cluster_fixtures import ClusterFactory
+    from tests.support.clusters import Cluster
 
 pytestmark = pytest.mark.integration
 

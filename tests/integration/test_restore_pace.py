@@ -11,7 +11,7 @@ from raftkafka.broker.backup import filling, saving
 from raftkafka.broker.backup.reader import Reader
 from raftkafka.client import Admin, Producer
 from raftkafka.testing import Cluster
-from tests.backups import restore, until_saved, with_backup
+from tests.support.backups import restore, until_saved, with_backup
 
 pytestmark = pytest.mark.integration
 

@@ -14,8 +14,8 @@ from raftkafka.cli.up.layout import HOST
 from raftkafka.client import Admin, Producer, TopicPartition
 from raftkafka.model.features import SUPPORTED
 from raftkafka.model.topics import INTERNAL_TOPICS, TRANSACTIONS_TOPIC
-from tests.clusters import eventually
 from tests.integration.test_cli_errors import rk as run_rk
+from tests.support.clusters import eventually
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(240)]
 

@@ -12,7 +12,7 @@ import pytest
 from raftkafka.client import Consumer, TopicPartition
 
 if TYPE_CHECKING:
-    from tests.clusters import Cluster, ClusterFactory
+    from tests.support.clusters import Cluster, ClusterFactory
 
 pytestmark = pytest.mark.integration
 

@@ -12,11 +12,11 @@ import pytest
 
 from raftkafka.cli.up.layout import HOST
 from raftkafka.client import Admin
-from tests import slow_names
+from tests.support import slow_names
 
 if TYPE_CHECKING:
-    from tests.cluster_fixtures import ClusterFactory
-    from tests.clusters import Cluster
+    from tests.support.cluster_fixtures import ClusterFactory
+    from tests.support.clusters import Cluster
 
 pytestmark = [pytest.mark.integration, pytest.mark.release]
 
@@ -133,7 +133,7 @@ async def test_slow_names_delay_a_cluster_but_do_not_stop_it(
 ) -> None:
     monkeypatch.setattr(socket, "getaddrinfo", slow_names.slow(socket.getaddrinfo))
     cluster = new_cluster(3, AUTOMATIC)
-    cluster.program = ("-m", "tests.slow_names")
+    cluster.program = ("-m", "tests.support.slow_names")
     voters = ",".join(f"{each.node_id}@node{each.node_id}.test:{each.ports.raft}" for each in cluster.places)
     for place in cluster.places:
         settings = {
@@ -159,7 +159,7 @@ async def test_slow_names_delay_a_cluster_but_do_not_stop_it(
 
 async def test_a_node_that_waits_for_its_own_name_stops_on_sigterm(new_cluster: ClusterFactory) -> None:
     cluster = new_cluster(3, {"allow.insecure.listeners": "true"})
-    cluster.program = ("-m", "tests.slow_names")
+    cluster.program = ("-m", "tests.support.slow_names")
     cluster.configure(1, {"controller.listener": f"CONTROLLER://never.test:{cluster.place(1).ports.raft}"})
     cluster.start(1)
     await cluster.logged(1, "cannot listen on never.test yet")

@@ -21,9 +21,9 @@ from raftkafka.client import Admin, ApiError, TopicPartition
 from raftkafka.model.api.partitions import NewPartitions
 from raftkafka.model.api.topics import DeleteTopics, DeleteTopicsResponse, TopicToDelete
 from raftkafka.model.errors import ErrorCode
-from tests.clusters import PATIENCE_S, PROGRAM, ROOT, _free_port, eventually
 from tests.conformance.links.commands import WITH_ACLS, LinkCommand
-from tests.registries import turn_on
+from tests.support.clusters import PATIENCE_S, PROGRAM, ROOT, _free_port, eventually
+from tests.support.registries import turn_on
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(600)]
 

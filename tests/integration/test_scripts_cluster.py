@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.clusters import Cluster
+from tests.support.clusters import Cluster
 
 pytestmark = pytest.mark.integration
 

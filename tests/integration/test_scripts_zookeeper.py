@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.clusters import PATIENCE_S, Cluster, _free_port, eventually
+from tests.support.clusters import PATIENCE_S, Cluster, _free_port, eventually
 
 pytestmark = pytest.mark.integration
 

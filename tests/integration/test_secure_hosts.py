@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 
 from tests.chaos.hosts import Hosts, why_no_hosts
-from tests.clusters import ROOT, ended, eventually, launch
+from tests.support.clusters import ROOT, ended, eventually, launch
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(240)]
 

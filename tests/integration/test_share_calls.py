@@ -12,8 +12,8 @@ from raftkafka.broker.shares.calls import IN_VAIN_MAX
 from raftkafka.client import Producer
 from raftkafka.model.api.share_calls import CallShareMembers, ShareCall
 from raftkafka.testing import Cluster
-from tests.clusters import PATIENCE_S, eventually
 from tests.integration.test_share_groups import EARLIEST, queue
+from tests.support.clusters import PATIENCE_S, eventually
 
 __all__ = ["queue"]
 pytestmark = pytest.mark.integration

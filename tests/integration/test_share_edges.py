@@ -9,9 +9,9 @@ import pytest
 from raftkafka.broker.shares import letters, reading
 from raftkafka.broker.shares.fetching import ShareFetching
 from raftkafka.client import Producer
-from tests.clusters import eventually
 from tests.integration.share_members import REJECT, RELEASE
 from tests.integration.test_share_groups import EARLIEST, LETTERS, TAKES_LETTERS, numbered, offsets, queue
+from tests.support.clusters import eventually
 
 pytestmark = pytest.mark.integration
 

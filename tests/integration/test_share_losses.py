@@ -16,7 +16,6 @@ from raftkafka.model.api.share_fetch import CLOSE_EPOCH, RECORD_LIMIT
 from raftkafka.model.api.share_state import DescribeSharePartitions, SharePlace
 from raftkafka.model.errors import ErrorCode
 from raftkafka.testing import Cluster
-from tests.clusters import eventually
 from tests.integration.share_members import ACCEPT, GAP, REJECT, RELEASE, Worker
 from tests.integration.test_share_groups import (  # noqa: F401 - `queue` is a fixture
     EARLIEST,
@@ -29,6 +28,7 @@ from tests.integration.test_share_groups import (  # noqa: F401 - `queue` is a f
     reset,
     state,
 )
+from tests.support.clusters import eventually
 
 pytestmark = [pytest.mark.long, pytest.mark.integration]
 # ruff: noqa: F811

@@ -10,10 +10,10 @@ import pytest
 
 from raftkafka.client import Admin, Producer
 from raftkafka.testing import Cluster
-from tests.clusters import eventually
 from tests.integration.share_members import REJECT
 from tests.integration.test_scripts_cluster import run
-from tests.share_queue import CONFIGS, JOBS, LETTERS, TAKES_LETTERS, busy_queue, configure, worker
+from tests.support.clusters import eventually
+from tests.support.share_queue import CONFIGS, JOBS, LETTERS, TAKES_LETTERS, busy_queue, configure, worker
 
 pytestmark = [pytest.mark.integration, pytest.mark.release]
 

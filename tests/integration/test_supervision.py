@@ -13,10 +13,10 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from tests.clusters import PATIENCE_S
+from tests.support.clusters import PATIENCE_S
 
 if TYPE_CHECKING:
-    from tests.cluster_fixtures import ClusterFactory
+    from tests.support.cluster_fixtures import ClusterFactory
 
 pytestmark = pytest.mark.integration
 

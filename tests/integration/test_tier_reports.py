@@ -14,10 +14,10 @@ from raftkafka.cli.up.layout import HOST
 from raftkafka.client import Admin, ApiError, Consumer, ErrorCode, Producer, ShareConsumer, TopicPartition
 from raftkafka.model.rights import CLUSTER_NAME, AclBinding, AclOperation, AclResourceType
 from raftkafka.testing import Cluster
-from tests.clusters import eventually
 from tests.integration.test_risks import rk
-from tests.secure_cluster import PASSWORD, SUPER, SecureCluster
-from tests.tiers import TIERED, objects_in, until_remote, with_store
+from tests.support.clusters import eventually
+from tests.support.secure_cluster import PASSWORD, SUPER, SecureCluster
+from tests.support.tiers import TIERED, objects_in, until_remote, with_store
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(300)]
 

@@ -13,12 +13,12 @@ from raftkafka.model.api.share_fetch import RECORD_LIMIT, ShareFetch
 from raftkafka.model.errors import ErrorCode
 from raftkafka.storage.read.log_reads import LogReads
 from raftkafka.testing import Cluster
-from tests.clusters import eventually
 from tests.integration.share_members import ACCEPT, REJECT, RELEASE, Worker
 from tests.integration.store_faults import configure, downloads  # noqa: F401 - `downloads` is a fixture
 from tests.integration.test_share_groups import EARLIEST, LETTERS, TAKES_LETTERS, Queue, offsets, state
 from tests.integration.test_share_losses import HOUR_MS, ages_s, delete, lost, tidy
-from tests.tiers import TIERED, objects_in, until_remote, with_store
+from tests.support.clusters import eventually
+from tests.support.tiers import TIERED, objects_in, until_remote, with_store
 
 pytestmark = [pytest.mark.long, pytest.mark.integration]
 # ruff: noqa: F811

@@ -15,10 +15,10 @@ from raftkafka.adapters.tracing import OpenTelemetryTracer
 from raftkafka.adapters.tracing.export import otlp_exporter
 from raftkafka.client import Consumer, Producer, TopicPartition
 from raftkafka.client.tracing import TracedProducer, process
-from tests.spans import collector
+from tests.support.spans import collector
 
 if TYPE_CHECKING:
-    from tests.cluster_fixtures import ClusterFactory
+    from tests.support.cluster_fixtures import ClusterFactory
 
 pytestmark = pytest.mark.integration
 

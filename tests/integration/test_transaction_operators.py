@@ -13,13 +13,13 @@ from typing import TYPE_CHECKING
 import pytest
 
 from raftkafka.client import AbortTransactionSpec, Admin, ApiError, TopicPartition
-from tests.clusters import PATIENCE_S, ROOT, eventually
-from tests.http_client import Browser
-from tests.open_transactions import leave_hanging, open_transaction
+from tests.support.clusters import PATIENCE_S, ROOT, eventually
+from tests.support.http_client import Browser
+from tests.support.open_transactions import leave_hanging, open_transaction
 
 if TYPE_CHECKING:
-    from tests.cluster_fixtures import ClusterFactory
-    from tests.clusters import Cluster
+    from tests.support.cluster_fixtures import ClusterFactory
+    from tests.support.clusters import Cluster
 
 pytestmark = pytest.mark.integration
 

@@ -5,7 +5,7 @@ import sys
 
 import pytest
 
-from tests.clusters import PATIENCE_S, ROOT
+from tests.support.clusters import PATIENCE_S, ROOT
 
 pytestmark = pytest.mark.integration
 

@@ -16,12 +16,12 @@ from urllib.request import ProxyHandler, build_opener
 
 import pytest
 
-from tests.clusters import PATIENCE_S, ROOT, claim_block
 from tests.pages.blocks import blocks
+from tests.support.clusters import PATIENCE_S, ROOT, claim_block
 
 RK = str(Path(sys.executable).with_name("rk"))
 PORT = claim_block(range(28_000, 32_000, 200)) + 1
-"""Above the ports of `tests.clusters`, because `rk up` needs consecutive ports."""
+"""Above the ports of `tests.support.clusters`, because `rk up` needs consecutive ports."""
 
 
 class Up:

@@ -14,8 +14,8 @@ from pathlib import Path
 import pytest
 
 from raftkafka.client import Admin, Consumer, Producer, TopicPartition
-from tests.clusters import eventually
 from tests.integration.test_observers import only_three_vote
+from tests.support.clusters import eventually
 
 pytestmark = [pytest.mark.integration, pytest.mark.release]
 

@@ -13,7 +13,7 @@ from raftkafka.model.features import SUPPORTED
 from tests.integration.test_observers import only_three_vote
 
 if TYPE_CHECKING:
-    from tests.clusters import Cluster
+    from tests.support.clusters import Cluster
 
 pytestmark = pytest.mark.integration
 

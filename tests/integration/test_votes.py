@@ -12,10 +12,10 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from raftkafka.cli.up.layout import HOST
-from tests.clusters import PROGRAM, ROOT
+from tests.support.clusters import PROGRAM, ROOT
 
 if TYPE_CHECKING:
-    from tests.clusters import Cluster
+    from tests.support.clusters import Cluster
 
 pytestmark = pytest.mark.integration
 

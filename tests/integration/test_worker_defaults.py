@@ -12,8 +12,8 @@ import pytest
 
 from raftkafka.client import BlockingProducer, Producer, ShareConsumer, WrongThreadError
 from raftkafka.testing import Cluster
-from tests.clusters import PATIENCE_S
-from tests.worker_queue import SHORT_LOCK, Queue, accept, polled, until
+from tests.support.clusters import PATIENCE_S
+from tests.support.worker_queue import SHORT_LOCK, Queue, accept, polled, until
 
 pytestmark = pytest.mark.integration
 

@@ -6,9 +6,9 @@ import subprocess
 import pytest
 
 from raftkafka.client import Admin
-from tests.clusters import PATIENCE_S
 from tests.integration.test_scripts_zookeeper import SCRIPTS
-from tests.secure_cluster import AUTHORIZER
+from tests.support.clusters import PATIENCE_S
+from tests.support.secure_cluster import AUTHORIZER
 
 pytestmark = [pytest.mark.integration, pytest.mark.release]
 

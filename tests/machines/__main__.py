@@ -15,8 +15,8 @@ from tests.console.conftest import why_not as why_no_browser
 from tests.machines.site import Site
 from tests.machines.story import Story
 from tests.machines.upgrade import Upgrade
-from tests.prometheus_server import why_no_prometheus
-from tests.skips import is_refused
+from tests.support.prometheus_server import why_no_prometheus
+from tests.support.skips import is_refused
 from tests.systemd.archive import make_archive
 from tests.systemd.machine import why_no_machine
 

@@ -16,9 +16,9 @@ from typing import Final
 
 from playwright.async_api import Browser, Request, async_playwright
 
-from tests.clusters import eventually
 from tests.console.browser import Visitor
 from tests.console.conftest import CHROMIUM
+from tests.support.clusters import eventually
 
 APP: Final = Path(__file__).parents[2] / "raftkafka/console/static/js/app.js"
 PATIENCE_MS: Final = 120_000

@@ -9,7 +9,7 @@ from typing import Any, Final
 
 from tests.machines.site import shell
 from tests.machines.waiting import until_none
-from tests.prometheus_server import shortened
+from tests.support.prometheus_server import shortened
 from tests.systemd.machine import Machine
 
 ADDRESS: Final = "localhost:9090"

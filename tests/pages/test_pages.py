@@ -13,10 +13,10 @@ from typing import Final
 import pytest
 
 from deploy.dist import LOCKED
-from tests.clusters import ROOT
 from tests.pages.blocks import RUN, TEXT, Block, blocks, statements
 from tests.pages.terminal import Machine, Terminal
 from tests.runbooks.pages import _commands, not_printed
+from tests.support.clusters import ROOT
 
 ELSEWHERE: Final = {
     "docs/operations/deploying.md": "tests/machines",

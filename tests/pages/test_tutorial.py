@@ -13,9 +13,9 @@ from typing import Final
 import pytest
 
 from tests.chaos.hosts import Hosts, why_no_hosts
-from tests.clusters import ROOT
 from tests.pages.terminal import Terminal
 from tests.runbooks.pages import Command, _commands, not_printed
+from tests.support.clusters import ROOT
 
 PAGE: Final = ROOT / "docs" / "guides" / "tutorial.md"
 SERVERS: Final = {

@@ -13,8 +13,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.clusters import PATIENCE_S, ROOT
 from tests.integration.test_up import PORT, Up, rk
+from tests.support.clusters import PATIENCE_S, ROOT
 
 pytestmark = pytest.mark.integration
 

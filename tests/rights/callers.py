@@ -30,12 +30,12 @@ from raftkafka.model.fields import KAFKA_ONLY
 from raftkafka.model.kafka_types import FlexibleWriter, Writer
 from raftkafka.wire.kafka.apis import APIS, VERSIONS
 from raftkafka.wire.kafka.layout import Form
-from tests.clusters import PATIENCE_S
-from tests.kafka_messages import REQUESTS, built, response_class
 from tests.rights.cluster import errors_in
 from tests.rights.needs import NODES_ONLY
 from tests.rights.scene import MECHANISM, PASSWORD
 from tests.rights.values import Shape
+from tests.support.clusters import PATIENCE_S
+from tests.support.kafka_messages import REQUESTS, built, response_class
 
 CLOSED = "the connection is closed"
 

@@ -9,9 +9,9 @@ import dataclasses
 from raftkafka.cli.up.layout import HOST
 from raftkafka.client.connection.connection import Connection
 from raftkafka.model.errors import ErrorCode
-from tests.clusters import Cluster, eventually
-from tests.registries import turn_on
-from tests.secure_cluster import AUTHORIZER
+from tests.support.clusters import Cluster, eventually
+from tests.support.registries import turn_on
+from tests.support.secure_cluster import AUTHORIZER
 
 
 class GuardedCluster(Cluster):

@@ -27,8 +27,8 @@ from raftkafka.model.api import (  # fmt: skip
 )
 from raftkafka.model.rights import AclFilter, ScramMechanism
 from raftkafka.security.scram import salted_password
-from tests import odd_batches
-from tests.clusters import eventually
+from tests.support import odd_batches
+from tests.support.clusters import eventually
 
 PASSWORD = "a password"
 MECHANISM = "SCRAM-SHA-256"

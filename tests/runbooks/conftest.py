@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
-from tests.cluster_fixtures import ClusterFactory, new_cluster, pytest_runtest_makereport
-from tests.clusters import Cluster
 from tests.runbooks.secured import SecuredCluster
+from tests.support.cluster_fixtures import ClusterFactory, new_cluster, pytest_runtest_makereport
+from tests.support.clusters import Cluster
 
 __all__ = ["new_cluster", "pytest_runtest_makereport"]
 

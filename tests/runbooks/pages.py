@@ -25,8 +25,8 @@ from types import MappingProxyType
 from typing import Final
 
 from raftkafka import __version__
-from tests.clusters import ROOT, Cluster, eventually
 from tests.runbooks.secured import SecuredCluster
+from tests.support.clusters import ROOT, Cluster, eventually
 
 NEXT_VERSION = f"{__version__}.post1"
 RUNBOOKS: Final = ROOT / "ops" / "runbooks"

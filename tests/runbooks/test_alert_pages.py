@@ -15,14 +15,14 @@ from raftkafka.cli.link.access import access_of
 from raftkafka.cli.scripts.settings import read_file
 from raftkafka.cli.security import client_properties as parsed
 from raftkafka.client import Admin, Consumer, TopicPartition
-from tests.cluster_fixtures import QUICK as QUICK_GROUPS
-from tests.clusters import Cluster
-from tests.failing_jobs import LETTERS, QUEUE, create_letters, create_queue, lose, work
-from tests.linked import LINK, caught_up, follow, stop_topic, throttle, write
-from tests.open_transactions import HOUR_MS, leave_hanging
-from tests.prometheus_server import RULES
 from tests.runbooks.pages import RUNBOOKS, Command, Runner, names, not_printed, steps
 from tests.runbooks.secured import client_properties, found
+from tests.support.cluster_fixtures import QUICK as QUICK_GROUPS
+from tests.support.clusters import Cluster
+from tests.support.failing_jobs import LETTERS, QUEUE, create_letters, create_queue, lose, work
+from tests.support.linked import LINK, caught_up, follow, stop_topic, throttle, write
+from tests.support.open_transactions import HOUR_MS, leave_hanging
+from tests.support.prometheus_server import RULES
 
 PAGES = sorted(
     {

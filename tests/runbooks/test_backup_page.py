@@ -10,12 +10,12 @@ from pathlib import Path
 import pytest
 
 from raftkafka.client import Admin, Producer
-from tests.backups import until_saved
-from tests.cluster_fixtures import ClusterFactory
-from tests.clusters import Cluster
 from tests.runbooks.pages import RUNBOOKS, Runner, names
 from tests.runbooks.secured import client_properties, found
 from tests.runbooks.test_planned_pages import PARTITIONS, PROPERTIES, commit, committed, prepared
+from tests.support.backups import until_saved
+from tests.support.cluster_fixtures import ClusterFactory
+from tests.support.clusters import Cluster
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(600)]
 

@@ -16,9 +16,9 @@ import pytest
 from raftkafka.cli.certs import issue_into
 from raftkafka.cli.up.layout import HOST
 from raftkafka.client import Admin, Producer
-from tests.cluster_fixtures import new_cluster, pytest_runtest_makereport
-from tests.clusters import Cluster, eventually
 from tests.runbooks.pages import RUNBOOKS, Runner, names
+from tests.support.cluster_fixtures import new_cluster, pytest_runtest_makereport
+from tests.support.clusters import Cluster, eventually
 
 __all__ = ["new_cluster", "pytest_runtest_makereport"]
 

@@ -10,10 +10,10 @@ import pytest
 from raftkafka.client import Admin
 from raftkafka.node.main import load_settings
 from raftkafka.offline.restoring import begin
-from tests.cluster_fixtures import ClusterFactory
 from tests.runbooks.pages import RUNBOOKS
 from tests.runbooks.secured import found
 from tests.runbooks.test_planned_pages import PARTITIONS, PROPERTIES, are_equal_on_all_disks, prepared, run
+from tests.support.cluster_fixtures import ClusterFactory
 
 pytestmark = [pytest.mark.integration, pytest.mark.release, pytest.mark.timeout(600)]
 

@@ -15,7 +15,6 @@ from typing import Final
 
 import pytest
 
-from tests.cluster_fixtures import ClusterFactory
 from tests.conformance.apache_kafka import JARS, JAVA
 from tests.conformance.links.commands import WITH_ACLS
 from tests.conformance.links.kafka_clusters import PASSWORD, Kafka44
@@ -25,6 +24,7 @@ from tests.runbooks.pages import RUNBOOKS, Command, Runner
 from tests.runbooks.pages import steps as steps_of
 from tests.runbooks.secured import found
 from tests.runbooks.test_planned_pages import run
+from tests.support.cluster_fixtures import ClusterFactory
 
 pytestmark = [
     pytest.mark.release,

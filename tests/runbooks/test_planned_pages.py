@@ -17,10 +17,10 @@ from raftkafka import __version__
 from raftkafka.client import Admin, ConfigResource, Consumer, Producer, ResourceType, TopicPartition
 from raftkafka.model.api.configs import AlterableConfig
 from raftkafka.model.features import SUPPORTED
-from tests.cluster_fixtures import ClusterFactory
-from tests.clusters import ROOT, Cluster
 from tests.runbooks.pages import NEXT_VERSION, RUNBOOKS, Command, Runner, names, steps
 from tests.runbooks.secured import SecuredCluster, client_properties, found
+from tests.support.cluster_fixtures import ClusterFactory
+from tests.support.clusters import ROOT, Cluster
 from tests.unit.ops.test_rules import rules
 
 ALERTS = {Path(rule["annotations"]["runbook_url"]).stem for rule in rules("alerts")}

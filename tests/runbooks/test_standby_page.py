@@ -9,10 +9,10 @@ import pytest
 
 from raftkafka.client import Admin
 from raftkafka.model.rights import AclBinding, AclOperation, AclResourceType
-from tests.cluster_fixtures import ClusterFactory
-from tests.clusters import Entry, eventually
 from tests.runbooks.secured import SecuredCluster, client_properties, found
 from tests.runbooks.test_planned_pages import PARTITIONS, PROPERTIES, commit, committed, prepared, run
+from tests.support.cluster_fixtures import ClusterFactory
+from tests.support.clusters import Entry, eventually
 
 pytestmark = [pytest.mark.release, pytest.mark.integration, pytest.mark.timeout(600)]
 

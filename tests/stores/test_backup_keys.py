@@ -9,7 +9,7 @@ import pytest
 from raftkafka.client import Admin, ErrorCode
 from raftkafka.model.api.backup import BackupSource, StoreAccess
 from raftkafka.testing import Cluster
-from tests.backups import (
+from tests.support.backups import (
     assert_refused,
     contents,
     numbered,
@@ -17,8 +17,8 @@ from tests.backups import (
     saved_cluster,
     with_backup,
 )
-from tests.clusters import _free_port
-from tests.object_stores import ACCESS_KEY, HOST, REGION, SECRET_KEY, MinIO, isolated
+from tests.support.clusters import _free_port
+from tests.support.object_stores import ACCESS_KEY, HOST, REGION, SECRET_KEY, MinIO, isolated
 
 pytestmark = pytest.mark.integration
 

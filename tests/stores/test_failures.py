@@ -13,8 +13,8 @@ from raftkafka.adapters.stores import bucket
 from raftkafka.adapters.stores.directory import DirectoryStore
 from raftkafka.model.errors import ConfigurationError
 from raftkafka.ports.object_store import BadObjectError, StoreError
-from tests.object_stores import isolated
 from tests.stores.contract import names_in, opened, why_unfit
+from tests.support.object_stores import isolated
 
 SECRET = "made-up-secret"
 _GOOGLE = {"disable_oauth": True, "client_email": "", "private_key": "", "private_key_id": SECRET}

@@ -9,11 +9,11 @@ import pytest
 
 from raftkafka.client import Admin, Producer, TopicPartition
 from raftkafka.testing import Cluster
-from tests.certificates import certify
-from tests.clusters import eventually
-from tests.object_stores import ACCESS_KEY, SECRET_KEY, MinIO, SeaweedFS, isolated
 from tests.stores.contract import check, opened, why_unfit
-from tests.tiers import QUICK, TIERED, until_remote
+from tests.support.certificates import certify
+from tests.support.clusters import eventually
+from tests.support.object_stores import ACCESS_KEY, SECRET_KEY, MinIO, SeaweedFS, isolated
+from tests.support.tiers import QUICK, TIERED, until_remote
 
 WRONG = {
     "object.store.url": ("s3://absent/a", "the bucket does not exist"),

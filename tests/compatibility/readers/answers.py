@@ -25,9 +25,9 @@ from raftkafka.cli import man
 from raftkafka.cli.main import main
 from raftkafka.client import Admin, Consumer, OffsetAndMetadata
 from raftkafka.testing import BlockingCluster
-from tests.backups import until_saved, with_backup
-from tests.clusters import eventually
 from tests.compatibility.archives import FROZEN, Archive
+from tests.support.backups import until_saved, with_backup
+from tests.support.clusters import eventually
 
 Found = Iterator[tuple[str, str]]
 

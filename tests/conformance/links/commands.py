@@ -7,10 +7,10 @@ import subprocess
 import sys
 from typing import Any, Final
 
-from tests.cluster_fixtures import QUICK
-from tests.clusters import PROGRAM, ROOT
 from tests.conformance.links.observer import PATIENCE_S
-from tests.secure_cluster import AUTHORIZER
+from tests.support.cluster_fixtures import QUICK
+from tests.support.clusters import PROGRAM, ROOT
+from tests.support.secure_cluster import AUTHORIZER
 
 SETTINGS: Final = {**QUICK, "offsets.topic.num.partitions": "3", "transaction.state.log.num.partitions": "3"}
 WITH_ACLS: Final = {**SETTINGS, "authorizer.class.name": AUTHORIZER, "super.users": "User:ANONYMOUS"}

@@ -16,9 +16,9 @@ from typing import Final
 from confluent_kafka.admin import ScramCredentialInfo, ScramMechanism, UserScramCredentialUpsertion
 
 from raftkafka.testing.ports import ReservedPort
-from tests.certificates import certify
 from tests.conformance.apache_kafka import JARS, JAVA, STOP_S
 from tests.conformance.links.observer import Observer, right, until
+from tests.support.certificates import certify
 
 OLD_JARS: Final = JARS.with_name("kafka-2.4")
 MISSING: Final = None if JAVA and JARS.is_dir() and OLD_JARS.is_dir() else "needs Java 17 and make conformance-jars"

@@ -8,8 +8,8 @@ from collections.abc import Callable, Iterator
 
 from confluent_kafka import Consumer, KafkaException, TopicPartition
 
-from tests.clusters import Cluster, eventually
 from tests.conformance.killing import PATIENCE_S
+from tests.support.clusters import Cluster, eventually
 
 
 class Reader:

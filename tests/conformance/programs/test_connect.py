@@ -11,10 +11,10 @@ from typing import Any, Final
 
 import pytest
 
-from tests.clusters import Cluster, _free_port, eventually
 from tests.conformance.killing import PATIENCE_S, killed_in_turn, running
 from tests.conformance.programs.jvm import java
 from tests.conformance.programs.reading import reading
+from tests.support.clusters import Cluster, _free_port, eventually
 
 pytestmark = pytest.mark.timeout(600)
 

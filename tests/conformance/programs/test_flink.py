@@ -17,10 +17,10 @@ import pytest
 
 from raftkafka.client import Admin, Producer
 from raftkafka.client.admin.transaction_types import TransactionListing
-from tests.clusters import Cluster
 from tests.conformance.killing import PATIENCE_S
 from tests.conformance.programs.jvm import java
 from tests.conformance.programs.reading import reading
+from tests.support.clusters import Cluster
 
 pytestmark = pytest.mark.timeout(600)
 

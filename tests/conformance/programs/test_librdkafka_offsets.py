@@ -15,9 +15,9 @@ from typing import Final
 import pytest
 from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
 
-from tests.cluster_fixtures import ClusterFactory
-from tests.clusters import eventually
 from tests.conformance.killing import PATIENCE_S, SETTINGS
+from tests.support.cluster_fixtures import ClusterFactory
+from tests.support.clusters import eventually
 
 pytestmark = pytest.mark.timeout(400)
 

@@ -6,10 +6,10 @@ from pathlib import Path
 
 import pytest
 
-from tests.clusters import Cluster
 from tests.conformance.copying import COPY, GROUP, PARTITIONS, SOURCE, survives_kills
 from tests.conformance.programs.jvm import java
 from tests.conformance.programs.reading import reading
+from tests.support.clusters import Cluster
 
 pytestmark = pytest.mark.timeout(600)
 

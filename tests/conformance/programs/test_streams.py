@@ -9,9 +9,9 @@ from pathlib import Path
 
 import pytest
 
-from tests.clusters import Cluster
 from tests.conformance.copying import COPY, GROUP, SOURCE, survives_kills
 from tests.conformance.programs.jvm import java
+from tests.support.clusters import Cluster
 
 pytestmark = pytest.mark.timeout(600)
 

@@ -12,7 +12,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
 
-from tests.clusters import _free_port
+from tests.support.clusters import _free_port
 
 JAR: Final = Path("/usr/share/java/zookeeper.jar")
 START_S: Final = 60

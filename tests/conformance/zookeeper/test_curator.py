@@ -11,8 +11,8 @@ from typing import Final
 
 import pytest
 
-from tests.clusters import Cluster, _free_port
 from tests.conformance.zookeeper.real import MISSING, real_zookeeper
+from tests.support.clusters import Cluster, _free_port
 
 PROGRAM: Final = Path(__file__).with_name("CuratorSession.java")
 JARS: Final = [

@@ -24,9 +24,9 @@ from raftkafka.model.zookeeper.events import AddWatchMode, EventType, WatchedEve
 from raftkafka.model.zookeeper.requests import AddWatch, RemoveWatches, Request, Sync
 from raftkafka.model.zookeeper.sessions import ConnectRequest
 from raftkafka.wire.zookeeper.session import ClientSession
-from tests.clusters import PATIENCE_S, Cluster, _free_port
 from tests.conformance.zookeeper.real import MISSING, real_zookeeper
-from tests.example_counts import examples
+from tests.support.clusters import PATIENCE_S, Cluster, _free_port
+from tests.support.example_counts import examples
 
 pytestmark = [pytest.mark.skipif(MISSING is not None, reason=MISSING or ""), pytest.mark.timeout(600)]
 

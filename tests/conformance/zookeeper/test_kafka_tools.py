@@ -16,7 +16,7 @@ from typing import Final
 import pytest
 
 from raftkafka.client import Admin
-from tests.clusters import Cluster, _free_port
+from tests.support.clusters import Cluster, _free_port
 
 JARS: Final = Path(__file__).parents[3] / ".conformance" / "kafka-2.8"
 JAVA: Final = shutil.which("java")

@@ -11,8 +11,8 @@ from typing import Any
 
 import pytest
 
-from tests.clusters import Cluster, _free_port
 from tests.conformance.zookeeper.real import JAR, MISSING, real_zookeeper
+from tests.support.clusters import Cluster, _free_port
 
 ZKCLI = Path("/usr/share/zookeeper/bin/zkCli.sh")
 """From Debian's zookeeper package, which needs a non-headless Java. If it is missing, its class is run directly."""

@@ -19,9 +19,9 @@ from raftkafka.broker.turns import FIRST_SLICE_S, OF_PROCESS, Turns
 from raftkafka.model.ids import NodeId, RaftIndex, Term
 from raftkafka.model.settings.values import ControllerSettings, Listener, Voter
 from raftkafka.ports.probe import NullProbe
-from tests.memory_disk import MemoryDisk
 from tests.simulation.raft.clock import OWNER, Incarnation, SimLoop
 from tests.simulation.raft.network import SimNetwork
+from tests.support.memory_disk import MemoryDisk
 
 SECRET = b"a secret of the simulated cluster"
 

@@ -17,7 +17,7 @@ from raftkafka.adapters.disk import sync_threads
 from raftkafka.adapters.disk.os_disk import OsDisk
 from raftkafka.adapters.system.clock import SystemClock
 from raftkafka.model.errors import DiskFullError, StartupError, StorageError, SyncFailedError, UnreadableError
-from tests.forks import in_child
+from tests.support.forks import in_child
 
 
 @pytest.fixture

@@ -16,7 +16,7 @@ from raftkafka.model.errors import LoginRefusedError
 from raftkafka.model.settings.sasl import OAuthSettings
 from raftkafka.model.settings.tls import StoreSettings, TlsSettings
 from raftkafka.security.authority import issue, new_authority
-from tests.issuers import ABSENT, KINDS, key_set, published, signed, token
+from tests.support.issuers import ABSENT, KINDS, key_set, published, signed, token
 
 OLD, NEW = key_set(published("P-256", 0)), key_set(published("P-256", 1))
 

@@ -17,8 +17,8 @@ from raftkafka.model.ids import NodeId
 from raftkafka.model.settings.values import Listener, NetworkSettings
 from raftkafka.ports.peer import PeerUnavailableError
 from raftkafka.ports.probe import NullProbe
-from tests.clusters import PATIENCE_S
-from tests.servers import ended
+from tests.support.clusters import PATIENCE_S
+from tests.support.servers import ended
 
 SECRET = b"the secret"
 OTHER = NodeId(2)

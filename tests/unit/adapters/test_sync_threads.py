@@ -15,7 +15,7 @@ import pytest
 from raftkafka.adapters.disk import sync_threads
 from raftkafka.adapters.disk.sync_threads import SyncThreads
 from raftkafka.model.errors import SyncFailedError, UnreadableError
-from tests.forks import in_child
+from tests.support.forks import in_child
 
 needs_compiler = pytest.mark.skipif(not sync_threads.IS_COMPILED, reason="no compiler was there")
 

@@ -15,7 +15,7 @@ from raftkafka.adapters.tls.listener import ListenerTls
 from raftkafka.adapters.tls.renewal import Duties
 from raftkafka.model.errors import ConfigurationError
 from raftkafka.model.settings.tls import ClientAuth, StoreSettings, TlsSettings
-from tests.certificates import Certified, certify, peer_of, shake
+from tests.support.certificates import Certified, certify, peer_of, shake
 
 OLD, NEW = certify("old", days=900), certify("new", days=900)
 NODE, MOVED = certify("node", OLD, days=300), certify("moved", NEW, days=300)

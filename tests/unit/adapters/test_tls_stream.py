@@ -13,8 +13,8 @@ from hypothesis import strategies as st
 from raftkafka.adapters.tls import stream as tls_stream
 from raftkafka.adapters.tls.listener import ListenerTls
 from raftkafka.model.settings.tls import TlsSettings
-from tests.certificates import certify
-from tests.example_counts import examples
+from tests.support.certificates import certify
+from tests.support.example_counts import examples
 
 CONTENT = random.Random(1).randbytes(1 << 20)
 OPENERS = [tls_stream.PythonStream, tls_stream.open_stream]

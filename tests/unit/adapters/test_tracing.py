@@ -21,7 +21,7 @@ from raftkafka.model.ids import NodeId
 from raftkafka.model.settings.values import TracesExporter, TracingSettings
 from raftkafka.ports.probe import TraceStatistics
 from raftkafka.ports.tracer import SpanKind
-from tests.spans import collector
+from tests.support.spans import collector
 
 
 @pytest.fixture(autouse=True)

@@ -74,7 +74,7 @@ from raftkafka.ports.probe import NullProbe
 from raftkafka.record.build import encode_values
 from raftkafka.storage.read.runs import verified
 from raftkafka.wire.native import envelope
-from tests.sync_then import SyncsThen
+from tests.support.sync_then import SyncsThen
 
 
 class VirtualLoop(asyncio.SelectorEventLoop):

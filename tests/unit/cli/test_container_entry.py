@@ -9,7 +9,7 @@ from raftkafka.cli.container import configuration, storage
 from raftkafka.model.errors import ConfigurationError
 from raftkafka.model.settings.variables import bitnami
 from raftkafka.node.main import load_settings
-from tests.secure_cluster import stranger
+from tests.support.secure_cluster import stranger
 
 SECRET = {"KAFKA_CLUSTER_SECRET": "sixteen-characters-or-more"}
 VOTERS = {"KAFKA_NODE_ID": "2", "KAFKA_CONTROLLER_QUORUM_VOTERS": "1@a:9093,2@b:9093,3@c:9093"}

@@ -13,8 +13,8 @@ from contextlib import suppress
 import pytest
 
 from raftkafka.client import Admin, ApiError, TopicPartition
-from tests.commands import ENTRY_POINTS, RK, SCRIPTS, WITHOUT_A_CLUSTER, run
-from tests.secure_cluster import stranger
+from tests.support.commands import ENTRY_POINTS, RK, SCRIPTS, WITHOUT_A_CLUSTER, run
+from tests.support.secure_cluster import stranger
 
 pytestmark = pytest.mark.long
 

@@ -19,7 +19,7 @@ from raftkafka.console.reading import Budget, Reading
 from raftkafka.model.errors import ApiError
 from raftkafka.record.iterate import Record
 from raftkafka.schemas.decoder import DecodedRecord
-from tests.example_counts import examples
+from tests.support.example_counts import examples
 
 NOTHING: Final = DecodedRecord(key=None, value=None, headers=())
 ODD_TIMES: Final = (-(2**63), -5, -1, 0, 1_700_000_000 * 10**9, 2**63 - 1)

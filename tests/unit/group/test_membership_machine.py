@@ -8,7 +8,7 @@ from hypothesis.stateful import RuleBasedStateMachine, invariant, precondition, 
 
 from raftkafka.group.effects import GroupLimits, GroupState
 from raftkafka.model.errors import ErrorCode
-from tests.example_counts import examples
+from tests.support.example_counts import examples
 from tests.unit.group.driver import Driver, protocols
 
 LIMITS = GroupLimits(initial_rebalance_delay_ms=3_000, max_size=6)

@@ -17,7 +17,7 @@ from raftkafka.model.settings.address_limits import address_limits
 from raftkafka.model.settings.tls import TlsSettings
 from raftkafka.model.settings.values import Listener
 from raftkafka.sockets.budget import RESERVE_MIN
-from tests.certificates import certify
+from tests.support.certificates import certify
 from tests.unit.listeners.test_connection import connect, metadata
 
 pytestmark = pytest.mark.long

@@ -18,7 +18,7 @@ from raftkafka.model.api.produce import Produce
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.settings.tls import TlsSettings
 from raftkafka.wire.session import PREFACE, ClientSession
-from tests.certificates import certify
+from tests.support.certificates import certify
 from tests.unit.listeners.test_connection import TOPIC, metadata, produce, produced
 from tests.unit.sockets.test_transport import PATIENCE_S, dial, read
 

@@ -9,7 +9,7 @@ import pytest
 from raftkafka.broker.membership.metadata_store import MetadataStore
 from raftkafka.model.api.cluster import Metadata, MetadataResponse
 from raftkafka.model.errors import ApiError, ErrorCode
-from tests.kafka_link import Link
+from tests.support.kafka_link import Link
 
 
 def holding(released, asked):

@@ -28,8 +28,8 @@ from raftkafka.model.settings.values import FlushPolicy, Listener, NetworkSettin
 from raftkafka.ports.probe import NullProbe
 from raftkafka.record.build import encode_records, encode_values
 from raftkafka.record.header import TRANSACTIONAL, set_attributes
-from tests.example_counts import examples
-from tests.kafka_messages import REQUESTS, built, response_class
+from tests.support.example_counts import examples
+from tests.support.kafka_messages import REQUESTS, built, response_class
 from tests.unit.broker.partitions.test_rows import REFUSALS, TOPIC_ID, change, files_up_to, lead, row, running
 from tests.unit.storage.test_kernels import CONFIGS, NOW_MS, compressed, damage, random_batch
 from tests.unit.wire.kafka.test_session import Names, framed

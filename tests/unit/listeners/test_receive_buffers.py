@@ -18,7 +18,7 @@ from raftkafka.listeners.receive_buffers import (
     BufferPool,
     ReceiveBuffer,
 )
-from tests.example_counts import examples
+from tests.support.example_counts import examples
 
 on_linux = pytest.mark.skipif(sys.platform != "linux", reason="other systems treat mappings differently")
 

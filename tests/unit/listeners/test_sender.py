@@ -29,8 +29,8 @@ from raftkafka.model.settings.tls import TlsSettings
 from raftkafka.record.build import encode_values
 from raftkafka.sockets.transport import EncryptedSocket
 from raftkafka.wire.session import PREFACE, ClientSession
-from tests.certificates import certify
-from tests.example_counts import examples
+from tests.support.certificates import certify
+from tests.support.example_counts import examples
 
 pytestmark = pytest.mark.skipif(SENDER is None, reason="the sender is not compiled")
 

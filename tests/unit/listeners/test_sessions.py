@@ -25,9 +25,9 @@ from raftkafka.model.settings.values import Listener, NetworkSettings
 from raftkafka.ports.probe import NullProbe
 from raftkafka.security.tokens import Token
 from raftkafka.wire.session import PREFACE, ClientSession
-from tests.example_counts import examples
-from tests.kafka_link import batch
-from tests.kafka_messages import MESSAGES, built
+from tests.support.example_counts import examples
+from tests.support.kafka_link import batch
+from tests.support.kafka_messages import MESSAGES, built
 
 NATIVE, BARE, KAFKA = "native", "handshake v0", "handshake v1"
 

@@ -8,7 +8,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from raftkafka.metadata.balancing import Placed, Room, Seat, plan
-from tests.example_counts import examples
+from tests.support.example_counts import examples
 
 MIB = 1 << 20
 

@@ -16,7 +16,7 @@ from raftkafka.metadata.commands import AlterBrokerConfigs, AlterTopicConfigs, D
 from raftkafka.metadata.election import may_recover
 from raftkafka.metadata.image import ALL_BROKERS
 from raftkafka.model.ids import NO_NODE, NodeId
-from tests.example_counts import examples
+from tests.support.example_counts import examples
 from tests.unit.metadata.conftest import Cluster
 from tests.unit.metadata.soundness import check
 

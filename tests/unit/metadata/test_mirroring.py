@@ -28,7 +28,7 @@ from raftkafka.metadata.commands import (
 from raftkafka.metadata.links import Link, Mirror
 from raftkafka.model.api.links import LinkSettings, LinkState, MirrorState
 from raftkafka.model.errors import ErrorCode
-from tests.example_counts import examples
+from tests.support.example_counts import examples
 from tests.unit.metadata.conftest import Cluster
 from tests.unit.metadata.link_commands import ACLS, SUBJECTS, link_commands
 from tests.unit.metadata.soundness import check

@@ -42,7 +42,7 @@ from raftkafka.model.api.reassignments import AlterPartitionReassignments, Reass
 from raftkafka.model.api.topics import CreateTopics, DeleteTopics, NewTopic, TopicToDelete
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.ids import NO_NODE, DirectoryId, NodeId, PartitionIndex, RaftIndex, TopicId
-from tests.example_counts import examples
+from tests.support.example_counts import examples
 from tests.unit.metadata.soundness import check
 
 NODES = st.integers(1, 4).map(NodeId)

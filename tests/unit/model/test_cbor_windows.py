@@ -14,7 +14,7 @@ from raftkafka.model import cbor, cbor_windows
 from raftkafka.model.cbor_windows import WINDOW_BYTES, decode_in_slices
 from raftkafka.model.errors import ProtocolError
 from raftkafka.model.slices import PAUSE
-from tests.example_counts import examples
+from tests.support.example_counts import examples
 
 VALUES = st.recursive(
     st.none() | st.booleans() | st.integers(-(2**64), 2**64 - 1) | st.text(max_size=40) | st.binary(max_size=300),

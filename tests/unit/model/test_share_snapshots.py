@@ -5,7 +5,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from raftkafka.model.share_snapshots import FINISHED, HEADS, RANGE, applied
-from tests.example_counts import examples
+from tests.support.example_counts import examples
 
 RANGES = st.lists(
     st.tuples(st.integers(0, 30), st.integers(1, 8), st.sampled_from([FINISHED, 0, 3]), st.integers(0, 1)), max_size=8

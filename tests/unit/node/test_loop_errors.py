@@ -15,7 +15,7 @@ import uvloop
 from raftkafka.broker import background
 from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.node.loop_errors import LoopErrors
-from tests.certificates import certify
+from tests.support.certificates import certify
 
 
 def run(work, failures):

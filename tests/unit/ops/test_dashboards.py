@@ -15,8 +15,8 @@ from ops.grafana.generator.__main__ import DASHBOARDS, files
 from ops.grafana.generator.model import COLUMNS, Dashboard, Unit
 from raftkafka.adapters.metrics.table import METRICS
 from raftkafka.model.api import name_of, requests
-from tests.dashboards import OF_GRAFANA, VARIABLES, PanelQuery, panel_queries
-from tests.promql import labels_of, metric_names, unknown_labels, unknown_names
+from tests.support.dashboards import OF_GRAFANA, VARIABLES, PanelQuery, panel_queries
+from tests.support.promql import labels_of, metric_names, unknown_labels, unknown_names
 from tests.unit.ops.test_rules import ALERTS, RECORDED, ROOT, promtool
 
 GRAFANA = ROOT / "ops" / "grafana"

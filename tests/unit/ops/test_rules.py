@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 import yaml
 
-from tests.promql import metric_names, unknown_names
+from tests.support.promql import metric_names, unknown_names
 
 ROOT = Path(__file__).parents[3]
 PROMETHEUS = ROOT / "ops" / "prometheus"

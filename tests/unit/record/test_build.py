@@ -7,7 +7,7 @@ from raftkafka.record.build import encode_records, encode_values, estimated_size
 from raftkafka.record.header import GZIP, HEADER_BYTES, read_header, set_producer
 from raftkafka.record.iterate import decode_records, decode_values
 from raftkafka.record.layout import RecordFields, lay_out, lay_out_equal, lay_out_one_by_one
-from tests.example_counts import examples
+from tests.support.example_counts import examples
 
 NOW = 1_700_000_000_000
 names = st.text(max_size=8)

@@ -19,7 +19,7 @@ from raftkafka.record.header import HEADER_BYTES, LOG_APPEND_TIME, read_header
 from raftkafka.record.iterate import Record, decode_records, decode_values
 from raftkafka.record.layout import RecordFields, lay_out, lay_out_one_by_one
 from raftkafka.record.walk import walk
-from tests.example_counts import examples
+from tests.support.example_counts import examples
 
 pytestmark = pytest.mark.skipif(not compiled.IS_COMPILED, reason="no compiler was there")
 

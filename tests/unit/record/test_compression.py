@@ -14,7 +14,7 @@ from raftkafka.record import compression as codecs
 from raftkafka.record.build import encode_values
 from raftkafka.record.header import GZIP, HEADER_BYTES, LZ4, SNAPPY, ZSTD, read_header
 from raftkafka.record.iterate import decode_records, decode_values
-from tests.example_counts import examples
+from tests.support.example_counts import examples
 
 GOLDEN = Path(__file__).parents[2] / "golden"
 ALL = (GZIP, SNAPPY, LZ4, ZSTD)

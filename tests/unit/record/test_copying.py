@@ -9,7 +9,7 @@ from hypothesis import strategies as st
 from raftkafka.record import copying
 from raftkafka.record.build import encode_values
 from raftkafka.record.header import iter_headers, stamp
-from tests.example_counts import examples
+from tests.support.example_counts import examples
 
 
 def batches(offsets):

@@ -13,7 +13,7 @@ from raftkafka.record.header import GZIP, HEADER_BYTES, iter_headers, read_heade
 from raftkafka.record.iterate import decode_pairs, decode_records, decode_values
 from raftkafka.record.layout import RecordFields
 from raftkafka.record.walk import walk
-from tests.example_counts import examples
+from tests.support.example_counts import examples
 
 NOW = 1_700_000_000_000
 EQUAL = encode_values([b"%04d" % at for at in range(150)], timestamp_ms=NOW)

@@ -16,8 +16,8 @@ from raftkafka.record.header import LZ4, SNAPPY
 from raftkafka.record.packed import DECLINED, FULL, unfolded_size
 from raftkafka.record.produced import check_produced
 from raftkafka.storage.config import LogConfig, log_config
-from tests.example_counts import examples
-from tests.odd_batches import PACK, batch, kinds, record
+from tests.support.example_counts import examples
+from tests.support.odd_batches import PACK, batch, kinds, record
 
 pytestmark = pytest.mark.skipif(not packed.IS_COMPILED, reason="the module is not compiled")
 if packed.IS_COMPILED:

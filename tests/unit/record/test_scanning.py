@@ -7,9 +7,9 @@ from hypothesis import strategies as st
 from raftkafka.record import compiled, scanning
 from raftkafka.record.iterate import decode_records
 from raftkafka.record.scanning import KEYLESS, MALFORMED, MISNUMBERED, SOUND, TIME_MAX, TIME_MIN, UNTIMELY
-from tests.example_counts import examples
 from tests.fuzz.records import compare, run
-from tests.odd_batches import batch, record
+from tests.support.example_counts import examples
+from tests.support.odd_batches import batch, record
 
 times = st.integers(-3, 12) | st.sampled_from([TIME_MIN, TIME_MAX]) | st.integers(TIME_MIN, TIME_MAX)
 contents = st.none() | st.binary(max_size=70)

@@ -7,8 +7,8 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from raftkafka.record import sifting
-from tests.example_counts import examples
-from tests.odd_batches import record
+from tests.support.example_counts import examples
+from tests.support.odd_batches import record
 
 _sift = pytest.importorskip("raftkafka.compiled.records._sift")
 

@@ -22,7 +22,7 @@ from raftkafka.schemas import remote
 from raftkafka.schemas.errors import RegistryError
 from raftkafka.schemas.remote import RemoteRegistry
 from raftkafka.schemas.transport import http_transport
-from tests.certificates import certify
+from tests.support.certificates import certify
 
 
 @dataclass

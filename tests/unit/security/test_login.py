@@ -11,7 +11,7 @@ from hypothesis.stateful import RuleBasedStateMachine, invariant, precondition, 
 
 from raftkafka.model.errors import LoginRefusedError
 from raftkafka.security.login import RENEWAL_PAUSE_S, REPORTED_MAX_MS, LoginState, session_of
-from tests.example_counts import examples
+from tests.support.example_counts import examples
 
 USERS = st.sampled_from(["alice"] * 5 + ["bob"])
 MECHANISMS = st.sampled_from(["PLAIN"] * 5 + ["OAUTHBEARER"])

@@ -13,7 +13,7 @@ from raftkafka.model.rights import ITERATIONS_MIN, CredentialKey, ScramCredentia
 from raftkafka.model.rights import ScramMechanism as Mechanism
 from raftkafka.security.decoys import Decoys
 from raftkafka.security.scram import ScramClient, ScramServer, salted_password
-from tests.example_counts import examples
+from tests.support.example_counts import examples
 
 COVER = b"a secret of the cluster"
 

@@ -17,7 +17,7 @@ from hypothesis import strategies as st
 
 from raftkafka.model.errors import ConfigurationError
 from raftkafka.security.stores import read_anchors, read_keys, read_store
-from tests.example_counts import examples
+from tests.support.example_counts import examples
 
 STORES = Path(__file__).with_name("stores")
 

@@ -17,7 +17,7 @@ from raftkafka.share.deliveries import Deliveries
 from raftkafka.share.delivery import DELIVERY_SPANS_MAX, Delivery
 from raftkafka.share.portions import Pace, spare_for
 from raftkafka.share.spans import State
-from tests.example_counts import examples
+from tests.support.example_counts import examples
 
 GAP, ACCEPT, RELEASE, REJECT, RENEW, START, RETURN = range(7)
 

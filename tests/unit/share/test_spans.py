@@ -4,7 +4,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from raftkafka.share.spans import Span, Spans, State
-from tests.example_counts import examples
+from tests.support.example_counts import examples
 
 
 def many(count: int = 100) -> Spans:

@@ -19,7 +19,7 @@ from raftkafka.sockets import accepted, transport
 from raftkafka.sockets.handshakes import Handshakes
 from raftkafka.sockets.poller import LoopPoller
 from raftkafka.sockets.server import listen
-from tests.certificates import certify
+from tests.support.certificates import certify
 
 PATIENCE_S = 60
 CONTENT = random.Random(1).randbytes(6 << 20)

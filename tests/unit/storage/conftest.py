@@ -10,7 +10,7 @@ from raftkafka.record.header import read_header, stamp
 from raftkafka.storage.config import LogConfig
 from raftkafka.storage.directory.state import LogState
 from raftkafka.storage.log import Log
-from tests.memory_disk import MemoryDisk
+from tests.support.memory_disk import MemoryDisk
 
 PAGE_BYTES = 4096
 

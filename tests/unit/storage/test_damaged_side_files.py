@@ -10,7 +10,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from raftkafka.record.header import read_header
-from tests.example_counts import examples
+from tests.support.example_counts import examples
 
 SIDE_FILES = (".index", ".timeindex", ".snapshot", "leader-epoch-checkpoint")
 SMALL = {"segment_bytes": 500, "index_interval_bytes": 100}

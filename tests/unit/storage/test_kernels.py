@@ -27,7 +27,7 @@ from raftkafka.storage.append.appender import Appender
 from raftkafka.storage.append.compiled_appender import CompiledAppender
 from raftkafka.storage.directory import checkpoint
 from raftkafka.storage.segment.segment import base_offsets
-from tests.example_counts import examples
+from tests.support.example_counts import examples
 
 pytestmark = pytest.mark.skipif(not append_state.IS_COMPILED, reason="no compiler was there")
 

@@ -25,7 +25,7 @@ from raftkafka.storage.directory.state import LogState
 from raftkafka.storage.log import Log
 from raftkafka.storage.segment.open_segments import OpenSegments
 from raftkafka.storage.segment.segment import Segment
-from tests.example_counts import examples
+from tests.support.example_counts import examples
 
 SMALL = {"segment_bytes": 1_000, "index_interval_bytes": 200}
 

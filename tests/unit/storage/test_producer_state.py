@@ -14,7 +14,7 @@ from raftkafka.replica.producer_entry import SEQUENCE_MAX
 from raftkafka.replica.producers import ProducerTable
 from raftkafka.storage.directory.state import LogState
 from raftkafka.storage.producers.state import decode, encode, snapshot_offsets
-from tests.example_counts import examples
+from tests.support.example_counts import examples
 
 
 def produced(producer_id, epoch, sequence, count=1, timestamp=1_000):

@@ -10,7 +10,7 @@ from hypothesis import strategies as st
 from raftkafka.model.errors import CorruptionError, StorageError
 from raftkafka.record.header import read_header
 from raftkafka.storage.directory.state import LogState
-from tests.example_counts import examples
+from tests.support.example_counts import examples
 
 LOG = "/data/orders-0/00000000000000000000.log"
 SMALL = {"segment_bytes": 1_000, "index_interval_bytes": 200}

@@ -18,7 +18,7 @@ from hypothesis import strategies as st
 from raftkafka.adapters.disk.os_disk import OsDisk
 from raftkafka.replica.epochs import EpochHistory
 from raftkafka.storage.read.runs import IS_COMPILED, rules_of, sound_run_in_python
-from tests.example_counts import examples
+from tests.support.example_counts import examples
 
 _runs = pytest.importorskip("raftkafka.compiled.io._runs")
 

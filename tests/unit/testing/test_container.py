@@ -9,8 +9,8 @@ from raftkafka.model.errors import ConfigurationError
 from raftkafka.testing import Cluster, ClusterError, KafkaContainer, NoEffectWarning
 from raftkafka.testing.container_environment import properties_of
 from raftkafka.testing.ports import ReservedPort
-from tests.clusters import eventually
-from tests.secure_cluster import stranger
+from tests.support.clusters import eventually
+from tests.support.secure_cluster import stranger
 
 
 def partitions(container, topic):

@@ -16,7 +16,7 @@ from raftkafka.record.build import encode_records
 from raftkafka.testing import BlockingCluster
 from raftkafka.testing.faults.injection import Injection
 from raftkafka.testing.interceptor import NodeInterceptor
-from tests.kafka_link import PATIENCE_MS, Link, batch
+from tests.support.kafka_link import PATIENCE_MS, Link, batch
 
 pytestmark = pytest.mark.skipif(not produce_shortcut.is_available(), reason="plain frames are not compiled")
 

@@ -9,7 +9,7 @@ import pytest
 
 from raftkafka.cli.up.layout import HOST
 from raftkafka.testing.ports import NodePorts, ReservedPort
-from tests.servers import ended
+from tests.support.servers import ended
 
 
 @pytest.fixture

@@ -12,7 +12,7 @@ import pytest
 from raftkafka.cli.up.layout import HOST
 from raftkafka.testing.ports import Door
 from raftkafka.testing.proxies import Proxy
-from tests.servers import ended
+from tests.support.servers import ended
 
 PATIENCE_S = 30
 

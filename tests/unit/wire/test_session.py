@@ -22,7 +22,7 @@ from raftkafka.model.errors import ApiError, ErrorCode, ProtocolError
 from raftkafka.model.ids import LeaderEpoch, NodeId, Offset, PartitionIndex, TopicId
 from raftkafka.wire.native.versions import API_VERSIONS_RESPONSE
 from raftkafka.wire.session import PREFACE, ROWS_MAX, SEEN_MAX, ClientSession, ServerSession, _frame
-from tests.example_counts import examples
+from tests.support.example_counts import examples
 
 TOPIC = TopicId(bytes(range(16)))
 QUICK = settings(max_examples=examples(150), deadline=None, suppress_health_check=[HealthCheck.too_slow])

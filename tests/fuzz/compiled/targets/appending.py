@@ -14,7 +14,7 @@ from raftkafka.model.errors import ApiError
 from raftkafka.record.markers import Marker
 from raftkafka.record.produced import check_produced
 from tests.fuzz.compiled.inputs import FITS_LENGTH, NOW_MS, exact, repaired
-from tests.odd_batches import LZ4, batch, record
+from tests.support.odd_batches import LZ4, batch, record
 from tests.unit.storage.conftest import Logs
 
 MODULES = ("raftkafka.compiled.append._append", "raftkafka.compiled.records._codec")

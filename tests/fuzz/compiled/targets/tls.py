@@ -11,7 +11,7 @@ import struct
 from raftkafka.adapters.tls.listener import ListenerTls
 from raftkafka.adapters.tls.stream import open_stream
 from raftkafka.model.settings.tls import TlsSettings
-from tests.certificates import certify
+from tests.support.certificates import certify
 from tests.unit.adapters.test_tls_stream import CONTENT, connected, received
 
 MODULES = ("raftkafka.compiled.io._tls",)

@@ -25,7 +25,7 @@ from raftkafka.model.settings.values import ControllerSettings, Listener, Voter
 from raftkafka.ports.consensus import NotLeaderError, OutcomeUnknownError, RaftVoter
 from raftkafka.ports.probe import NullProbe
 from raftkafka.wire.node_auth import NodeAuthClient
-from tests.clusters import PATIENCE_S, _free_port
+from tests.support.clusters import PATIENCE_S, _free_port
 
 SECRET = b"the secret of this test"
 

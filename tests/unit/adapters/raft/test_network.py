@@ -15,7 +15,7 @@ from raftkafka.adapters.raft.patience import Patience
 from raftkafka.model.ids import NodeId
 from raftkafka.ports.consensus import RaftVoter
 from raftkafka.wire.node_auth import NodeIdentity
-from tests.servers import ended
+from tests.support.servers import ended
 
 
 def network(node_id, secret=b"a secret of some length"):

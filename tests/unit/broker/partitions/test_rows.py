@@ -36,7 +36,7 @@ from raftkafka.record.produced import check_produced
 from raftkafka.replica.append_state import IS_COMPILED
 from raftkafka.replica.uncommitted import Backlog
 from raftkafka.storage.append.appender import Appender
-from tests.example_counts import examples
+from tests.support.example_counts import examples
 from tests.unit.storage.conftest import Logs
 from tests.unit.storage.test_kernels import CONFIGS, NOW_MS, damage, random_batch
 from tests.unit.storage.test_kernels import state as state_of_log

@@ -25,7 +25,7 @@ from raftkafka.replica.epochs import EpochHistory
 from raftkafka.share import snapshot
 from raftkafka.share.losses import Losses
 from raftkafka.share.spans import State
-from tests.example_counts import examples
+from tests.support.example_counts import examples
 from tests.unit.share.test_deliveries import ACCEPT, REJECT, RELEASE, RETURN, Queue
 
 TOPIC = b"t" * 16

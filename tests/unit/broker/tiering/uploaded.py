@@ -16,8 +16,8 @@ from raftkafka.model.tiers import NO_HEAD
 from raftkafka.record.build import encode_records
 from raftkafka.record.header import TRANSACTIONAL, set_attributes, stamp
 from raftkafka.record.markers import Marker, encode_marker
-from tests import odd_batches
-from tests.memory_store import MemoryStore
+from tests.support import odd_batches
+from tests.support.memory_store import MemoryStore
 from tests.unit.storage.conftest import Logs
 
 PREFIX = "cluster"

@@ -16,7 +16,7 @@ from raftkafka.cli.main import main
 from raftkafka.cli.scripts.settings import read_file
 from raftkafka.cli.security import options_of
 from raftkafka.model.settings.load import load
-from tests.clusters import ROOT
+from tests.support.clusters import ROOT
 
 HOSTS = ("a.example", "b.example", "c.example")
 

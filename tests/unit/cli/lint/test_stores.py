@@ -9,8 +9,8 @@ import pytest
 from cryptography.hazmat.primitives.serialization import NoEncryption, pkcs12
 
 from raftkafka.cli.main import main
-from tests.certificates import certify
-from tests.issuers import key_set, published
+from tests.support.certificates import certify
+from tests.support.issuers import key_set, published
 
 STORES = Path(__file__).parents[2] / "security" / "stores"
 ROOT = certify("root")

@@ -6,7 +6,7 @@ import pytest
 
 from raftkafka.cli.main import main
 from raftkafka.record.header import stamp
-from tests.odd_batches import stored_kinds
+from tests.support.odd_batches import stored_kinds
 from tests.unit.cli.scripts.test_dump_log import dump
 
 KINDS = stored_kinds(1_700_000_000_000)

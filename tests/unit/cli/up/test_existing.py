@@ -5,7 +5,7 @@ from __future__ import annotations
 from raftkafka.cli.up.existing import cluster_directory, nodes_in, voters_in
 from raftkafka.cli.up.layout import plan, prepare
 from raftkafka.model.settings.load import load
-from tests.clusters import _free_ports
+from tests.support.clusters import _free_ports
 
 
 def test_an_empty_directory_has_no_nodes(tmp_path):

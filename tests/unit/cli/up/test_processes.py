@@ -11,7 +11,7 @@ from raftkafka.cli.up import processes as module
 from raftkafka.cli.up.layout import plan
 from raftkafka.cli.up.processes import Children
 from raftkafka.model.errors import StartupError
-from tests.clusters import _free_ports
+from tests.support.clusters import _free_ports
 
 
 @pytest.fixture

@@ -9,7 +9,7 @@ import pytest
 from raftkafka.cli.up import supervisor as module
 from raftkafka.cli.up.layout import plan
 from raftkafka.cli.up.supervisor import Supervisor
-from tests.clusters import _free_ports
+from tests.support.clusters import _free_ports
 
 
 class Nodes:

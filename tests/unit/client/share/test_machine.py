@@ -21,7 +21,7 @@ from raftkafka.client.share.holdings import VERDICTS
 from raftkafka.client.share.jobs import ANNOUNCE_AFTER_S
 from raftkafka.model.api.share_fetch import AcknowledgeType, Caution
 from raftkafka.model.errors import ErrorCode
-from tests.example_counts import examples
+from tests.support.example_counts import examples
 from tests.unit.client.share.model import LOCK_S, Node
 from tests.unit.client.share.world import HOLD_S, World, place_of
 

@@ -17,7 +17,7 @@ from raftkafka.group.consumer.partitions import TopicShape, from_rows
 from raftkafka.group.effects import Client, GroupState, Now
 from raftkafka.model.api.consumer_groups import ConsumerGroupHeartbeat, TopicPartitions
 from raftkafka.model.settings.values import ConsumerGroupSettings
-from tests.example_counts import examples
+from tests.support.example_counts import examples
 
 NAMES = ("a", "b", "c")
 NOW = Now(loop_s=0.0, wall_ms=1)

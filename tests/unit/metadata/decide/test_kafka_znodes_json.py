@@ -26,7 +26,7 @@ from raftkafka.model.ids import NodeId, RaftIndex, TopicId
 from raftkafka.model.zookeeper.acl import OPEN_ACL
 from raftkafka.model.zookeeper.errors import ZkErrorCode
 from raftkafka.model.zookeeper.ops import Create, ErrorResult, SetData
-from tests.example_counts import examples
+from tests.support.example_counts import examples
 from tests.unit.metadata.conftest import Cluster
 from tests.unit.metadata.soundness import check
 

@@ -25,7 +25,7 @@ from raftkafka.model.zookeeper.events import EventType
 from raftkafka.model.zookeeper.modes import CONTAINER_OWNER, CreateMode, ttl_owner
 from raftkafka.model.zookeeper.ops import Check, Create, Delete, ErrorResult, Multi, MultiResult, SetData
 from raftkafka.model.zookeeper.stat import Stat
-from tests.example_counts import examples
+from tests.support.example_counts import examples
 from tests.unit.metadata.soundness import check_tree
 
 NAMES = ["a", "b", "c-"]

@@ -18,7 +18,7 @@ from raftkafka.model.zookeeper import paths
 from raftkafka.model.zookeeper.acl import OPEN_ACL, READ, Acl
 from raftkafka.model.zookeeper.events import EventType
 from raftkafka.model.zookeeper.ops import Create, SetAcl
-from tests.example_counts import examples
+from tests.support.example_counts import examples
 
 CREATED, DELETED = EventType.NODE_CREATED, EventType.NODE_DELETED
 DATA_CHANGED, CHILDREN_CHANGED = EventType.NODE_DATA_CHANGED, EventType.NODE_CHILDREN_CHANGED

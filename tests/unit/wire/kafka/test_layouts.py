@@ -9,7 +9,7 @@ import pytest
 from raftkafka.model.kafka_types import FlexibleReader, FlexibleWriter, Reader, Writer
 from raftkafka.wire.kafka.apis import APIS
 from raftkafka.wire.kafka.layout import Form, Structure
-from tests.kafka_messages import REQUESTS, anything, response_class
+from tests.support.kafka_messages import REQUESTS, anything, response_class
 
 ROUNDS = 8
 

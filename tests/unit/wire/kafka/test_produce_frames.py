@@ -6,7 +6,7 @@ import uuid
 from contextlib import suppress
 
 from raftkafka.model.errors import ProtocolError
-from tests.kafka_messages import REQUESTS, built
+from tests.support.kafka_messages import REQUESTS, built
 from tests.unit.wire.kafka.test_session import ORDERS, framed, session
 
 

@@ -17,7 +17,7 @@ from raftkafka.model.topics import absent_id
 from raftkafka.wire.kafka.apis import VERSIONS
 from raftkafka.wire.kafka.cursor import Cursor
 from raftkafka.wire.kafka.session import KafkaSession
-from tests.kafka_messages import REQUESTS, anything, built, response_class
+from tests.support.kafka_messages import REQUESTS, anything, built, response_class
 
 ORDERS = TopicId(bytes(range(16)))
 PRODUCE, FETCH, METADATA, API_VERSIONS = 0, 1, 3, 18

@@ -23,7 +23,7 @@ from raftkafka.model.errors import ApiError, ErrorCode, ProtocolError
 from raftkafka.model.kafka_types import FlexibleReader, FlexibleWriter
 from raftkafka.wire.kafka.layout import Form
 from raftkafka.wire.session import ROWS_MAX
-from tests.kafka_messages import REQUESTS, anything, built
+from tests.support.kafka_messages import REQUESTS, anything, built
 from tests.unit.wire.kafka.test_consumer_groups import decoded, encoded
 from tests.unit.wire.kafka.test_session import ORDERS, answered, received
 

@@ -14,7 +14,7 @@ import pytest
 from hypothesis import HealthCheck, settings
 from hypothesis.internal.conjecture import providers
 
-from tests.example_counts import examples
+from tests.support.example_counts import examples
 
 IS_FIXED: Final = bool(os.environ.get("RAFTKAFKA_SEED"))
 SEED: Final = int(os.environ.get("RAFTKAFKA_SEED") or 1)

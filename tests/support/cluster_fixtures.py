@@ -17,7 +17,7 @@ from typing import Any, Final
 
 import pytest
 
-from tests.clusters import Cluster
+from tests.support.clusters import Cluster
 
 __all__ = [
     "cluster",

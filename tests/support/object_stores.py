@@ -27,7 +27,7 @@ from xml.etree import ElementTree
 
 import pytest
 
-from tests.clusters import PATIENCE_S, ROOT, _free_port
+from tests.support.clusters import PATIENCE_S, ROOT, _free_port
 
 HOST: Final = "127.0.0.1"
 ACCESS_KEY: Final = "made-up-key"

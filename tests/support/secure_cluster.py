@@ -18,7 +18,7 @@ from raftkafka.cli.up.layout import HOST
 from raftkafka.client import Admin
 from raftkafka.model.rights import USER_PREFIX, AclBinding, AclOperation, AclResourceType
 from raftkafka.security.authority import Issued, issue, new_authority
-from tests.clusters import Cluster
+from tests.support.clusters import Cluster
 
 AUTHORIZER: Final = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
 SUPER: Final = "admin"

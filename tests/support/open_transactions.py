@@ -10,7 +10,7 @@ from confluent_kafka import Producer
 
 from raftkafka.client import Admin
 from raftkafka.model.topics import TRANSACTIONS_TOPIC
-from tests.clusters import PATIENCE_S, Cluster, eventually
+from tests.support.clusters import PATIENCE_S, Cluster, eventually
 
 if TYPE_CHECKING:
     from raftkafka.model.api.producers import ActiveProducer

@@ -10,7 +10,7 @@ from typing import Final
 import confluent_kafka
 
 from raftkafka.client import Admin, AlterableConfig, ConfigResource, Producer, ResourceType, TopicPartition
-from tests.clusters import PATIENCE_S, Cluster
+from tests.support.clusters import PATIENCE_S, Cluster
 
 QUEUE: Final = "mailer"
 LETTERS: Final = "dlq.mailer"

@@ -16,7 +16,7 @@ from types import MappingProxyType
 from typing import Final, NamedTuple
 
 from raftkafka.client import Admin
-from tests.clusters import ROOT, Cluster, eventually
+from tests.support.clusters import ROOT, Cluster, eventually
 
 PROGRAMS: Final = ROOT / "tests" / "conformance" / "clients"
 BUILT: Final = ROOT / ".conformance" / "clients"

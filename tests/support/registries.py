@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from tests.clusters import HOST, Cluster, _free_port
+from tests.support.clusters import HOST, Cluster, _free_port
 
 
 def turn_on(cluster: Cluster, nodes: Iterable[int] = (), *, scheme: str = "http") -> dict[int, str]:

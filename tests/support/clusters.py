@@ -24,7 +24,7 @@ from raftkafka.client import Admin, ApiError, Consumer, Producer, RecordMetadata
 from raftkafka.model.api.cluster import TopicMetadata
 from raftkafka.model.errors import ErrorCode, RaftKafkaError
 
-ROOT: Final = Path(__file__).parents[1]
+ROOT: Final = Path(__file__).parents[2]
 PATIENCE_S: Final = 60.0
 """Timeout for steps that take a second or two on an idle machine: only a hang should reach it."""
 POLL_S: Final = 0.05

@@ -4,8 +4,8 @@ import socket
 import time
 from contextlib import contextmanager
 
-from tests import odd_batches
-from tests.kafka_messages import REQUESTS, built, response_class
+from tests.support import odd_batches
+from tests.support.kafka_messages import REQUESTS, built, response_class
 
 PRODUCE, LIST_OFFSETS, CREATE_TOPICS = 0, 2, 19
 

@@ -17,7 +17,7 @@ from typing import Any, Final
 import yaml
 
 from raftkafka.cli.up.layout import HOST
-from tests.clusters import PATIENCE_S, ROOT, eventually
+from tests.support.clusters import PATIENCE_S, ROOT, eventually
 
 RULES: Final = ROOT / "ops" / "prometheus" / "rules"
 CONFIGURATION: Final = ROOT / "ops" / "prometheus" / "prometheus.yml"

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any
 from raftkafka.cli.up.layout import HOST
 
 if TYPE_CHECKING:
-    from tests.clusters import Cluster
+    from tests.support.clusters import Cluster
 
 
 class Browser:
